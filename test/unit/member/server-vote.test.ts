@@ -28,10 +28,7 @@ beforeEach(async () => {
   key = await deriveSecretKeys(new Uint8Array(32), 'notes', crypto.subtle)
 })
 afterEach(async () => {
-  for (const { keeping, timer } of pages.splice(0)) {
-    clearInterval(timer)
-    keeping.close()
-  }
+  for (const page of pages.splice(0)) page.close()
   await server.close()
   await rm(folder, { recursive: true, force: true })
 })
@@ -45,6 +42,8 @@ const record = (n: number, voted: boolean): KeptRecord => ({
 /** A page whose log has `last` records, and that writes on with the server's vote. */
 class Page implements RecordedReplica {
   last = 0
+  /** The last record that the server has said it has stored. */
+  acknowledged = 0
   moves = false
   wanted = true
   /** Is it without links to other members? */
@@ -53,6 +52,8 @@ class Page implements RecordedReplica {
   readonly did: string[] = []
   #votes = false
   #writes = 0
+  /** The record of each write that has one. */
+  readonly #records = new Map<number, number>()
   readonly keeping: LogKeeping
   readonly timer: NodeJS.Timeout
   hurry = false
@@ -79,6 +80,10 @@ class Page implements RecordedReplica {
   }
   is(role: 'leading' | 'looking' | 'following', voter: ReplicaId = 5 as ReplicaId): void {
     this.keeping.changed({ role, serving: role === 'leading', electorate: [voter] })
+  }
+  close(): void {
+    clearInterval(this.timer)
+    this.keeping.close()
   }
   async nextRecord(end: string | null): Promise<KeptRecord | null> {
     const at = end === null ? 0 : JSON.parse(end).last
@@ -116,10 +121,16 @@ class Page implements RecordedReplica {
       const number = ++this.#writes
       if (number % 2 === 0) return { number, record: null }
       this.last += 1
+      this.#records.set(number, this.last)
       return { number, record: record(this.last, true) }
     },
     witnessHeard: async (_, stored = 0) => {
-      if (stored % 2 === 1) this.did.push(`stored ${this.last}`)
+      for (const [number, last] of this.#records) {
+        if (number > stored) break
+        this.#records.delete(number)
+        this.acknowledged = last
+        this.did.push(`stored ${last}`)
+      }
       return 0
     },
     endWitness: async (reason) => {
@@ -127,6 +138,18 @@ class Page implements RecordedReplica {
       this.did.push(`ended: ${reason}`)
     },
   }
+}
+
+/**
+ * Waits until `next` has taken the log of a page that was closed, and returns its last record. It
+ * has all that was acknowledged. A record that was on its way may be there or not.
+ */
+async function takenFrom(closed: Page, next: Page): Promise<number> {
+  await expect.poll(() => next.did[0]).toMatch(/^took /)
+  const last = Number(next.did[0]?.slice('took '.length))
+  expect(last).toBeGreaterThanOrEqual(closed.acknowledged)
+  expect(last).toBeLessThanOrEqual(closed.last)
+  return last
 }
 
 describe('the vote at a signaling server', () => {
@@ -138,11 +161,11 @@ describe('the vote at a signaling server', () => {
     await new Promise((resolve) => setTimeout(resolve, 500))
     expect(ann.did).toEqual([])
     ann.moves = true
-    await expect.poll(() => ann.did, { timeout: 5000 }).toContain('stored 4')
+    await expect.poll(() => ann.did).toContain('stored 4')
     expect(ann.did.slice(0, 2)).toEqual(['votes from 2', 'stored 3'])
     // It goes on while the page has no quorum for a moment.
     ann.is('looking', witness)
-    await expect.poll(() => ann.did, { timeout: 5000 }).toContain('stored 6')
+    await expect.poll(() => ann.did).toContain('stored 6')
     expect(ann.did.filter((one) => !one.startsWith('stored'))).toEqual(['votes from 2'])
   })
 
@@ -151,37 +174,35 @@ describe('the vote at a signaling server', () => {
     ann.last = 1
     ann.moves = true
     ann.is('leading', witness)
-    await expect.poll(() => ann.did, { timeout: 5000 }).toContain('stored 3')
+    await expect.poll(() => ann.did).toContain('stored 3')
     bob.is('looking', witness)
     expect(bob.hurry).toBe(true)
     await new Promise((resolve) => setTimeout(resolve, 1500))
     expect(bob.did).toEqual([])
-    clearInterval(ann.timer)
-    ann.keeping.close()
-    await expect.poll(() => bob.did.length, { timeout: 5000 }).toBeGreaterThan(2)
-    expect(bob.did.slice(0, 2)).toEqual([`took ${ann.last}`, `votes from ${ann.last}`])
+    ann.close()
+    const taken = await takenFrom(ann, bob)
+    await expect.poll(() => bob.did.slice(1, 3)).toEqual([`votes from ${taken}`, `stored ${taken + 1}`])
 
     // His machine sleeps. Its connection stays open.
     bob.silent = true
     const { last } = bob
     eve.last = last
     eve.is('looking', witness)
-    await expect.poll(() => eve.did, { timeout: 8000 }).toContainEqual(expect.stringMatching(/^votes from/))
-    await expect.poll(() => bob.did.at(-1), { timeout: 10_000 }).toMatch(/^ended: (closed|held|moved)$/)
-  }, 30_000)
+    await expect.poll(() => eve.did, { timeout: 20_000 }).toContainEqual(expect.stringMatching(/^votes from/))
+    await expect.poll(() => bob.did.at(-1), { timeout: 20_000 }).toMatch(/^ended: (closed|held|moved)$/)
+  })
 
   test('is found by a page that does not know of it, although others seem to be there', async () => {
     const [ann, bob] = [new Page(), new Page()]
     ann.last = 1
     ann.moves = true
     ann.is('leading', witness)
-    await expect.poll(() => ann.did, { timeout: 5000 }).toContain('stored 3')
-    clearInterval(ann.timer)
-    ann.keeping.close()
+    await expect.poll(() => ann.did).toContain('stored 3')
+    ann.close()
     bob.alone = false
     bob.is('looking')
-    await expect.poll(() => bob.did[0], { timeout: 8000 }).toBe(`took ${ann.last}`)
-  }, 20_000)
+    await takenFrom(ann, bob)
+  })
 
   test('is left alone by a replica without a use for it, which goes on writing its log there', async () => {
     const ann = new Page()
@@ -202,8 +223,8 @@ describe('the vote at a signaling server', () => {
     ann.is('leading')
     await expect.poll(() => server.health.kept.bytes).toBeGreaterThan(100)
     bob.is('looking')
-    await expect.poll(() => bob.did, { timeout: 5000 }).toEqual(['took 1'])
+    await expect.poll(() => bob.did).toEqual(['took 1'])
     ann.last = 2
-    await expect.poll(() => ann.did, { timeout: 5000 }).toContain('votes from 2')
+    await expect.poll(() => ann.did).toContain('votes from 2')
   })
 })
