@@ -1,6 +1,7 @@
 import * as Comlink from 'comlink'
 import { BUILD } from '../base/build.ts'
 import { abortedBySignal, KeeperError } from '../base/errors.ts'
+import { Lifetime } from '../base/lifetime.ts'
 import type { FileKeeper } from '../files/api.ts'
 import { filesBehind } from '../files/port.ts'
 import type { Answering, Reply } from '../replica/reply.ts'
@@ -48,10 +49,8 @@ export class WorkerHost {
       },
   })
   readonly #events = new MessageChannel()
-  readonly #died: Promise<never>
-  #reject: (error: KeeperError) => void = () => {}
-  #dead = false
-  #files: FileKeeper | null = null
+  readonly #life = new Lifetime()
+  #files: ReturnType<typeof filesBehind> | null = null
   /** Why it died. Null while it lives, and where `leave` or `terminate` has ended it. */
   #cause: KeeperError | null = null
   #ondeath: ((error: KeeperError) => void) | null = null
@@ -59,11 +58,6 @@ export class WorkerHost {
   private constructor(worker: Worker) {
     this.#worker = worker
     this.#service = Comlink.wrap<Answering<ReplicaService>>(worker)
-    this.#died = new Promise<never>((_, reject) => {
-      this.#reject = reject
-    })
-    // It may die while there is no call: that is no unhandled rejection.
-    this.#died.catch(() => undefined)
     worker.addEventListener('error', (event) => {
       // The event of a script that cannot be loaded has no message.
       this.died(
@@ -140,7 +134,6 @@ export class WorkerHost {
     const { port1, port2 } = new MessageChannel()
     const files = filesBehind(port1)
     this.#files = files
-    this.#died.catch((why: KeeperError) => files.end(why))
     this.replica.connectFiles(port2).catch((why: KeeperError) => files.end(why))
     return files
   }
@@ -176,7 +169,7 @@ export class WorkerHost {
 
   /** Ends the worker because of `error`, with which pending and later calls reject. */
   died(error: KeeperError): void {
-    if (this.#dead) return
+    if (this.#life.isOver) return
     this.#cause = error
     this.#end(error)
     this.#ondeath?.(error)
@@ -200,13 +193,13 @@ export class WorkerHost {
   /** Events wait until this is set, because a page may have to find its ensemble first. */
   set onevent(listener: (event: WorkerEvent) => void) {
     this.#events.port1.onmessage = ({ data }: MessageEvent<WorkerEvent>) => {
-      if (!this.#dead) listener(data)
+      if (!this.#life.isOver) listener(data)
     }
   }
 
   /** Ends the worker at once; pending and later calls reject with `Closed`. */
   terminate(): void {
-    if (!this.#dead) this.#end(new KeeperError('Closed', 'The replica of this page has ended.'))
+    if (!this.#life.isOver) this.#end(new KeeperError('Closed', 'The replica of this page has ended.'))
   }
 
   #end(error: KeeperError): void {
@@ -215,13 +208,13 @@ export class WorkerHost {
   }
 
   #abandon(error: KeeperError): void {
-    this.#dead = true
     this.#events.port1.close()
-    this.#reject(error)
+    this.#life.end(error)
+    this.#files?.end(error)
   }
 
   async #settle<T>(call: Promise<Reply<T>>): Promise<T> {
-    const reply = await Promise.race([call, this.#died])
+    const reply = await this.#life.within(call)
     if (reply.ok) return reply.value
     const { code, message, path } = reply.error
     throw new KeeperError(code, message, { path })

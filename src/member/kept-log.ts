@@ -75,14 +75,14 @@ export async function writeLog(
       }
       next ??= replica.nextRecord(log.end, needsSnapshot || log.long)
       // While nothing happens, the server may go away, and come back with an older log.
-      const record = await Promise.race([next, log.closed, ...(vote === undefined ? [] : [clock.wait(OFFER_EVERY_MS)])])
+      const record = await log.life.within(vote === undefined ? next : Promise.race([next, clock.wait(OFFER_EVERY_MS)]))
       if (record === undefined) continue
       next = null
       if (record === null) return
       if (record.replaces === true) {
         // A leader that was cut off and does not know it yet gives up sooner than this.
         if (waited) await replica.setRecordsAside(await log.read())
-        else await Promise.race([clock.wait(CUT_OFF_MS), log.closed])
+        else await log.life.within(clock.wait(CUT_OFF_MS))
         waited = !waited
         if (waited) continue
       }

@@ -1,4 +1,5 @@
 import { concat, fromUtf8, toHex, utf8 } from '../base/bytes.ts'
+import { Lifetime } from '../base/lifetime.ts'
 import { LIMITS } from '../base/limits.ts'
 import type { KeptRecord } from '../replica/kept-records.ts'
 import type { ServerSocket } from '../signaling/server-connection.ts'
@@ -95,12 +96,8 @@ export class SealedLog {
   /** Ends when all that was to be sent so far has left. */
   #sent: Promise<unknown> = Promise.resolve()
   #arrived: () => void = () => undefined
-  #closed = false
-  #close: (why: NotKept) => void = () => undefined
-  /** Rejects with NotKept when the connection is over. */
-  readonly closed = new Promise<never>((_, reject) => {
-    this.#close = reject
-  })
+  /** Ends with NotKept when the connection is over. */
+  readonly life = new Lifetime()
 
   private constructor(parts: SealedLogParts) {
     this.#parts = parts
@@ -118,7 +115,6 @@ export class SealedLog {
       this.#arrived()
       if (type === 'refused') this.#confirmAll(message)
     }
-    this.closed.catch(() => undefined)
     socket.onclose = () => this.#ended()
     if (over.aborted) this.close()
     over.addEventListener('abort', () => this.close(), { once: true })
@@ -265,8 +261,7 @@ export class SealedLog {
   }
 
   #ended(): void {
-    this.#closed = true
-    this.#close(new NotKept('closed'))
+    this.life.end(new NotKept('closed'))
     this.#arrived()
     this.#confirmAll(CLOSED)
   }
@@ -339,7 +334,7 @@ export class SealedLog {
   /** Waits for the next answer of this type to what was just sent. */
   #confirmation(type: 'stored' | 'holds'): Promise<void> {
     const confirmed = new Promise((resolve) => {
-      if (this.#closed) resolve(CLOSED)
+      if (this.life.isOver) resolve(CLOSED)
       else this.#waiting.get(type)?.push(resolve)
     }).then((message) => this.#demand(message, type))
     // It may fail while the caller awaits an earlier one.
@@ -367,7 +362,7 @@ export class SealedLog {
 
   async #message(): Promise<unknown> {
     while (this.#messages.length === 0) {
-      if (this.#closed) throw new NotKept('closed')
+      if (this.life.isOver) throw new NotKept('closed')
       await new Promise<void>((resolve) => {
         this.#arrived = resolve
       })

@@ -1,4 +1,5 @@
 import type { ReplicaId } from '../base/ids.ts'
+import { Lifetime } from '../base/lifetime.ts'
 import type { WitnessWrite } from '../replica/service-api.ts'
 import type { ServerLog } from './kept-log.ts'
 import { NotKept } from './sealed-log.ts'
@@ -28,23 +29,20 @@ const ON_WAY_MAX = 4
 export async function voteWith(log: ServerLog, end: string, replica: VotingReplica): Promise<boolean> {
   if (!(await replica.runWitness(end))) return false
   let why = 'this page does not need it'
-  let fail: (error: unknown) => void = () => undefined
-  const failed = new Promise<never>((_, reject) => {
-    fail = reject
-  })
-  failed.catch(() => undefined)
+  /** Ends with the first write that fails. */
+  const voting = new Lifetime()
   const onWay: Promise<unknown>[] = []
   try {
     for (;;) {
-      const write = await Promise.race([replica.nextWrite(0, log.room ?? undefined), failed, log.closed])
+      const write = await voting.within(log.life.within(replica.nextWrite(0, log.room ?? undefined)))
       if (write === null) return true
       const { number, record } = write
       const stored = record === null ? log.hold() : log.append(record, (asked) => replica.witnessHeard(asked))
       const done = Promise.all([stored, onWay.at(-1)]).then(() => replica.witnessHeard(0, number))
-      done.catch(fail)
+      done.catch((error: unknown) => voting.end(error))
       onWay.push(done)
       // The log is long until its new snapshot is stored.
-      if (record?.snapshot === true) await done
+      if (record?.snapshot === true) await Promise.all(onWay.splice(0))
       else if (onWay.length >= ON_WAY_MAX) await onWay.shift()
     }
   } catch (error) {

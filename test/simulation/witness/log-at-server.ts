@@ -1,3 +1,4 @@
+import { Lifetime } from '../../../src/base/lifetime.ts'
 import type { ServerLog } from '../../../src/member/kept-log.ts'
 import { NotKept } from '../../../src/member/sealed-log.ts'
 import type { KeptRecord } from '../../../src/replica/kept-records.ts'
@@ -23,17 +24,12 @@ export class LogAtServer implements ServerLog {
   others = false
   #records = 0
   #full = false
-  #closed = false
-  #close: (why: NotKept) => void = () => undefined
-  readonly closed = new Promise<never>((_, reject) => {
-    this.#close = reject
-  })
+  readonly life = new Lifetime()
 
   private constructor(path: ServerPath, browser: string, snapshotParts: number) {
     this.#path = path
     this.#browser = browser
     this.#snapshotParts = snapshotParts
-    this.closed.catch(() => undefined)
   }
 
   /** `snapshotParts`: a snapshot needs so many messages. */
@@ -102,10 +98,9 @@ export class LogAtServer implements ServerLog {
   read = (): Promise<readonly KeptRecord[]> => this.#ask(({ state }) => state.records)
 
   close(): void {
-    if (this.#closed) return
-    this.#closed = true
+    if (this.life.isOver) return
+    this.life.end(new NotKept('closed'))
     this.#wire?.close()
-    this.#close(new NotKept('closed'))
   }
 
   #demand(refused: Refused | null): void {
@@ -136,6 +131,6 @@ export class LogAtServer implements ServerLog {
         },
       )
     })
-    return Promise.race([said, this.closed])
+    return this.life.within(said)
   }
 }

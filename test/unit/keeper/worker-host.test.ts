@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
 import { WorkerHost } from '../../../src/keeper/worker-host.ts'
 import { answering } from '../../../src/replica/reply.ts'
+import { stillHeld } from '../replica/garbage.ts'
 
 test('a page that gives up before its worker is made does not wait for it', async () => {
   const ended: string[] = []
@@ -70,4 +71,20 @@ test('a call takes its ports along, and rejects with the error of the worker, or
   host.vanished()
   await expect(unanswered).rejects.toMatchObject({ code: 'WorkerFailed' })
   for (const { port1 } of [client, control, bulk]) port1.close()
+})
+
+test('a page keeps no answers of its worker', async () => {
+  const { port1, port2 } = new MessageChannel()
+  expose(answering({ hello: async () => undefined, start: async () => ({}), inspect: async () => ({}) }), port2)
+  const worker = Object.assign(port1, { terminate: () => port1.close() }) as unknown as Worker
+  const [host] = await WorkerHost.start(
+    () => worker,
+    { ensemble: 'e', create: 'auto', voters: 3 },
+    undefined,
+    () => undefined,
+  )
+  const answers: WeakRef<object>[] = []
+  for (let i = 0; i < 40; i++) answers.push(new WeakRef(await host.replica.inspect()))
+  expect(await stillHeld(answers)).toBeLessThan(3)
+  host.terminate()
 })

@@ -104,7 +104,7 @@ describe('a sealed log at a signaling server', () => {
     await ann.hold()
     await ann.hold()
     await expect(bob.hold()).rejects.toMatchObject({ reason: 'held' })
-    await expect(bob.closed).rejects.toMatchObject({ reason: 'closed' })
+    await expect(bob.life.within(new Promise(() => undefined))).rejects.toMatchObject({ reason: 'closed' })
     const [late, next] = [await open(), await open()]
     await ann.append(record('second'))
     ann.close()
