@@ -5,13 +5,13 @@ import { memoryPipe } from '../src/client/memory-pipe.ts'
 import type { Platform } from '../src/replica/api.ts'
 import { Replica } from '../src/replica/replica.ts'
 import { Server } from '../src/sessions/server.ts'
-import { MemoryDisk, MemoryTxnLog } from '../src/storage/memory-txn-log.ts'
 import type { ByteChannel } from '../src/transport/byte-channel.ts'
 import { PEER_VERSION, PEER_VERSION_MAX } from '../src/transport/codec.ts'
-import { memoryLinkPair } from '../src/transport/memory-link.ts'
 import { openPeerLink } from '../src/transport/open-peer-link.ts'
 import type { Hello } from '../src/transport/peer-link.ts'
 import { encodeConfig, encodeFormat, HIGHEST_FORMAT } from '../src/zab/membership.ts'
+import { memoryLinkPair } from './memory-link.ts'
+import { MemoryDisk, MemoryTxnLog } from './memory-txn-log.ts'
 
 const VOTERS = [1, 2, 3] as ReplicaId[]
 const ensemble = '0123456789abcdef0123456789abcdef' as EnsembleId

@@ -1,4 +1,5 @@
 import type { ReplicaId } from '../base/ids.ts'
+import type { Further } from '../base/link.ts'
 import { Client } from '../client/client.ts'
 import type { Clock } from '../client/clock.ts'
 import type { FramePipe } from '../client/frame-pipe.ts'
@@ -20,7 +21,7 @@ interface Replica {
 
 type FilesEvent =
   | { readonly kind: 'notice'; readonly code: 'BadPeer'; readonly message: string; readonly peer: ReplicaId }
-  | { readonly kind: 'filesNeed'; readonly peers: readonly ReplicaId[] }
+  | { readonly kind: 'linksNeeded'; readonly peers: readonly ReplicaId[] }
 
 interface FilesPlace {
   readonly browser: string
@@ -32,7 +33,7 @@ interface FilesPlace {
 
 /** A link to another member. */
 interface FilesLink {
-  readonly files: ByteChannel | null
+  readonly further: Further<ByteChannel>
   readonly peer: ReplicaId
   readonly about: { readonly browser: string }
 }
@@ -62,7 +63,7 @@ export class ReplicaFiles {
       replica: self,
       blame: (peer, reason) =>
         post({ kind: 'notice', code: 'BadPeer', message: `no files from replica ${peer}: ${reason}`, peer }),
-      need: (peers) => post({ kind: 'filesNeed', peers }),
+      need: (peers) => post({ kind: 'linksNeeded', peers }),
       applied: () => {
         applied = answerTo(replica)?.zxid ?? applied
         return applied
@@ -79,8 +80,8 @@ export class ReplicaFiles {
     serveFiles(port, this.#host)
   }
 
-  linkOpened({ files, peer, about }: FilesLink): void {
-    if (files !== null) this.#host.linkOpened(files, { replica: peer, browser: about.browser })
+  linkOpened({ further: { files }, peer, about }: FilesLink): void {
+    if (files !== undefined) this.#host.linkOpened(files, { replica: peer, browser: about.browser })
   }
 
   held(): Promise<{ readonly files: number; readonly bytes: number }> {

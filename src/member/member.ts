@@ -147,8 +147,8 @@ export class Member {
         return this.mesh.gone(event.peer, event.incarnation, 'its worker is gone')
       case 'introduced':
         return setup.introductions?.received(event.text)
-      case 'filesNeed':
-        return this.mesh.needForFiles(event.peers)
+      case 'linksNeeded':
+        return this.mesh.needAlso(event.peers)
       case 'notice':
         if (event.code === 'WrongSecret') this.#mismatch(`Replica ${event.peer}`)
         else notice(event.code, event.message, event.peer ?? undefined)

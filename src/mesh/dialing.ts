@@ -71,8 +71,8 @@ export class Dialing {
   #status: MemberStatus | null = null
   /** Since when the replica serves, or does not. */
   #since = 0
-  /** Members that this one fetches files from, or that fetch files from it. */
-  #forFiles: ReadonlySet<ReplicaId> = new Set()
+  /** Members to which the further channels of a link are needed, as for files. */
+  #neededAlso: ReadonlySet<ReplicaId> = new Set()
 
   /** `chance` gives random numbers in [0, 1). */
   constructor(self: ReplicaId, chance: () => number) {
@@ -115,9 +115,9 @@ export class Dialing {
     return this.ticked(now)
   }
 
-  /** From now on files need links to these members, and to no others. */
-  needForFiles(peers: readonly ReplicaId[]): void {
-    this.#forFiles = new Set(peers)
+  /** From now on links to these members are needed, besides those that the protocol needs. */
+  needAlso(peers: readonly ReplicaId[]): void {
+    this.#neededAlso = new Set(peers)
   }
 
   get #observes(): boolean {
@@ -311,7 +311,7 @@ export class Dialing {
       failures,
       draw,
     }))
-    return new Set([...partnersOf(status, others, now - this.#since), ...this.#forFiles])
+    return new Set([...partnersOf(status, others, now - this.#since), ...this.#neededAlso])
   }
 
   /**

@@ -94,8 +94,8 @@ export class Mesh {
     return (link?.opened && link.direct[0]) || null
   }
 
-  /** From now on files need links to these members, and to no others. */
-  readonly needForFiles = (peers: readonly ReplicaId[]): void => this.#dialing.needForFiles(peers)
+  /** From now on links to these members are needed, besides those that the protocol needs. */
+  readonly needAlso = (peers: readonly ReplicaId[]): void => this.#dialing.needAlso(peers)
 
   /** The replica has finished the handshake over the link of this attempt. */
   linkOpened(peer: ReplicaId, attempt: number): void {

@@ -2,10 +2,10 @@ import { KeeperError } from '../base/errors.ts'
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import { TIMES } from '../base/limits.ts'
 import type { Recovered, TxnLog } from '../storage/txn-log.ts'
-import { memoryLinkPair } from '../transport/memory-link.ts'
-import { openPeerLink } from '../transport/open-peer-link.ts'
+import { aboutOf } from '../transport/hello.ts'
 import type { Hello } from '../transport/peer-link.ts'
 import type { ReplicaListener, StateChange } from './api.ts'
+import { localLink } from './local-link.ts'
 import type { Replica } from './replica.ts'
 
 /** The log of a dead tab's replica, which this worker has taken over. */
@@ -234,23 +234,18 @@ export class Adoption {
   #link(one: Adopted, other: Pick<Adopted, 'hello' | 'replica'>): void {
     const id = other.hello.replica
     one.linked.add(id)
-    const [here, there] = memoryLinkPair()
-    const lost = (): void => {
+    const [mine, theirs] = localLink(
+      { id, about: aboutOf(other.hello) },
+      { id: one.hello.replica, about: aboutOf(one.hello) },
+      [this.#nextLinkId++ as LinkId, this.#nextLinkId++ as LinkId],
+    )
+    other.replica.linkOpened(mine)
+    one.replica.linkOpened(theirs)
+    const closed = theirs.onclose
+    theirs.onclose = (reason, bad) => {
       one.linked.delete(id)
+      closed?.(reason, bad)
     }
-    const opening = [
-      openPeerLink(here, other.hello, { linkId: this.#nextLinkId++ as LinkId }),
-      openPeerLink(there, one.hello, { linkId: this.#nextLinkId++ as LinkId }),
-    ] as const
-    Promise.all(opening).then(([mine, theirs]) => {
-      other.replica.linkOpened(mine)
-      one.replica.linkOpened(theirs)
-      const closed = theirs.onclose
-      theirs.onclose = (reason, bad) => {
-        lost()
-        closed?.(reason, bad)
-      }
-    }, lost)
   }
 
   /**

@@ -1,6 +1,6 @@
 import { KeeperError } from '../base/errors.ts'
 import type { LinkId, ReplicaId } from '../base/ids.ts'
-import type { LinkBinding, LinkEnds } from '../base/link.ts'
+import { type LinkBinding, type LinkEnds, mapFurther } from '../base/link.ts'
 import type { ByteChannel } from '../transport/byte-channel.ts'
 import { PROOF_BYTES } from '../transport/link-proof.ts'
 import { openPeerLink, type PeerLinkOptions } from '../transport/open-peer-link.ts'
@@ -76,7 +76,7 @@ export class LinkAcceptor {
    * Sets the handlers of the channels before it returns. Frames that arrive while there are none
    * are lost.
    */
-  add(peer: ReplicaId, attempt: number, { control, bulk, files, talk }: LinkChannels): void {
+  add(peer: ReplicaId, attempt: number, { control, bulk, ...further }: LinkChannels): void {
     let isHandshaking = true
     let endReason: string | null = null
     const closed = (reason: string, refused = false) =>
@@ -91,15 +91,13 @@ export class LinkAcceptor {
       if (!isHandshaking) closed(reason)
     })
     this.#lastLinkId += 1
-    const keepsFiles = this.#hello.files === true
-    if (!keepsFiles) files?.close()
-    const talks = this.#hello.talk === true
-    if (!talks) talk?.close()
     openPeerLink(observed, this.#hello, {
       linkId: this.#lastLinkId as LinkId,
       bulk: byteChannelOf(bulk),
-      ...(files !== undefined && keepsFiles ? { files: byteChannelOf(files) } : {}),
-      ...(talk !== undefined && talks ? { talk: byteChannelOf(talk) } : {}),
+      further: mapFurther((name) => {
+        const end = further[name]
+        return end && this.#hello[name] === true ? byteChannelOf(end) : void end?.close()
+      }),
       ...this.#proved(peer, attempt),
       knownIncarnation: (replica) => this.#incarnations.get(replica),
       signal: AbortSignal.timeout(HANDSHAKE_MS),

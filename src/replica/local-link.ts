@@ -13,7 +13,7 @@ export interface LocalEnd {
 
 /**
  * A link between two replicas of one worker: the end of `a`, and that of `b`. Messages pass as they
- * are, without being encoded.
+ * are, without being encoded. What an end has sent before it closes arrives before the end.
  */
 export function localLink(a: LocalEnd, b: LocalEnd, ids: readonly [LinkId, LinkId]): readonly [PeerLink, PeerLink] {
   const ofA = new End(b, a, ids[0])
@@ -68,9 +68,9 @@ class End implements PeerLink {
 
   #pass(messages: readonly Message[]): void {
     this.sent += messages.length
+    const { other } = this
     queueMicrotask(() => {
-      const { other } = this
-      if (other === null) return
+      if (other === null || other.other === null) return
       other.received += messages.length
       other.onmessages?.(messages)
     })

@@ -258,8 +258,8 @@ export type WorkerEvent =
       readonly refused: boolean
       readonly reason: string
     }
-  /** The replica needs links to these members for files, and to no others. */
-  | { readonly kind: 'filesNeed'; readonly peers: readonly ReplicaId[] }
+  /** The further channels of links are needed to these members, and to no others. */
+  | { readonly kind: 'linksNeeded'; readonly peers: readonly ReplicaId[] }
   /** A text of another member for this page. It came over the links. */
   | { readonly kind: 'introduced'; readonly text: string }
   /** The lock of this incarnation is free: its worker is gone. */

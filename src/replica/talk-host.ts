@@ -107,8 +107,8 @@ export class TalkHost {
    * set.
    */
   linkOpened(link: IntroducingLink): void {
-    const { peer, talk, about, onclose } = link
-    if (talk !== null) return this.#add(peer as number as NodeId, talk)
+    const { peer, further, about, onclose } = link
+    if (further.talk !== undefined) return this.#add(peer as number as NodeId, further.talk)
     // An adopted replica has no page, and a gateway none that could hear.
     if (about.adopted === true || about.lasting === true) return
     this.#network.deaf(peer, true)

@@ -1,13 +1,15 @@
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
+import type { Further } from '../base/link.ts'
 import { DecodeError } from '../jute/reader.ts'
 import type { PeerAbout } from '../zab/facts.ts'
 import type { Message } from '../zab/messages.ts'
 import type { ByteChannel } from './byte-channel.ts'
 import { ChannelReceiver } from './channel-receiver.ts'
 import { ChannelSender } from './channel-sender.ts'
-import { decodeMessage, encodeMessage, PEER_VERSION_MAX } from './codec.ts'
+import { decodeMessage, encodeMessage } from './codec.ts'
 import { Assembler } from './framing.ts'
+import { aboutOf } from './hello.ts'
 import { decodeIntroduction, encodeIntroduction, type Introduction, isIntroduction } from './introduction.ts'
 import type { Hello, IntroducingLink } from './peer-link.ts'
 
@@ -18,12 +20,8 @@ export interface Channels {
   readonly control: ByteChannel
   /** For streams; null unless both sides have such a channel. */
   readonly bulk: ByteChannel | null
-  /** For the content of files. The link only closes it; src/files reads it. */
-  readonly files: ByteChannel | null
-  /**
-   * For what pages say to each other. The link only closes it; src/replica/talk-host.ts reads it.
-   */
-  readonly talk: ByteChannel | null
+  /** The link only closes these; others read them. */
+  readonly further: Further<ByteChannel>
 }
 
 /**
@@ -35,8 +33,7 @@ export class FramedPeerLink implements IntroducingLink {
   readonly id: LinkId
   readonly peer: ReplicaId
   readonly about: PeerAbout
-  readonly files: ByteChannel | null
-  readonly talk: ByteChannel | null
+  readonly further: Further<ByteChannel>
   readonly #control: ByteChannel
   readonly #bulk: ByteChannel | null
   readonly #sender: ChannelSender
@@ -55,7 +52,7 @@ export class FramedPeerLink implements IntroducingLink {
    * as its last greeting.
    */
   constructor(
-    { control, bulk, files, talk }: Channels,
+    { control, bulk, further }: Channels,
     peer: Hello,
     linkId: LinkId,
     assembler: Assembler,
@@ -63,18 +60,8 @@ export class FramedPeerLink implements IntroducingLink {
   ) {
     this.peer = peer.replica
     this.id = linkId
-    const { incarnation, browser, format, versionMax } = peer
-    this.about = {
-      incarnation,
-      browser,
-      format,
-      version: Math.min(versionMax, PEER_VERSION_MAX),
-      ...(peer.adopted === true ? { adopted: true } : {}),
-      ...(peer.lasting === true ? { lasting: true } : {}),
-      ...(peer.phone === true ? { phone: true } : {}),
-    }
-    this.files = files
-    this.talk = talk
+    this.about = aboutOf(peer)
+    this.further = further
     this.#control = control
     this.#bulk = bulk
     this.#sender = new ChannelSender(control.frameBytesMax, bulk?.frameBytesMax ?? null)
@@ -228,8 +215,7 @@ export class FramedPeerLink implements IntroducingLink {
       link.ondrain = null
       link.close(reason)
     }
-    this.files?.close(reason)
-    this.talk?.close(reason)
+    for (const channel of Object.values(this.further)) channel.close(reason)
     if (this.#onclose !== null) this.#tellClosed(this.#onclose)
   }
 

@@ -2,7 +2,8 @@ import type { ErrorCode } from '../base/errors.ts'
 import { isEnsembleId, isReplicaId, type ReplicaId } from '../base/ids.ts'
 import { DecodeError, Reader } from '../jute/reader.ts'
 import { Writer } from '../jute/writer.ts'
-import { REASON_LENGTH_MAX } from './codec.ts'
+import type { PeerAbout } from '../zab/facts.ts'
+import { PEER_VERSION_MAX, REASON_LENGTH_MAX } from './codec.ts'
 import { PROOF_BYTES } from './link-proof.ts'
 import type { Hello } from './peer-link.ts'
 
@@ -161,3 +162,14 @@ export function checkHello(self: Hello, peer: Hello, checks: HelloChecks): Refus
   }
   return null
 }
+
+/** What the core learns of a peer from its hello. */
+export const aboutOf = (peer: Hello): PeerAbout => ({
+  incarnation: peer.incarnation,
+  browser: peer.browser,
+  format: peer.format,
+  version: Math.min(peer.versionMax, PEER_VERSION_MAX),
+  ...(peer.adopted === true ? { adopted: true } : {}),
+  ...(peer.lasting === true ? { lasting: true } : {}),
+  ...(peer.phone === true ? { phone: true } : {}),
+})

@@ -1,7 +1,7 @@
 import { KeeperError } from '../base/errors.ts'
 import type { LinkId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
-import type { LinkBinding } from '../base/link.ts'
+import { type Further, type LinkBinding, mapFurther } from '../base/link.ts'
 import { DecodeError } from '../jute/reader.ts'
 import type { ByteChannel } from './byte-channel.ts'
 import { FramedPeerLink } from './framed-peer-link.ts'
@@ -27,10 +27,8 @@ export interface PeerLinkOptions extends HelloChecks {
   readonly secret?: LinkSecret
   /** A second channel to the same peer, for streams. It is closed if the peer has none. */
   readonly bulk?: ByteChannel
-  /** A third channel, for the content of files. It is closed if the peer keeps no files. */
-  readonly files?: ByteChannel
-  /** A fourth channel, for what pages say to each other. It is closed if the peer has none. */
-  readonly talk?: ByteChannel
+  /** Each of these is closed if the peer has no such channel. */
+  readonly further?: Further<ByteChannel>
   /** The caller's deadline for the handshake. When it fires, the link is closed. */
   readonly signal?: AbortSignal
 }
@@ -56,13 +54,12 @@ const refuseSecret = (reason: string): Refusal => ({ kind: 'refuse', code: 'Wron
 export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLinkOptions): Promise<IntroducingLink> {
   return new Promise((resolve, reject) => {
     const assembler = new Assembler(GREETING_BYTES_MAX)
-    const { secret, bulk, files, talk } = options
-    const others = [bulk, files, talk].filter((channel) => channel !== undefined)
+    const { secret, bulk, further = {} } = options
+    const others = [bulk, ...Object.values(further)].filter((channel) => channel !== undefined)
     const own: Hello = {
       ...self,
       bulk: bulk !== undefined,
-      files: files !== undefined,
-      talk: talk !== undefined,
+      ...mapFurther((name) => name in further),
       flowControl: control.beginFlowControl !== undefined,
     }
     let peer: Hello | null = null
@@ -168,13 +165,10 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
           if (!receive(greeting)) continue
           if (greeting.kind === 'accept' && peer !== null) {
             assembler.allow(LIMITS.messageBytesMax)
-            const channels = {
-              control,
-              bulk: (peer.bulk === true && bulk) || null,
-              files: (peer.files === true && files) || null,
-              talk: (peer.talk === true && talk) || null,
-            }
-            const used: readonly (ByteChannel | null)[] = Object.values(channels)
+            const theirs = peer
+            const both = mapFurther((name) => (theirs[name] === true ? further[name] : undefined))
+            const channels = { control, bulk: (peer.bulk === true && bulk) || null, further: both }
+            const used = [control, channels.bulk, ...Object.values(both)]
             for (const channel of others) if (!used.includes(channel)) channel.close('the peer has no such channel')
             if (peer.flowControl === true) for (const channel of used) channel?.beginFlowControl?.()
             resolve(new FramedPeerLink(channels, peer, options.linkId, assembler, messages.slice(i + 1)))

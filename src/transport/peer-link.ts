@@ -1,4 +1,5 @@
 import type { EnsembleId, LinkId, ReplicaId } from '../base/ids.ts'
+import type { Further } from '../base/link.ts'
 import type { PeerAbout } from '../zab/facts.ts'
 import type { Message } from '../zab/messages.ts'
 import type { ByteChannel } from './byte-channel.ts'
@@ -6,9 +7,9 @@ import type { Introduction } from './introduction.ts'
 
 /**
  * What each side says of itself in the handshake. If the two hellos do not fit, the link is
- * refused, and both sides learn the reason.
+ * refused, and both sides learn the reason. It also says which further channels the side has.
  */
-export interface Hello {
+export interface Hello extends Further<boolean> {
   readonly ensemble: EnsembleId
   readonly replica: ReplicaId
   readonly incarnation: number
@@ -31,10 +32,6 @@ export interface Hello {
   readonly adopted?: boolean
   /** Streams can be sent to it over a channel of their own. */
   readonly bulk?: boolean
-  /** It keeps files for others, and has a channel for them. */
-  readonly files?: boolean
-  /** Pages talk to each other through it, and it has a channel for that. */
-  readonly talk?: boolean
   /** It reports how many bytes it has taken from each channel: see FlowControl. */
   readonly flowControl?: boolean
   /** It runs on a server, not in a page. */
@@ -75,12 +72,10 @@ export interface PeerLink {
 /** A link that also carries what members pass on for each other. */
 export interface IntroducingLink extends PeerLink {
   /**
-   * For the content of files; null unless both sides keep files. The code that uses it sets its
-   * listeners. It closes with the link.
+   * The further channels that both sides have. The code that uses one sets its listeners. They
+   * close with the link.
    */
-  readonly files: ByteChannel | null
-  /** As `files`, for what pages say to each other. Null unless both sides pass that on. */
-  readonly talk: ByteChannel | null
+  readonly further: Further<ByteChannel>
   /** Queues it as `send` does. */
   introduce(introduction: Introduction): void
   /** Introductions are dropped while there is no listener. */

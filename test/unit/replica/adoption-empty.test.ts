@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { ReplicaId } from '../../../src/base/ids.ts'
-import { MemoryDisk } from '../../../src/storage/memory-txn-log.ts'
+import { MemoryDisk } from '../../memory-txn-log.ts'
 import { LastTab, threeDead } from './one-browser.ts'
 import { ENSEMBLE, link } from './tabs.ts'
 import { during } from './virtual-time.ts'

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import type { LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
-import { memoryLinkPair } from '../../../src/transport/memory-link.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import { foundingEntries } from '../../../src/zab/membership.ts'
 import type { Message } from '../../../src/zab/messages.ts'
+import { memoryLinkPair } from '../../memory-link.ts'
 import { ENSEMBLE, helloOf, Tab } from './tabs.ts'
 import { VirtualTime } from './virtual-time.ts'
 

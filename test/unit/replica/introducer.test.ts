@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest'
 import type { LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import { Introducer } from '../../../src/replica/introducer.ts'
 import { decodeIntroduction, encodeIntroduction, isIntroduction } from '../../../src/transport/introduction.ts'
-import { memoryLinkPair } from '../../../src/transport/memory-link.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { IntroducingLink } from '../../../src/transport/peer-link.ts'
+import { memoryLinkPair } from '../../memory-link.ts'
 import { helloOf } from './tabs.ts'
 
 interface Member {

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { MemoryTxnLog } from '../../../src/storage/memory-txn-log.ts'
 import { heirElsewhere } from '../../../src/zab/leaving.ts'
+import { MemoryTxnLog } from '../../memory-txn-log.ts'
 import { linkAll, Tab, threeVoters } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
 

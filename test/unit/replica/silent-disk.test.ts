@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { MemoryTxnLog } from '../../../src/storage/memory-txn-log.ts'
+import { MemoryTxnLog } from '../../memory-txn-log.ts'
 import { Tab, threeVoters } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { TalkHost } from '../../../src/replica/talk-host.ts'
-import { memoryLinkPair } from '../../../src/transport/memory-link.ts'
+import { memoryLinkPair } from '../../memory-link.ts'
 import { VirtualTime } from '../replica/virtual-time.ts'
 import { messages, Page, type Tab, World } from './world.ts'
 

@@ -6,8 +6,8 @@ import { Talker } from '../../../src/keeper/talker.ts'
 import { TalkHost } from '../../../src/replica/talk-host.ts'
 import type { Talk } from '../../../src/talk/talk.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
-import { memoryLinkPair } from '../../../src/transport/memory-link.ts'
 import type { IntroducingLink } from '../../../src/transport/peer-link.ts'
+import { memoryLinkPair } from '../../memory-link.ts'
 import { VirtualTime } from '../replica/virtual-time.ts'
 
 export interface Heard {
@@ -149,7 +149,8 @@ export class World {
 
   #end(peer: Tab, talk: ByteChannel | null): IntroducingLink {
     const id = ++this.#links as LinkId
-    return { id, peer: peer.id, about: { incarnation: 1, browser: '', format: 1 }, talk, onclose: null } as never
+    const further = talk === null ? {} : { talk }
+    return { id, peer: peer.id, about: { incarnation: 1, browser: '', format: 1 }, further, onclose: null } as never
   }
 
   /**

@@ -4,9 +4,9 @@ import type { EnsembleId, LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import type { LinkBinding } from '../../../src/base/link.ts'
 import { encodeGreeting, type Greeting } from '../../../src/transport/hello.ts'
 import { type LinkSecret, linkProof, PROOF_BYTES, proves } from '../../../src/transport/link-proof.ts'
-import { memoryLinkPair } from '../../../src/transport/memory-link.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { Hello } from '../../../src/transport/peer-link.ts'
+import { memoryLinkPair } from '../../memory-link.ts'
 
 const hello = (replica: number): Hello => ({
   ensemble: 'a'.repeat(32) as EnsembleId,

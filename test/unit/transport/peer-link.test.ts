@@ -7,11 +7,11 @@ import { makeZxid } from '../../../src/base/zxid.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { encodeMessage } from '../../../src/transport/codec.ts'
 import { encodeGreeting } from '../../../src/transport/hello.ts'
-import { memoryLinkPair } from '../../../src/transport/memory-link.ts'
 import { openPeerLink, type PeerLinkOptions } from '../../../src/transport/open-peer-link.ts'
 import type { Hello, PeerLink } from '../../../src/transport/peer-link.ts'
 import { type Port, portByteChannel } from '../../../src/transport/port-byte-channel.ts'
 import type { Message } from '../../../src/zab/messages.ts'
+import { memoryLinkPair } from '../../memory-link.ts'
 
 const hello = (replica: number, more: Partial<Hello> = {}): Hello => ({
   ensemble: 'a'.repeat(32) as EnsembleId,

@@ -4,10 +4,10 @@ import type { EnsembleId, LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import { LIMITS } from '../../../src/base/limits.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
-import { memoryLinkPair } from '../../../src/transport/memory-link.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { Hello, IntroducingLink } from '../../../src/transport/peer-link.ts'
 import type { Message } from '../../../src/zab/messages.ts'
+import { memoryLinkPair } from '../../memory-link.ts'
 
 const hello = (replica: number): Hello => ({
   ensemble: 'a'.repeat(32) as EnsembleId,
@@ -190,16 +190,16 @@ describe('two channels', () => {
       const files = memoryLinkPair()
       const opening = [0, 1].map((i) => {
         const { control, bulk } = connection.ends[i] as (typeof connection.ends)[number]
-        const more = i === 0 || bothKeep ? { files: files[i] as ByteChannel } : {}
-        return openPeerLink(control, hello(i + 1), { linkId: 1 as LinkId, bulk, ...more })
+        const further = i === 0 || bothKeep ? { files: files[i] as ByteChannel } : {}
+        return openPeerLink(control, hello(i + 1), { linkId: 1 as LinkId, bulk, further })
       })
       while (connection.move('control')) await Promise.resolve()
       const links = await Promise.all(opening)
-      expect(links.map((link) => link.files !== null)).toEqual([bothKeep, bothKeep])
+      expect(links.map((link) => link.further.files !== undefined)).toEqual([bothKeep, bothKeep])
       if (!bothKeep) continue
-      links[0]?.files?.send(new Uint8Array([7]))
+      links[0]?.further.files?.send(new Uint8Array([7]))
       const received = new Promise((resolve) => {
-        if (links[1]?.files) links[1].files.onframe = resolve
+        if (links[1]?.further.files) links[1].further.files.onframe = resolve
       })
       expect(await received).toEqual(new Uint8Array([7]))
     }
@@ -210,19 +210,23 @@ describe('two channels', () => {
     const files = memoryLinkPair()
     const [opening, other] = [0, 1].map((i) => {
       const { control, bulk } = connection.ends[i] as (typeof connection.ends)[number]
-      return openPeerLink(control, hello(i + 1), { linkId: 1 as LinkId, bulk, files: files[i] as ByteChannel })
+      return openPeerLink(control, hello(i + 1), {
+        linkId: 1 as LinkId,
+        bulk,
+        further: { files: files[i] as ByteChannel },
+      })
     }) as [Promise<IntroducingLink>, Promise<IntroducingLink>]
     // Both hellos, and the first side is accepted. What accepts the second one is delayed.
     for (let i = 0; i < 3; i++) connection.move('control')
     const a = await opening
-    a.files?.send(new Uint8Array([7]))
-    a.files?.send(new Uint8Array([8]))
+    a.further.files?.send(new Uint8Array([7]))
+    a.further.files?.send(new Uint8Array([8]))
     a.sendStream([chunk(1, 10)])
     await Promise.resolve()
     for (const deliver of connection.waiting.bulk.splice(0)) deliver()
     const frames: number[] = []
     const received = other.then((b) => {
-      if (b.files) b.files.onframe = ([byte = 0]) => frames.push(byte)
+      if (b.further.files) b.further.files.onframe = ([byte = 0]) => frames.push(byte)
       return receivedBy(b)
     })
     while (connection.move('control'));

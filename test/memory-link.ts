@@ -1,5 +1,5 @@
-import { LIMITS } from '../base/limits.ts'
-import type { ByteChannel } from './byte-channel.ts'
+import { LIMITS } from '../src/base/limits.ts'
+import type { ByteChannel } from '../src/transport/byte-channel.ts'
 
 export interface MemoryLinkOptions {
   readonly frameBytesMax?: number

@@ -1,12 +1,12 @@
-import { assert, unreachable } from '../base/assert.ts'
-import { KeeperError } from '../base/errors.ts'
-import type { EnsembleId, ReplicaId } from '../base/ids.ts'
-import { follows, ZXID_NONE, type Zxid } from '../base/zxid.ts'
-import type { PeerProgress } from '../zab/durable-progress.ts'
-import { type Entry, entryBytes } from '../zab/entry.ts'
-import type { DurableChange } from '../zab/facts.ts'
-import type { CopiedTree } from './copies.ts'
-import { committedOf, type Recovered, type TxnLog } from './txn-log.ts'
+import { assert, unreachable } from '../src/base/assert.ts'
+import { KeeperError } from '../src/base/errors.ts'
+import type { EnsembleId, ReplicaId } from '../src/base/ids.ts'
+import { follows, ZXID_NONE, type Zxid } from '../src/base/zxid.ts'
+import type { CopiedTree } from '../src/storage/copies.ts'
+import { committedOf, type Recovered, type TxnLog } from '../src/storage/txn-log.ts'
+import type { PeerProgress } from '../src/zab/durable-progress.ts'
+import { type Entry, entryBytes } from '../src/zab/entry.ts'
+import type { DurableChange } from '../src/zab/facts.ts'
 
 /** Plays the disk of a MemoryTxnLog. It outlives the log, so that a later one can open on it. */
 export class MemoryDisk {
