@@ -4,7 +4,7 @@
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
-import { type OutputChunk, rolldown } from 'rolldown'
+import { type OutputChunk, type Plugin, rolldown } from 'rolldown'
 import { slimPeer } from './slim-peer.ts'
 import { NO_HINTS, TARGET, workerTexts } from './worker-texts.ts'
 
@@ -25,36 +25,49 @@ const PARTS = [
   { name: 'shared worker', worker: 'exchange', limit: 1 },
 ]
 
-/** Code that several chunks need becomes one chunk, and not one for each combination of them. */
-const SPLITTING = {
+/**
+ * Code that the entry and later chunks need becomes one chunk, and not one for each combination of
+ * them, as in scripts/bundle.ts. `needed`: the modules that the entry imports at once.
+ */
+const splitting = (needed: ReadonlySet<string>) => ({
   includeDependenciesRecursively: false,
   groups: [
     // Queues and channels need it, and a keeper does not.
     { name: 'values', test: /devalue|value-text/, priority: 1 },
     // Pages need it after they have opened a keeper, or to open one without a replica.
     { name: 'webrtc', test: /rtc-connection|slim-peer|peer-parts/, priority: 1 },
-    { name: 'shared', minShareCount: 2 },
+    { name: 'shared', test: (id: string) => needed.has(id), minShareCount: 2 },
   ],
-}
+})
 
 /** `without`: these modules are left out, so the code would not run. */
 async function chunksOf(code = '', worker = '', without?: RegExp): Promise<readonly OutputChunk[]> {
   const path = join(top, worker === '' ? 'entry.ts' : `workers/${worker}.ts`)
-  const entry = {
+  const needed = new Set([path])
+  const entry: Plugin = {
     name: 'entry',
     load: (id: string) => (id === path && code !== '' ? code : without?.test(id) ? 'export {}' : null),
     resolveId: (id: string) => (id === path ? path : null),
+    buildEnd() {
+      for (const id of needed) for (const next of this.getModuleInfo(id)?.importedIds ?? []) needed.add(next)
+    },
   }
   const bundle = await rolldown({
     cwd: top,
     input: path,
     platform: 'browser',
     transform: TARGET,
+    preserveEntrySignatures: 'allow-extension',
     shimMissingExports: without !== undefined,
     ...(without === undefined ? {} : { logLevel: 'silent' as const }),
     plugins: [entry, slimPeer(), workerTexts()],
   })
-  const { output } = await bundle.generate({ format: 'es', minify: true, comments: NO_HINTS, codeSplitting: SPLITTING })
+  const { output } = await bundle.generate({
+    format: 'es',
+    minify: true,
+    comments: NO_HINTS,
+    codeSplitting: splitting(needed),
+  })
   await bundle.close()
   return output.filter((one) => one.type === 'chunk')
 }

@@ -1,3 +1,4 @@
+export { filesBehind } from '../files/port.ts'
 export { openRelayedConnection, openRtcConnection } from '../mesh/rtc-connection.ts'
 export { keepName, nameDevices, withDevices } from './device-names.ts'
 export { forget } from './forget.ts'

@@ -132,8 +132,9 @@ export class ReopeningTab implements Backend {
   }
 
   readonly files: FileKeeper = {
-    keep: (content, owner, options) => this.#lasting((tab) => tab.files.keep(content, owner, options)),
-    open: (ref, options) => this.#lasting((tab) => tab.files.open(ref, options)),
+    keep: (content, owner, options) =>
+      this.#lasting(async (tab) => (await tab.openFiles()).keep(content, owner, options)),
+    open: (ref, options) => this.#lasting(async (tab) => (await tab.openFiles()).open(ref, options)),
   }
 
   holdSession(id: string, timeout: number): Promise<void> {

@@ -188,8 +188,8 @@ export class Tab implements Backend {
     return this.#host.replica
   }
 
-  get files(): FileKeeper {
-    return this.#host.files
+  openFiles(): Promise<FileKeeper> {
+    return this.#host.files()
   }
 
   /**

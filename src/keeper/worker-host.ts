@@ -3,10 +3,11 @@ import { BUILD } from '../base/build.ts'
 import { abortedBySignal, KeeperError } from '../base/errors.ts'
 import { Lifetime } from '../base/lifetime.ts'
 import type { FileKeeper } from '../files/api.ts'
-import { filesBehind } from '../files/port.ts'
+import type { filesBehind } from '../files/port.ts'
 import type { Answering, Reply } from '../replica/reply.ts'
 import type { ReplicaService, Started, StartOptions, WaitNotice, WorkerEvent } from '../replica/service-api.ts'
 import type { KeeperEvents } from './api.ts'
+import { laterCode } from './load-later-code.ts'
 import { suspendsWorkers } from './page-leaving.ts'
 import { sessionsOfOthers } from './session-marks.ts'
 import { reportWait, SCRIPT_ADVICE, type WaitReason } from './start-wait.ts'
@@ -129,7 +130,8 @@ export class WorkerHost {
   }
 
   /** The files of this browser. */
-  get files(): FileKeeper {
+  async files(): Promise<FileKeeper> {
+    const { filesBehind } = await laterCode()
     if (this.#files !== null) return this.#files
     const { port1, port2 } = new MessageChannel()
     const files = filesBehind(port1)

@@ -139,7 +139,7 @@ function interruptedPage(open: (attempt: number) => Promise<Tab>) {
 
 test('when the browser has closed the database, another replica starts as soon as the browser allows it, and a file that was being stored is stored there', async () => {
   const next = visit('next', Promise.resolve())
-  Object.assign(next.tab, { files: { keep: async () => 'kept' } })
+  Object.assign(next.tab, { openFiles: async () => ({ keep: async () => 'kept' }) })
   const page = interruptedPage(async (attempt) => {
     if (attempt < 3) throw new KeeperError('StorageFailed', 'not yet')
     return next.tab
@@ -148,7 +148,7 @@ test('when the browser has closed the database, another replica starts as soon a
   const storing = new Promise((_, reject) => {
     fail = reject
   })
-  Object.assign(page.first.tab, { files: { keep: () => storing } })
+  Object.assign(page.first.tab, { openFiles: async () => ({ keep: () => storing }) })
   const kept = page.backing.files.keep(new Blob(), 'owner')
   await settled()
   page.interrupt()
