@@ -1,5 +1,5 @@
 import type { CDPSession, Page } from 'puppeteer-core'
-import { type Puppet, Puppets } from '../test/browser/puppets.ts'
+import { AWAKE, type Puppet, Puppets } from '../test/browser/puppets.ts'
 import { serve } from '../test/browser/serve.ts'
 import { SETTLED_AFTER } from './workload.ts'
 
@@ -10,12 +10,6 @@ interface CpuProfile {
   readonly timeDeltas: readonly number[]
 }
 
-/** Hidden pages work like visible ones, as in the other benches. */
-const AWAKE = [
-  '--disable-background-timer-throttling',
-  '--disable-backgrounding-occluded-windows',
-  '--disable-renderer-backgrounding',
-]
 const SAMPLE_EVERY_US = 200
 const SHOWN = 6
 
@@ -31,6 +25,7 @@ const TASKS = { kind: 'each', count: 64, warmUpMs: 500, measureMs: 3000 } as con
  */
 export async function benchProfile(): Promise<void> {
   const server = await serve()
+  // Hidden pages work like visible ones, as in the other benches.
   const puppets = new Puppets(server.origin, AWAKE)
   await puppets.start()
   try {

@@ -22,7 +22,6 @@ import {
   nodeOf,
   type Routed,
   type Stream,
-  VIEW,
 } from '../talk/messages.ts'
 import { Network } from '../talk/network.ts'
 import type { ByteChannel } from '../transport/byte-channel.ts'
@@ -62,9 +61,7 @@ export class TalkHost {
   readonly #pages = new Map<NodeId, Served>()
   /** Pages that wait, because they have sent too much. */
   readonly #held = new Set<NodeId>()
-  /** Neighbours that are hidden pages, or members that need values only for such pages. */
-  readonly #hidden = new Set<NodeId>()
-  /** For neighbours that are not hidden, and for those that are. */
+  /** For shared values that visible pages wait for, and for the others. */
   readonly #often: Pace<NodeId>
   readonly #seldom: Pace<NodeId>
   /** When each replica has last sent anything. Null: too long ago, so it counts as gone. */
@@ -89,7 +86,6 @@ export class TalkHost {
     this.#stop = platform.every?.(SECOND, () => {
       this.#network.ways.ticked(platform.now())
       this.#network.repeat()
-      this.#tellView()
       this.#missSilent()
       for (const [node, page] of this.#pages) {
         page.messages = 0
@@ -224,7 +220,6 @@ export class TalkHost {
       this.#links.remove(peer)
       this.#pages.delete(peer)
       this.#held.delete(peer)
-      this.#hidden.delete(peer)
       this.#heardAt.delete(peer)
       this.#patience.delete(peer)
       this.#network.linkClosed(peer)
@@ -237,13 +232,6 @@ export class TalkHost {
 
   #received(peer: NodeId, message: Uint8Array): void {
     const page = this.#pages.get(peer)
-    if (message[0] === VIEW) {
-      if (message[1] === 1) this.#hidden.add(peer)
-      else if (this.#hidden.delete(peer)) this.#network.ready.add(peer)
-      // For a page without a replica, other members learn it a moment later.
-      if (page?.isLimited === false) this.#tellView()
-      return
-    }
     const routed = isAnnouncement(message) ? null : decodeRouted(message)
     if (page !== undefined && !this.#check(peer, page, message, routed)) return
     if (routed === null) this.#network.announced(peer, message)
@@ -282,14 +270,6 @@ export class TalkHost {
     return true
   }
 
-  /** A replica that passes nothing on to other members needs no more than its pages do. */
-  #tellView(): void {
-    const members = [...this.#heardAt.keys()]
-    const isHidden = [...this.#pages.keys()].every((page) => this.#hidden.has(page))
-    const view = Uint8Array.of(VIEW, isHidden && this.#network.ways.areLinked(members) ? 1 : 0)
-    for (const member of members) this.#network.push(member, this.#network.self, view)
-  }
-
   #hold(page: NodeId): void {
     this.#held.add(page)
     this.#links.get(page)?.hold?.(true)
@@ -302,8 +282,9 @@ export class TalkHost {
     this.#links.send({
       ready: network.ready,
       next: (peer) => {
-        const isHidden = this.#hidden.has(peer)
-        if (network.hasShown(peer)) (isHidden ? this.#seldom : this.#often).shows(peer)
+        const shownFor = network.shownFor(peer)
+        const isHidden = shownFor === 'hidden'
+        if (shownFor !== null) (isHidden ? this.#seldom : this.#often).shows(peer)
         if (network.hasNews(peer)) this.#often.shows(peer)
         return network.next(peer, isHidden ? isTimeForHidden : isTime, isTime)
       },

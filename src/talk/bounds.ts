@@ -43,7 +43,7 @@ export const SHARE_EVERY = 33
  * page's values never wait.
  */
 export const SHOW_EVERY = 30
-/** How often they are passed on to hidden pages, and to replicas that need them only for such. */
+/** How often they are passed on over a link behind which all pages that need them are hidden. */
 export const SHOW_HIDDEN_EVERY = 1000
 /** How long a page that is gone may take to say its last words. */
 export const GONE_AFTER = 250

@@ -33,6 +33,8 @@ export interface Announcement {
   /** Those that run a build without talk. */
   readonly deaf: readonly ReplicaId[]
   readonly streams: readonly Stream[]
+  /** The node is a page that is hidden, so shared values may wait on their way to it. */
+  readonly hidden: boolean
 }
 
 /**
@@ -70,11 +72,6 @@ export interface Routed {
 const ANNOUNCEMENT = 1
 const ROUTED = 2
 const REFUSAL = 3
-/**
- * The type of a message in which a page tells its replica whether it is hidden (1) or not (0). A
- * replica says the same to its neighbours if all of its pages are, and if it passes nothing on.
- */
-export const VIEW = 4
 const HOPS_AT = 1
 const KIND_AT = 2
 const STREAM_AT = 19
@@ -91,12 +88,13 @@ export function decodeRefusal(bytes: Uint8Array): number | null {
   return reader.byte() === REFUSAL ? reader.uint() : null
 }
 
-export function encodeAnnouncement({ node, life, version, session, links, deaf, streams }: Announcement): Uint8Array {
+export function encodeAnnouncement(announcement: Announcement): Uint8Array {
+  const { node, life, version, session, links, deaf, streams, hidden } = announcement
   const writer = new Writer().byte(ANNOUNCEMENT).long(node).long(life).int(version).bigLong(session)
   const id = (to: Writer, one: number): unknown => to.long(one)
   writer.vector(links, id).vector(deaf, id)
   writer.vector(streams, (to, one) => to.int(one.id).string(one.channel).bool(one.ended))
-  return writer.finish()
+  return writer.bool(hidden).finish()
 }
 
 /** `bytes`: see `isAnnouncement`. Throws DecodeError. Later builds may add fields at the end. */
@@ -107,7 +105,7 @@ export function decodeAnnouncement(bytes: Uint8Array): Announcement {
   const links = list(reader, () => reader.long() as NodeId)
   const deaf = list(reader, () => reader.long() as ReplicaId)
   const streams = list(reader, () => ({ id: reader.uint(), channel: reader.text(), ended: reader.bool() }))
-  return { node, life, version, session, links, deaf, streams }
+  return { node, life, version, session, links, deaf, streams, hidden: reader.bool() }
 }
 
 function list<T>(reader: Reader, read: () => T): T[] {

@@ -76,13 +76,15 @@ export class Network {
     return this.#links.get(peer)?.hasNews === true
   }
 
-  /** Do shared values wait for this neighbour? */
-  hasShown(peer: NodeId): boolean {
-    return this.#links.get(peer)?.hasShown === true
+  /** For which pages do shared values wait on the link to this neighbour? Null: none wait. */
+  shownFor(peer: NodeId): 'visible' | 'hidden' | null {
+    const link = this.#links.get(peer)
+    if (link?.hasShown !== true) return null
+    return link.isWatched ? 'visible' : 'hidden'
   }
 
-  /** Tells all nodes which links and channels this one has. */
-  announce(streams: readonly Stream[] = []): void {
+  /** Tells all nodes which links and channels this one has, and whether it is a hidden page. */
+  announce(streams: readonly Stream[] = [], hidden = false): void {
     const own = {
       node: this.self,
       life: this.#life,
@@ -91,6 +93,7 @@ export class Network {
       links: [...this.#links.keys()].filter((peer) => !this.#silent.has(peer)),
       deaf: [...this.#deaf],
       streams,
+      hidden,
     }
     this.ways.learn(own)
     this.#tell(this.self, encodeAnnouncement(own), this.self)
@@ -104,9 +107,19 @@ export class Network {
   /** Returns the announcement, and passes it on, if it is new. Throws DecodeError. */
   announced(peer: NodeId, bytes: Uint8Array): Announcement | null {
     const news = decodeAnnouncement(bytes)
+    const wasHidden = this.ways.of(news.node)?.hidden === true
     if (news.node === this.self || !this.ways.learn(news)) return null
     this.#tell(news.node, bytes.slice(), peer)
+    if (wasHidden && !news.hidden) this.#hurry()
     return news
+  }
+
+  /** A page has become visible. The values that it is to see may wait on any link. */
+  #hurry(): void {
+    for (const [peer, link] of this.#links) {
+      link.watched()
+      this.ready.add(peer)
+    }
   }
 
   #tell(node: NodeId, bytes: Uint8Array, from: NodeId): void {
@@ -122,14 +135,18 @@ export class Network {
    * this may change. Returns false if the sender should wait, because all links that take the
    * message have much of it.
    */
-  relay(peer: NodeId, { from, to, stream }: Routed, bytes: Uint8Array): boolean {
+  relay(peer: NodeId, { kind, from, to, stream }: Routed, bytes: Uint8Array): boolean {
     if (hopsOf(bytes) >= HOPS_MAX) return true
     const channel = this.ways.streamOf(from, stream)?.channel ?? ''
-    const all = to === 0 ? this.ways.toAll(from, channel) : [this.ways.toOne(from, to)]
+    const onward = to === 0 ? this.ways.toAll(from, channel) : null
+    const all = onward === null ? [this.ways.toOne(from, to as NodeId)] : [...onward.keys()]
     const ways = all.filter((way) => way !== null && way !== peer) as NodeId[]
     if (ways.length === 0) return true
     const own = passedOn(bytes)
-    for (const way of ways) this.push(way, from, own)
+    for (const way of ways) {
+      this.push(way, from, own)
+      if (kind === 'share' && onward?.get(way) !== false) this.#links.get(way)?.watched()
+    }
     return ways.some((way) => this.hasRoom(way, from))
   }
 

@@ -11,7 +11,6 @@ import {
   nodeOf,
   type Routed,
   type Stream,
-  VIEW,
 } from './messages.ts'
 import { Network } from './network.ts'
 import type { OtherStream } from './other-stream.ts'
@@ -41,6 +40,7 @@ export class Talk {
   /** Streams that have ended. Replicas need them to pass on the last words. */
   #ended: { readonly stream: Stream; readonly at: number }[] = []
   #nextId: number
+  #isHidden = false
 
   /**
    * `life`: higher than at the last connection of this session. `deaf`: called with each replica of
@@ -80,9 +80,10 @@ export class Talk {
     this.#speaking.share(own, content)
   }
 
-  /** Tells the replica whether this page is hidden: if so, it gets shared values less often. */
+  /** Tells all nodes whether this page is hidden: if so, it gets shared values less often. */
   view(isHidden: boolean): void {
-    this.network.push(this.#replica, this.network.self, Uint8Array.of(VIEW, isHidden ? 1 : 0))
+    this.#isHidden = isHidden
+    this.#announce()
   }
 
   /** `to`: one page; null: all. Returns false if that page has left. */
@@ -200,6 +201,6 @@ export class Talk {
   #announce(): void {
     this.#ended = this.#ended.filter(({ at }) => this.time.now - at < ON_THE_WAY).slice(-ENDED_MAX)
     const open = [...this.#own.values()].map(({ id, channel }) => ({ id, channel, ended: false }))
-    this.network.announce([...open, ...this.#ended.map(({ stream }) => stream)])
+    this.network.announce([...open, ...this.#ended.map(({ stream }) => stream)], this.#isHidden)
   }
 }

@@ -22,6 +22,8 @@ export class Turns {
   readonly #queues = new Map<NodeId, Queue>()
   /** Shared values by sender and stream. */
   readonly #shown = new Map<NodeId, Map<number, Uint8Array>>()
+  /** A visible page waits for one of the shared values. */
+  #isWatched = false
 
   announce(node: NodeId, announcement: Uint8Array): void {
     this.#announcements.delete(node)
@@ -33,7 +35,7 @@ export class Turns {
     const stream = streamShown(message)
     const shown = this.#shown.get(sender)
     if (stream === null) {
-      this.#shown.delete(sender)
+      this.#forgetShown(sender)
       for (const value of shown?.values() ?? []) this.#push(sender, value)
     } else if (shown === undefined) {
       this.#shown.set(sender, new Map([[stream, message]]))
@@ -57,6 +59,11 @@ export class Turns {
     return true
   }
 
+  #forgetShown(sender: NodeId): void {
+    this.#shown.delete(sender)
+    this.#isWatched &&= this.hasShown
+  }
+
   bytesOf(sender: NodeId): number {
     return this.#queues.get(sender)?.bytes ?? 0
   }
@@ -64,6 +71,16 @@ export class Turns {
   /** Do shared values wait? */
   get hasShown(): boolean {
     return this.#shown.size > 0
+  }
+
+  /** Does a visible page wait for one of them? */
+  get isWatched(): boolean {
+    return this.#isWatched
+  }
+
+  /** A visible page waits for the shared values that are here now. */
+  watched(): void {
+    this.#isWatched = this.hasShown
   }
 
   /** Do announcements wait? */
@@ -100,7 +117,7 @@ export class Turns {
     for (const [sender, values] of withShown ? this.#shown : []) {
       for (const [stream, value] of values) {
         values.delete(stream)
-        if (values.size === 0) this.#shown.delete(sender)
+        if (values.size === 0) this.#forgetShown(sender)
         return value
       }
     }

@@ -8,6 +8,9 @@ interface Known {
   lostAt: number | null
 }
 
+/** Neighbours, and for each: is a page behind it that is visible and has the channel open? */
+type Onward = ReadonlyMap<NodeId, boolean>
+
 const NONE: readonly NodeId[] = []
 
 /**
@@ -20,7 +23,7 @@ export class Ways {
   readonly #known = new Map<NodeId, Known>()
   /** For each sender, the node before each other one on the way to it. */
   readonly #trees = new Map<NodeId, ReadonlyMap<NodeId, NodeId>>()
-  readonly #toAll = new Map<string, readonly NodeId[]>()
+  readonly #toAll = new Map<string, Onward>()
 
   constructor(self: NodeId) {
     this.#self = self
@@ -62,19 +65,17 @@ export class Ways {
   }
 
   /** The neighbours to which this node passes on what `from` says in a channel. */
-  toAll(from: NodeId, channel: string): readonly NodeId[] {
+  toAll(from: NodeId, channel: string): Onward {
     const key = `${from} ${channel}`
-    let ways = this.#toAll.get(key)
-    if (ways === undefined) {
-      const next = new Set<NodeId>()
-      for (const { node, streams } of this.announcements) {
-        if (!streams.some((one) => one.channel === channel && !one.ended)) continue
-        const neighbour = this.toOne(from, node)
-        if (neighbour !== null) next.add(neighbour)
-      }
-      ways = [...next]
-      this.#toAll.set(key, ways)
+    const known = this.#toAll.get(key)
+    if (known !== undefined) return known
+    const ways = new Map<NodeId, boolean>()
+    for (const { node, streams, hidden } of this.announcements) {
+      if (!streams.some((one) => one.channel === channel && !one.ended)) continue
+      const neighbour = this.toOne(from, node)
+      if (neighbour !== null) ways.set(neighbour, !hidden || ways.get(neighbour) === true)
     }
+    this.#toAll.set(key, ways)
     return ways
   }
 
@@ -87,14 +88,6 @@ export class Ways {
       at = before
     }
     return null
-  }
-
-  /**
-   * Are all of these neighbours linked to each other? Then no shortest way between others leads
-   * over this node, so it passes nothing on.
-   */
-  areLinked(neighbours: readonly NodeId[]): boolean {
-    return neighbours.every((one) => neighbours.every((other) => other === one || this.#announced(one, other)))
   }
 
   /** Forgets nodes that have long been away. */

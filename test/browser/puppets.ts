@@ -32,7 +32,14 @@ export interface Puppet {
   crash(): Promise<void>
 }
 
-/** A browser with one profile, without the flags that keep hidden pages awake. */
+/** With these arguments hidden pages have the timers and the priority of visible ones. */
+export const AWAKE: readonly string[] = [
+  '--disable-background-timer-throttling',
+  '--disable-backgrounding-occluded-windows',
+  '--disable-renderer-backgrounding',
+]
+
+/** A browser with one profile. Its hidden pages are slowed down, unless it is given AWAKE. */
 export class Puppets {
   /** The test server's. */
   readonly origin: string
@@ -62,11 +69,8 @@ export class Puppets {
       headless: true,
       // There is no spare renderer, so a new renderer belongs to the new tab.
       args: [...chromiumArgs('SpareRendererForSitePerProcess'), ...this.#args],
-      ignoreDefaultArgs: [
-        '--disable-background-timer-throttling',
-        '--disable-backgrounding-occluded-windows',
-        '--disable-renderer-backgrounding',
-      ],
+      // Puppeteer takes these out of `args`, too.
+      ignoreDefaultArgs: AWAKE.filter((flag) => !this.#args.includes(flag)),
     })
   }
 

@@ -1,63 +1,77 @@
 import { SignalServer } from '../../src/node/signal-server.ts'
 import { expect, test } from './fixtures.ts'
-import { inspectPuppet, openKeeper, type Puppet, Puppets } from './puppets.ts'
+import { AWAKE, inspectPuppet, openKeeper, type Puppet, Puppets } from './puppets.ts'
 
 const BROWSERS = 3
 const TABS = 30
 const CURSORS = 5
 const VOTERS = 5
-/** How often both measurements take turns, and how long each of them lasts. */
-const ROUNDS = 4
+/** How often the measurements take turns, and how long each of them lasts. */
+const ROUNDS = 6
 const MEASURED_MS = 5000
-/** Hidden pages move their cursors, too: of each browser only one page is visible. */
-const AWAKE = [
-  '--disable-background-timer-throttling',
-  '--disable-backgrounding-occluded-windows',
-  '--disable-renderer-backgrounding',
-]
+/**
+ * The pauses between writes, in milliseconds. After the first one a write has reached all tabs.
+ * With the second one, the writes alone keep two cores busy.
+ */
+const PAUSES = [200, 20] as const
+
+type Cursors = ReturnType<typeof window.keeper.channel<never, { x: number; y: number }>>
 
 /** Opens the channel in which the cursors move, and reads them all at each change. */
 const watchCursors = ({ page }: Puppet) =>
   page.evaluate(() => {
     const cursors = window.keeper.channel<never, { x: number; y: number }>('cursors')
+    const seen = { cursors, shown: 0, changes: 0 }
     cursors.addEventListener('change', () => {
-      document.title = String(cursors.others.filter(({ data }) => data !== undefined).length)
+      seen.shown = cursors.others.filter(({ data }) => data !== undefined).length
+      seen.changes += 1
     })
-    window.kept = cursors
+    window.kept = seen
+  })
+
+const seenBy = ({ page }: Puppet) =>
+  page.evaluate(() => {
+    const { cursors, shown, changes } = window.kept as { cursors: Cursors; shown: number; changes: number }
+    return { pages: cursors.others.length + 1, shown, changes }
   })
 
 /** Moves this page's cursor 60 times a second for a while. */
 const moveCursor = ({ page }: Puppet) =>
   page.evaluate(async (ms) => {
-    const cursors = window.kept as ReturnType<typeof window.keeper.channel<never, { x: number; y: number }>>
+    const { cursors } = window.kept as { cursors: Cursors }
     for (const end = performance.now() + ms; performance.now() < end; ) {
       cursors.share({ x: Math.random(), y: Math.random() })
       await new Promise((resolve) => setTimeout(resolve, 1000 / 60))
     }
   }, MEASURED_MS)
 
-/** How long writes take for a while, one every 20 ms, in milliseconds. */
-const timeWrites = ({ page }: Puppet) =>
-  page.evaluate(async (ms) => {
-    const times: number[] = []
-    for (const end = performance.now() + ms; performance.now() < end; ) {
-      const began = performance.now()
-      await window.keeper.setData('/written', 'x')
-      times.push(performance.now() - began)
-      await new Promise((resolve) => setTimeout(resolve, 20))
-    }
-    return times
-  }, MEASURED_MS)
+/** How long writes take for a while, with this pause after each, in milliseconds. */
+const timeWrites = ({ page }: Puppet, pause: number) =>
+  page.evaluate(
+    async (ms, between) => {
+      const times: number[] = []
+      for (const end = performance.now() + ms; performance.now() < end; ) {
+        const began = performance.now()
+        await window.keeper.setData('/written', 'x')
+        times.push(performance.now() - began)
+        await new Promise((resolve) => setTimeout(resolve, between))
+      }
+      return times
+    },
+    MEASURED_MS,
+    pause,
+  )
 
 const middle = (times: readonly number[]): number => [...times].sort((a, b) => a - b)[times.length >> 1] ?? Number.NaN
 
 test('thirty tabs in three browsers, five of them with a moving cursor: writes go on, and no election begins @slow', async ({
   server,
 }) => {
-  test.setTimeout(420_000)
+  test.setTimeout(600_000)
   const signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
   const signaling = [`ws://127.0.0.1:${signal.address.port}/`]
   const options = { voters: VOTERS, signaling, secret: 'a few cursors' } as const
+  // Hidden pages move their cursors, too: of each browser only one page is visible.
   const browsers = Array.from({ length: BROWSERS }, () => new Puppets(server.origin, AWAKE))
   try {
     const tabs: Puppet[] = []
@@ -70,7 +84,7 @@ test('thirty tabs in three browsers, five of them with a moving cursor: writes g
     const [writer, ...others] = tabs as [Puppet, ...Puppet[]]
     await writer.page.evaluate(() => window.keeper.create('/written').then(() => undefined))
     for (const tab of tabs) await watchCursors(tab)
-    const heard = async () => (await writer.page.evaluate(() => (window.kept as { others: [] }).others.length)) + 1
+    const heard = async () => (await seenBy(writer)).pages
     await expect.poll(heard, { timeout: 60_000 }).toBe(TABS)
     const voters = async () => (await inspectPuppet(writer)).voters.length
     await expect.poll(voters, { timeout: 60_000 }).toBe(VOTERS)
@@ -81,22 +95,26 @@ test('thirty tabs in three browsers, five of them with a moving cursor: writes g
         return [leader, epoch.current]
       })
     const before = await ruledBy()
-    const [alone, among]: [number[], number[]] = [[], []]
-    for (let round = 0; round < ROUNDS; round++) {
-      alone.push(...(await timeWrites(writer)))
-      const moving = others.slice(0, CURSORS).map(moveCursor)
-      among.push(...(await timeWrites(writer)))
-      await Promise.all(moving)
+    for (const pause of PAUSES) {
+      const [alone, among]: [number[], number[]] = [[], []]
+      for (let round = 0; round < ROUNDS; round++) {
+        alone.push(...(await timeWrites(writer, pause)))
+        const moving = others.slice(0, CURSORS).map(moveCursor)
+        among.push(...(await timeWrites(writer, pause)))
+        await Promise.all(moving)
+      }
+      const ratio = middle(among) / middle(alone)
+      console.log(
+        `with pauses of ${pause} ms a write takes ${middle(alone).toFixed(1)} ms, and ${middle(among).toFixed(1)} ms while ${CURSORS} cursors move: ${ratio.toFixed(2)} times as long`,
+      )
+      // The aim is 1.5. This only finds writes that wait for messages.
+      expect(ratio).toBeLessThan(4)
     }
-    const shown = await writer.page.title()
-    const ratio = middle(among) / middle(alone)
-    console.log(
-      `a write takes ${middle(alone).toFixed(1)} ms, and ${middle(among).toFixed(1)} ms while ${CURSORS} cursors move: ${ratio.toFixed(2)} times as long`,
-    )
-    expect(shown).toBe(String(CURSORS))
+    expect((await seenBy(writer)).shown).toBe(CURSORS)
+    // The last tab is visible. Cursors whose timers were slowed down would move once a second.
+    const { changes } = await seenBy(others.at(-1) as Puppet)
+    expect(changes / ((PAUSES.length * ROUNDS * MEASURED_MS) / 1000)).toBeGreaterThan(8)
     expect(await ruledBy()).toEqual(before)
-    // The aim is 1.5. This only finds writes that wait for messages.
-    expect(ratio).toBeLessThan(4)
   } finally {
     for (const browser of browsers) await browser.end()
     await signal.close()

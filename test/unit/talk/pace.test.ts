@@ -84,6 +84,27 @@ describe('shared values of several pages', () => {
     expect(shown(here.others)).toEqual(Array(CURSORS).fill(100))
   })
 
+  it('wake a row of members as seldom while all their pages are hidden, and hurry when the last one is shown', async () => {
+    const { world, viewer, move } = cursors()
+    const row = [new Tab(world, 97), new Tab(world, 98), new Tab(world, 99)] as const
+    const [first, , last] = row
+    const channels = row.map((tab, at) => {
+      world.link(row[at - 1] ?? viewer, tab)
+      tab.page.view(true)
+      return tab.page.channel<unknown, number>()
+    })
+    await world.time.advance(2000)
+    const sent = vi.spyOn(viewer.links.get(first)?.ends[0] as ByteChannel, 'send')
+    await move(100)
+    expect(sent.mock.calls.length).toBeLessThan(8)
+    last.page.view(false)
+    await world.time.advance(300)
+    expect(shown(channels.at(-1)?.others ?? []).filter((value) => value === 100)).toHaveLength(CURSORS)
+    sent.mockClear()
+    await move(100)
+    expect(sent.mock.calls.length).toBeGreaterThan(20)
+  })
+
   it('do not hold up the goodbye of a replica that ends', async () => {
     const world = new World()
     const [ending, staying] = world.tabs(2) as [Tab, Tab]
