@@ -8,6 +8,7 @@ import { QUIET_MUTANTS } from './quiet-mutants.ts'
 import { RELAY_MUTANTS } from './relay-mutants.ts'
 import { RESTORED_MUTANTS } from './restored/restored-mutants.ts'
 import { SAFETY_MUTANTS } from './safety-mutants.ts'
+import { SCALE_MUTANTS } from './scale-mutants.ts'
 import { SERVICE_MUTANTS } from './service-mutants.ts'
 import { TASK_MUTANTS } from './tasks/task-mutants.ts'
 import { WITNESS_MUTANTS } from './witness/witness-mutants.ts'
@@ -34,6 +35,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SAFETY_MUTANTS,
   ...QUIET_MUTANTS,
   ...LATE_LEADER_MUTANTS,
+  ...SCALE_MUTANTS,
   ...WITNESS_MUTANTS,
   ...RESTORED_MUTANTS,
   {

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process'
-import { cpSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { applyEdits, type Mutant } from './mutant.ts'
@@ -41,19 +41,12 @@ function copyWith(mutant: Mutant): string {
   const dir = join(top, 'out/mutants', `${mutant.name}-${process.pid}`)
   rmSync(dir, { recursive: true, force: true })
   mkdirSync(join(dir, 'test'), { recursive: true })
-  cpSync(join(top, 'src'), join(dir, 'src'), { recursive: true })
-  cpSync(join(top, 'test/scenarios'), join(dir, 'test/scenarios'), { recursive: true })
-  cpSync(join(top, 'test/simulation'), join(dir, 'test/simulation'), { recursive: true })
-  if (mutant.harness === 'test') {
-    for (const more of [
-      'test/unit',
-      'test/conformance',
-      'test/standalone.ts',
-      'test/three-replicas.ts',
-      'tsconfig.base.json',
-    ])
-      cpSync(join(top, more), join(dir, more), { recursive: true })
-  }
+  const helpers = readdirSync(join(top, 'test'))
+    .filter((name) => name.endsWith('.ts'))
+    .map((name) => `test/${name}`)
+  const forTests = mutant.harness === 'test' ? ['test/unit', 'test/conformance', 'tsconfig.base.json'] : []
+  for (const part of ['src', 'test/scenarios', 'test/simulation', ...helpers, ...forTests])
+    cpSync(join(top, part), join(dir, part), { recursive: true })
   writeFileSync(join(dir, 'package.json'), '{ "type": "module" }\n')
   applyEdits(mutant, dir)
   return dir
@@ -159,6 +152,7 @@ async function test(mutant: Mutant): Promise<Verdict> {
   const { code, out } = await vitest(dir)
   rmSync(dir, { recursive: true, force: true })
   const by = /FAIL +\S+ > (.*)/.exec(out)?.[1]
+  if (code !== 0 && by === undefined) throw new Error(`mutant ${mutant.name} did not run:\n${out.slice(-2000)}`)
   const sound = code === 0 || (await vitest(top)).code === 0
   const seconds = (performance.now() - began) / 1000
   return { mutant, killed: code === 1 && by !== undefined && sound, took: 'one file of tests', seconds, by: by ?? '' }

@@ -1,0 +1,54 @@
+import type { Mutant } from './mutant.ts'
+
+const shownBy = (test: string, name: string, why: string, file: string, find: string, replace: string): Mutant => ({
+  name,
+  why,
+  harness: 'test',
+  budget: 1,
+  shownBy: test,
+  edits: [{ file: `src/${file}.ts`, find, replace }],
+})
+
+/** Mutants of the rules for large values, many queues and numbers that run out. */
+export const SCALE_MUTANTS: readonly Mutant[] = [
+  shownBy(
+    'replica/disk',
+    'log-not-cut-by-size',
+    'large values that are written often fill the disk, because only the number of entries counts',
+    'replica/disk',
+    '!(isLong || isLarge)',
+    '!isLong',
+  ),
+  shownBy(
+    'tree/prepare',
+    'sequence-turns-negative',
+    'after 2^31 children a sequential node sorts before all others, so a lock has two holders',
+    'tree/prepare-op',
+    "if (sequential && parent.creates < 0) throw new Refusal('QuotaExceeded')",
+    '',
+  ),
+  shownBy(
+    'tasks/buckets',
+    'earlier-leader-lacks-buckets',
+    'queues stay without buckets although a member of an earlier build, which expects all, may lead',
+    'tasks/dispatcher/dispatcher',
+    'const may = !this.#options.hasEarlierMembers()',
+    'const may = true',
+  ),
+  shownBy(
+    'tasks/buckets',
+    'earlier-page-lacks-buckets',
+    'a page of an earlier build never gets the bucket that its task needs',
+    'tasks/dispatcher/dispatcher',
+    'if (this.#completing.has(name)) return',
+    'if (name !== "") return',
+  ),
+  shownBy(
+    'tasks/buckets',
+    'all-queues-read-at-once',
+    'a new dispatcher holds up the leader until it has read all queues',
+    'tasks/dispatcher/loads',
+    'if (this.#running < this.#atOnce)',
+    'if (this.#atOnce > 0)',
+  ),
+]
