@@ -75,8 +75,10 @@ export const SERVICE_MUTANTS: readonly Mutant[] = [
   {
     name: 'close-forgets-what-is-on-its-way',
     why: 'the txn that ends a session does not name ephemerals that are proposed and not yet applied (ZOOKEEPER-1208)',
-    harness: 'tree',
-    budget: 3000,
+    // Replicas also delete the nodes that the txn does not name, so lives hardly ever show this.
+    harness: 'test',
+    budget: 1,
+    shownBy: 'tree/prepare',
     edits: [
       edit(
         'tree/prepare',
@@ -121,12 +123,12 @@ export const SERVICE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'sleeper-keeps-its-role',
-    // Everything that such a leader does afterwards needs a quorum, which no longer follows it. So
-    // lives would only show that it loses time.
-    why: 'a leader that slept answers the requests that waited as if nothing had happened',
+    // Such a follower still needs its leader for everything. So lives would only show that it loses
+    // time. For a leader that slept, see late-leader-mutants.ts.
+    why: 'a follower that slept reads the messages that waited as if nothing had happened',
     harness: 'scenario',
     budget: 1,
-    shownBy: 'frozen-leader',
+    shownBy: 'disloyal-learner',
     edits: [edit('zab/liveness', "  stepDown(peer, 'this replica slept', orders)", '')],
   },
   {
