@@ -144,6 +144,8 @@ async function bundle(input: Record<string, string>, plugins: readonly Plugin[],
         { name: 'base', test: (id) => id.endsWith(ERRORS), priority: 1 },
         // An application that only opens a keeper loads this when it first uses a queue, or never.
         { name: 'task-workers', test: (id) => taskWorkers.has(id) && !keeper.has(id) },
+        // Members and pages without a replica load these later, and each is too small for a file.
+        { name: 'ports', test: /src\/(mesh\/channel-pipe|files\/port)\.ts$/ },
         ...(shared === null ? [] : [{ name: shared, test: (id: string) => isShared(id, keeper) && later.has(id) }]),
       ],
     },

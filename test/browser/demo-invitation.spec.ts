@@ -30,20 +30,25 @@ test('a second browser joins by the invitation, both compute, the first closes, 
   const { name } = await stateOf(second)
 
   // A new picture leaves enough work for both.
+  const runOf = async (page: Page) => (await stateOf(page)).run
+  await expect.poll(() => runOf(first), { timeout: 30_000 }).not.toBeNull()
+  const before = await runOf(first)
   await first.evaluate(() => globalThis.tabkeeperDemo.start())
-  const { run } = await stateOf(first)
+  // Each page learns of the new picture by a watch, and shows the one before until then.
+  await expect.poll(() => runOf(first), { timeout: 30_000, intervals: [20] }).not.toBe(before)
+  const run = await runOf(first)
   const haveBothComputed = async () => {
     const makers = new Set((await stateOf(first)).makers.filter((maker) => maker !== null))
     return name !== null && makers.has(name) && makers.size > 1
   }
-  await expect.poll(haveBothComputed, { timeout: 60_000 }).toBe(true)
-  expect((await stateOf(second)).run).toBe((await stateOf(first)).run)
+  await expect.poll(haveBothComputed, { timeout: 60_000, intervals: [50] }).toBe(true)
+  await expect.poll(() => runOf(second), { intervals: [20] }).toBe(run)
   expect((await stateOf(first)).complete).toBe(false)
   await first.close()
 
   await expect.poll(async () => (await stateOf(second)).complete, { timeout: 60_000 }).toBe(true)
   const { makers } = await stateOf(second)
-  expect(run).not.toBeNull()
+  expect(await runOf(second)).toBe(run)
   expect(new Set(makers).size).toBeGreaterThan(1)
   expect(makers).toHaveLength(64)
   await elsewhere.close()
