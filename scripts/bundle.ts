@@ -82,6 +82,7 @@ execFileSync(process.execPath, [compiler, '-b', ...rooms], { cwd: top, stdio: 'i
 rmSync(lib, { recursive: true, force: true })
 mkdirSync(lib)
 const inside: string[] = []
+const written = new Set<string>()
 for (const [file, name] of Object.entries(WORKERS)) {
   const { code, map, moduleIds } = await bundleWorker(name)
   inside.push(...moduleIds)
@@ -94,6 +95,8 @@ const sourcesOf = (entries: Readonly<Record<string, { readonly source: string }>
 
 /** Several files that are loaded later need it, and it is too small for a file of its own. */
 const SMALL = 'src/base/witness-id.ts'
+/** Members and pages without a replica both load these later. They become one file. */
+const CONNECTIONS = /mesh\/(rtc-connection|channel-pipe)|files\/port|simple-peer|slim-peer|peer-parts/
 const isShared = (id: string, keeper: ReadonlySet<string>): boolean => keeper.has(id) || id.endsWith(SMALL)
 
 /**
@@ -105,6 +108,8 @@ const isShared = (id: string, keeper: ReadonlySet<string>): boolean => keeper.ha
  */
 async function bundle(input: Record<string, string>, plugins: readonly Plugin[], shared: string | null): Promise<void> {
   const [keeper, later, taskWorkers] = [new Set<string>(), new Set<string>(), new Set<string>()]
+  const isNode = 'node' in input
+  const isEntry = (id: string): boolean => Object.values(input).some((source) => id === join(top, source))
   const followImports: Plugin = {
     name: 'tabkeeper:follow-imports',
     buildEnd() {
@@ -137,21 +142,31 @@ async function bundle(input: Record<string, string>, plugins: readonly Plugin[],
     dir: lib,
     format: 'es',
     sourcemap: true,
-    chunkFileNames: '[name].js',
+    // Node and the page have some sources in common, and each has a file of its own for them.
+    chunkFileNames: isNode ? 'node-[name].js' : '[name].js',
     codeSplitting: {
       includeDependenciesRecursively: false,
       groups: [
         { name: 'base', test: (id) => id.endsWith(ERRORS), priority: 1 },
+        // Node gains nothing from code that is loaded later.
+        ...(isNode ? [{ name: 'code', test: (id: string) => !isEntry(id), priority: 1 }] : []),
         // An application that only opens a keeper loads this when it first uses a queue, or never.
         { name: 'task-workers', test: (id) => taskWorkers.has(id) && !keeper.has(id) },
-        // Members and pages without a replica load these later, and each is too small for a file.
-        { name: 'ports', test: /src\/(mesh\/channel-pipe|files\/port)\.ts$/ },
-        ...(shared === null ? [] : [{ name: shared, test: (id: string) => isShared(id, keeper) && later.has(id) }]),
+        ...(shared === null
+          ? []
+          : [
+              { name: shared, test: (id: string) => isShared(id, keeper) && later.has(id) },
+              { name: 'connections', test: CONNECTIONS },
+            ]),
       ],
     },
   })
   await made.close()
-  for (const one of output) if (one.type === 'chunk') inside.push(...one.moduleIds)
+  for (const one of output) {
+    if (written.has(one.fileName)) throw new Error(`Two bundles have written lib/${one.fileName}.`)
+    written.add(one.fileName)
+    if (one.type === 'chunk') inside.push(...one.moduleIds)
+  }
 }
 
 const errorsOfPage: Plugin = {
@@ -163,6 +178,7 @@ const errorsOfPage: Plugin = {
 const SHARED_WITH_PAGE: Readonly<Record<string, string>> = {
   '../index.ts': './index.js',
   '../tasks/queue/queue-code.ts': './queue-code.js',
+  '../keeper/talk-code.ts': './talk-code.js',
 }
 const modulesOfPage: Plugin = {
   name: 'tabkeeper:modules-of-page',

@@ -100,6 +100,23 @@ export const STORIES: Readonly<Record<string, Story>> = {
     equal(await pages[0].do((keeper) => keeper.counter('visits').get()), 10)
   },
 
+  async 'Tabs talk to each other'(play) {
+    const [one, two] = await play.pages(2)
+    const heard = two.do(
+      (keeper) =>
+        new Promise((resolve) => {
+          const room = keeper.channel<{ bytes: Uint8Array }, string>('room')
+          room.onmessage = ({ data }) => resolve([room.others[0]?.data, [...data.bytes]])
+        }),
+    )
+    await one.do((keeper) => {
+      const room = keeper.channel<{ bytes: Uint8Array }, string>('room')
+      room.share('typing')
+      room.addEventListener('join', () => room.postMessage({ bytes: Uint8Array.of(1, 2) }))
+    })
+    deepEqual(await heard, ['typing', [1, 2]])
+  },
+
   async 'A tab does the task of another, also in a Worker'(play) {
     const [one, two] = await play.pages(2)
     await two.do(async (keeper) => {
