@@ -31,6 +31,8 @@ const TILES_BEFORE_A_KILL = 8
 const BETWEEN_SESSIONS: readonly string[] = ['ConnectionLoss', 'SessionExpired', 'Closed']
 /** Milliseconds after which a killed member in a frame is replaced by a new one. */
 const REPLACED_AFTER = 2500
+/** Milliseconds for which "Kill the leader" waits until there is one. */
+const LEADER_WITHIN = 15_000
 
 /**
  * Runs the page that visitors see. `?frames=` says how many members it embeds (default 2, or none
@@ -69,6 +71,8 @@ export function runPage(): void {
   let settled = false
   /** Has this page had a session? */
   let begun = false
+  /** "Kill the leader" waits for a leader. */
+  let isKilling = false
   const handover = new Handover()
 
   const ownMember = new OwnMember('page', gossip, {
@@ -83,7 +87,6 @@ export function runPage(): void {
     },
     inspected(status) {
       view = status
-      story.seen(status)
       draw()
       const here = roster.members.map(({ replica }) => replica)
       if (ownMember.session !== null && handover.isDue(status, frames.replicas, here))
@@ -128,11 +131,10 @@ export function runPage(): void {
   function draw(): void {
     const { session } = ownMember
     const seen = session === null ? roster.latest : view
-    if (session === null && seen !== null) story.seen(seen)
+    if (seen !== null) story.seen(seen)
     ring.draw(seen, session?.replica ?? null)
     members.draw(seen, session, job.tiles)
-    const alone = roster.members.length < 2
-    leaderButton.disabled = alone || seen?.leader == null || !roster.has(seen.leader)
+    leaderButton.disabled = roster.members.length < 2 || isKilling
     for (const button of [runButton, inviteButton]) button.disabled = session === null
   }
 
@@ -158,8 +160,24 @@ export function runPage(): void {
     if (job.run === null || job.complete) {
       await job.reach(await start(), TILES_BEFORE_A_KILL)
     }
-    const leader = (view ?? roster.latest)?.leader
-    if (leader != null) kill(leader)
+    isKilling = true
+    draw()
+    try {
+      kill(await nextLeader())
+    } finally {
+      isKilling = false
+      draw()
+    }
+  }
+
+  /** The member that leads. During an election or a handover this waits for the next one. */
+  async function nextLeader(): Promise<number> {
+    for (const until = performance.now() + LEADER_WITHIN; performance.now() < until; ) {
+      const leader = (view ?? roster.latest)?.leader
+      if (leader != null && roster.has(leader)) return leader
+      await new Promise((resolve) => setTimeout(resolve, 50))
+    }
+    throw new Error('No member leads just now, so there is none to kill.')
   }
 
   function wasKilled(replica: number): void {
