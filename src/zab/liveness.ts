@@ -14,7 +14,7 @@ import { writeProgress } from './known-progress.ts'
 import { countingLearner } from './learner.ts'
 import { awaitGoodbye, takeOver } from './leaving.ts'
 import { isVoter } from './membership.ts'
-import { moveToLeader } from './parent.ts'
+import { asksRelay, moveToLeader } from './parent.ts'
 import { type Following, type Leading, mark, nextRandom, type Peer } from './peer.ts'
 import { hasQuorum, quorumConfig, quorumReached } from './quorum.ts'
 import { relayOnTick } from './relay.ts'
@@ -123,6 +123,9 @@ function relaxPatience(peer: Peer, role: Following | Leading): void {
 function followingOnTick(peer: Peer, role: Following, orders: Order[]): void {
   const { timing } = peer.options
   if (role.phase !== 'broadcast') {
+    // A relay answers at once, unless its page is frozen. The search has others to ask.
+    if (asksRelay(peer, role) && peer.now - role.progressAt > silenceLimit(peer))
+      return stepDown(peer, 'the relay does not answer', orders)
     if (peer.now - role.progressAt > timing.establish * peer.patience) {
       giveUpWaiting(peer, 'no synchronization in time', orders)
     }

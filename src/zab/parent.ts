@@ -156,6 +156,10 @@ export function continueSearch(peer: Peer, orders: Order[]): void {
   startFollowing(peer, search.leader, orders, true)
 }
 
+/** Does this observer wait for the first answer of a replica that the leader has named? */
+export const asksRelay = ({ search }: Peer, { phase, leader }: Following): boolean =>
+  phase === 'discovery' && search !== null && search.leader !== leader
+
 /** Looking: has this leader said that it has no room, while others are still to be asked? */
 export const searchesElsewhere = (peer: Peer, leader: ReplicaId): boolean => peer.search?.leader === leader
 

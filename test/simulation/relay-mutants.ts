@@ -35,6 +35,14 @@ export const RELAY_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'relay-frozen-is-waited-for',
+    why: 'an observer waits for a frozen relay as for a synchronization, and longer for each further one',
+    harness: 'scenario',
+    budget: 1,
+    shownBy: 'relay-frozen',
+    edits: [editIn('src/zab')('liveness', "return stepDown(peer, 'the relay does not answer', orders)", 'return')],
+  },
+  {
     name: 'relay-mixes-questions',
     why: 'a relay passes a sync on under a tag that its own clients may have, too',
     harness: 'scenario',
