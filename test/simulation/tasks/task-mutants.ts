@@ -109,16 +109,16 @@ export const TASK_MUTANTS: readonly Mutant[] = [
     400,
     edit('dispatcher/choose-worker', '&& !isUnfit(demand.unfit, worker.wid, worker)', ''),
   ),
-  tasks(
+  tested(
     'pause-without-waiting',
     'a pause does not wait until the pages know it that may run their own tasks',
-    200,
+    'tasks/own-runs',
     edit('queue/queue-admin', 'if (hasLimits(next)) await untilRightsEnd(this.#context, this.#paths, mzxid)', ''),
   ),
-  tasks(
+  tested(
     'right-without-watch',
     'a page that may run its own tasks does not notice that the queue is paused',
-    200,
+    'tasks/own-runs',
     edit('worker/run-right', 'client.getData(this.#paths.root, watch)', 'client.getData(this.#paths.root)'),
   ),
   tested(

@@ -3,7 +3,7 @@ import { Client } from '../../../src/client/client.ts'
 import { nodeClock } from '../../../src/node/node-platform.ts'
 import { LeadersDispatcher } from '../../../src/tasks/dispatcher/leaders-dispatcher.ts'
 import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
-import { QUEUES_ROOT } from '../../../src/tasks/queue-paths.ts'
+import { QUEUES_ROOT, QueuePaths } from '../../../src/tasks/queue-paths.ts'
 import { encodeConfig } from '../../../src/tasks/records/queue-config.ts'
 import type { TaskHandle } from '../../../src/tasks/task-types.ts'
 import { openThreeReplicas } from '../../three-replicas.ts'
@@ -21,17 +21,38 @@ afterEach(async () => {
 
 const textOf = (frame: Uint8Array): string => new TextDecoder('latin1').decode(frame)
 
+/** The next frame whose text is such takes a second, and `meanwhile` is called when it leaves. */
+function delayNext(isMeant: (text: string) => boolean, meanwhile: () => void): void {
+  let isFound = false
+  tabs.fate = (frame) => {
+    const isDelayed = !isFound && isMeant(textOf(frame))
+    tabs.lag = () => {
+      tabs.lag = () => 0
+      return isDelayed ? 1000 : 0
+    }
+    isFound ||= isDelayed
+    if (isDelayed) meanwhile()
+    return 'passes'
+  }
+}
+
 test('a task that is added while the dispatcher reads the queue is not forgotten', async () => {
   const { queue } = await tabs.openQueue()
   await tabs.until(queue.worker({ double: (n) => n * 2 }))
   await tabs.until(queue.add('double', 1, { id: 'first' }))
   let late: Promise<TaskHandle<number>> | undefined
-  tabs.fate = (frame) => {
-    // The dispatcher has read the list of tasks by now.
-    if (textOf(frame).includes('/first')) late ??= queue.add('double', 2)
-    return 'passes'
-  }
+  // In the leader's process it would read so small a queue within one turn.
+  tabs.isInLeadersProcess = false
+  await tabs.pass(100)
+  // The dispatcher has read the list of tasks by now.
+  delayNext(
+    (text) => text.includes('/first'),
+    () => {
+      late = queue.add('double', 2)
+    },
+  )
   await tabs.dispatch()
+  await tabs.pass(2000)
   const task = await tabs.until(late as Promise<TaskHandle<number>>)
   expect(await tabs.until(task.result())).toBe(4)
 })
@@ -41,8 +62,21 @@ test('a task that is added after a pause does not start', async () => {
   const { queue, tab } = await tabs.openQueue()
   let runs = 0
   await tabs.until(queue.worker({ double: (n) => ++runs * n }))
-  const pause = tab.client.setData('/tk/q/q', encodeConfig({ paused: true }))
-  const [, task] = await tabs.until(Promise.all([pause, queue.add('double', 2)]))
+  const { queue: other } = await tabs.openQueue()
+  await tabs.until((await tabs.until(other.add('double', 1))).result())
+  await tabs.pass(100)
+  runs = 0
+  // The dispatcher learns of the pause at once, but reads it only after a write with its fence.
+  let adding: Promise<TaskHandle<number>> | undefined
+  delayNext(
+    (text) => text.includes(new QueuePaths('q').ctl),
+    () => {
+      adding = other.add('double', 2)
+    },
+  )
+  await tabs.until(tab.client.setData('/tk/q/q', encodeConfig({ paused: true })))
+  await tabs.pass(100)
+  const task = await tabs.until(adding as Promise<TaskHandle<number>>)
   await tabs.pass(3000)
   expect([runs, await tabs.until(task.state())]).toEqual([0, 'waiting'])
   await tabs.until(queue.resume())
