@@ -110,6 +110,12 @@ export class LogKeeping {
   #voter: ReplicaId | null = null
   /** May it take the log of a server that has no vote? */
   #mayTake = false
+  /**
+   * An attempt has asked for the witness, and has not ended it yet. No other one may meanwhile, even
+   * if that witness has ended by itself: the first attempt would get the writes of the next one,
+   * and store them at the wrong server.
+   */
+  #hasWitness = false
 
   constructor(parts: LogKeepingParts) {
     this.#parts = parts
@@ -230,8 +236,14 @@ export class LogKeeping {
         if (status.every(({ url, open }) => open && lacks(url))) vote.lost()
       },
       runWitness: async (end) => {
-        attempt.votes = await vote.runWitness(end)
-        return attempt.votes
+        if (this.#hasWitness) return false
+        this.#hasWitness = true
+        try {
+          attempt.votes = await vote.runWitness(end)
+          return attempt.votes
+        } finally {
+          this.#hasWitness = attempt.votes
+        }
       },
       nextWrite: async (stored, room) => {
         const write = await vote.nextWrite(stored, room)
@@ -245,7 +257,10 @@ export class LogKeeping {
         if (stored !== undefined) vote.refused(null)
         return vote.witnessHeard(asked, stored)
       },
-      endWitness: (reason) => vote.endWitness(reason),
+      endWitness: (reason) =>
+        vote.endWitness(reason).finally(() => {
+          this.#hasWitness = false
+        }),
     }
     return {
       nextRecord: async (end, anew) => {

@@ -144,7 +144,7 @@ export const committedIn = ({ last, witness }: KeptEnd): Zxid =>
 
 /**
  * Puts the records together, beginning with the last snapshot. `all`: also what a witness does not
- * know to be committed. Throws DecodeError.
+ * know to be committed of its last epoch. Throws DecodeError.
  */
 export function readRecords(records: readonly KeptRecord[], all = false): KeptHistory {
   const from = records.findLastIndex(({ snapshot }) => snapshot)
@@ -182,7 +182,9 @@ export function readRecords(records: readonly KeptRecord[], all = false): KeptHi
     return zxid
   }, base)
   if (end.last !== (entries.at(-1)?.zxid ?? base)) throw new DecodeError('a kept log that ends elsewhere')
-  const last = all ? end.last : committedIn(end)
+  // A page enters the epoch with this log, so it must have all that the epoch began with.
+  const begun = Math.min(end.led?.after ?? end.last, end.last)
+  const last = all ? end.last : (Math.max(committedIn(end), begun) as Zxid)
   return { end: { ...end, last }, lineage, base, config, chunks, entries: entries.filter(({ zxid }) => zxid <= last) }
 }
 

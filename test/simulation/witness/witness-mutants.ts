@@ -71,6 +71,22 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     edits: [replica('kept-log', 'committed: shownBy(kept), aside: common', 'committed: last, aside: common')],
   },
   {
+    name: 'witness-epoch-without-its-history',
+    why: 'a page enters the epoch of a witness without all that the epoch began with, and votes with that',
+    harness: 'test',
+    budget: 1,
+    shownBy: 'replica/kept-records',
+    edits: [replica('kept-records', 'Math.max(committedIn(end), begun)', 'Math.max(committedIn(end), 0 * begun)')],
+  },
+  {
+    name: 'witness-writes-to-another-server',
+    why: 'a page stores what one witness writes at the server of the witness before it',
+    harness: 'test',
+    budget: 1,
+    shownBy: 'member/two-servers',
+    edits: [member('log-keeping', 'if (this.#hasWitness) return false', '')],
+  },
+  {
     name: 'only-vote-given-slowly',
     why: 'a page that gives its only vote to a server waits for an answer in the middle of that',
     harness: 'test',

@@ -1,0 +1,28 @@
+import { expect, test } from 'vitest'
+import type { EnsembleId } from '../../../src/base/ids.ts'
+import { LogKeeping, type LogKeepingParts, type PageVoter } from '../../../src/member/log-keeping.ts'
+
+test('a page votes at a second server only when it has ended its vote at the first one', async () => {
+  // The worker's witness may have ended by itself, and then it would begin another one.
+  const vote = { mayMove: () => true, runWitness: async () => true, endWitness: async () => undefined }
+  const voters: PageVoter[] = []
+  const parts = {
+    servers: { keepers: ['wss://one/', 'wss://two/'], status: [] },
+    ensemble: 'e'.repeat(32) as EnsembleId,
+    replica: { vote },
+    now: () => 0,
+    code: async () => ({
+      openLog: async () => null,
+      writeLog: (_: null, replica: { readonly vote: PageVoter }) => new Promise(() => voters.push(replica.vote)),
+    }),
+  }
+  const keeping = new LogKeeping(parts as unknown as LogKeepingParts)
+  keeping.changed({ role: 'leading', serving: true, electorate: [] })
+  keeping.ticked(() => true)
+  await expect.poll(() => voters.length).toBe(2)
+  const [one, two] = voters as [PageVoter, PageVoter]
+  expect(await Promise.all([one.runWitness('{}'), two.runWitness('{}')])).toEqual([true, false])
+  expect(await two.runWitness('{}')).toBe(false)
+  await one.endWitness('over')
+  expect(await two.runWitness('{}')).toBe(true)
+})
