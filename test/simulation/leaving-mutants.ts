@@ -9,8 +9,9 @@ export const LEAVING_MUTANTS: readonly Mutant[] = [
   {
     name: 'leaving-right-from-the-log',
     why: 'after a restart, the only voter goes on alone although it has left a change open, and its heir may have taken over',
-    harness: 'zab',
-    budget: 400,
+    harness: 'scenario',
+    budget: 1,
+    shownBy: 'note-removed-before-the-goodbye',
     edits: [
       edit(
         'open-change',
@@ -114,10 +115,10 @@ export const LEAVING_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'leaving-without-what-gathered',
-    why: 'a leader that closes does not propose the requests that gathered while its disk was writing',
+    why: 'a leader that hands over or closes does not propose the requests that gathered while its disk was writing',
     harness: 'scenario',
     budget: 1,
-    shownBy: 'paced-proposals',
+    shownBy: 'handover-takes-what-gathered',
     edits: [edit('broadcast', ' && role.handingOver === null && !peer.closing', '')],
   },
   {
@@ -181,7 +182,7 @@ export const LEAVING_MUTANTS: readonly Mutant[] = [
     why: 'a page that has just joined closes the link to the closed one before it hears that it gets the vote',
     harness: 'scenario',
     budget: 1,
-    shownBy: 'closes-before-an-heir-is-ready',
+    shownBy: 'closes-before-a-sibling-is-ready',
     edits: [edit('leaving', '(oldVoters === null || voters[0] === options.id)', 'voters[0] === options.id')],
   },
   {
