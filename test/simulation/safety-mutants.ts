@@ -51,8 +51,9 @@ export const SAFETY_MUTANTS: readonly Mutant[] = [
   {
     name: 'regressed-ignored',
     why: 'a replica ignores the message that its store went backwards, and goes on voting',
-    harness: 'zab',
-    budget: 3000,
+    harness: 'scenario',
+    budget: 1,
+    shownBy: 'went-backwards-told',
     edits: [edit('readmission', 'peer.demoted || !hasLess(', 'peer.acceptedEpoch >= 0 || !hasLess(')],
   },
   {
