@@ -289,7 +289,7 @@ export interface Peer {
    * committed entries that the last leader lacked (see two-histories.ts).
    */
   standsInUntil: number
-  /** When this replica last led, or followed, an established leader. */
+  /** When this replica last led, followed an established leader, or entered the epoch of one. */
   servedAt: number
   /** Until this time the replica does not stand for election, because others may hold more. */
   defersUntil: number

@@ -189,6 +189,9 @@ export function learnerOnNewLeader(peer: Peer, role: Following, message: NewLead
   role.phase = 'awaitingUpToDate'
   role.staged = null
   role.progressAt = peer.now
+  // The voters get the same log. If this leader has no vote and steps down, one of them must lead
+  // next, and not another observer that has waited for as long (see `isLastResort`).
+  peer.servedAt = peer.now
   write(
     peer,
     changes,

@@ -43,6 +43,14 @@ export const RELAY_MUTANTS: readonly Mutant[] = [
     edits: [editIn('src/zab')('liveness', "return stepDown(peer, 'the relay does not answer', orders)", 'return')],
   },
   {
+    name: 'observers-lead-in-turn',
+    why: 'after a long time without a leader one observer after the other wins, and no voter does',
+    harness: 'scenario',
+    budget: 1,
+    shownBy: 'observers-stand-once',
+    edits: [editIn('src/zab')('synchronization', 'peer.servedAt = peer.now write(', 'write(')],
+  },
+  {
     name: 'relay-mixes-questions',
     why: 'a relay passes a sync on under a tag that its own clients may have, too',
     harness: 'scenario',
