@@ -111,9 +111,9 @@ export class LogKeeping {
   /** May it take the log of a server that has no vote? */
   #mayTake = false
   /**
-   * An attempt has asked for the witness, and has not ended it yet. No other one may meanwhile, even
-   * if that witness has ended by itself: the first attempt would get the writes of the next one,
-   * and store them at the wrong server.
+   * True from an attempt's `runWitness` until its `endWitness`. No other attempt may run a witness
+   * meanwhile, even if the first witness has ended by itself: the first attempt would get the
+   * writes of the second witness, and store them at the wrong server.
    */
   #hasWitness = false
 
