@@ -198,6 +198,7 @@ export class Tab implements Backend {
    */
   async holdSession(id: string): Promise<void> {
     const before = this.#session
+    void this.#host.replica.holdsSession(id)
     const session = new HeldSession(this.started.ensemble, id)
     this.#session = session
     if (before !== null && before.id !== id) {

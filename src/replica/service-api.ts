@@ -192,6 +192,8 @@ export interface ReplicaService {
    * holds the session's lock.
    */
   sessionOpened(session: string): Promise<void>
+  /** This worker's own page holds the lock of this session, so the worker does not watch it. */
+  holdsSession(session: string): Promise<void>
   /** The page of this session said goodbye, or has another session now: this one is to end. */
   sessionEnded(session: string): Promise<void>
   /**

@@ -69,6 +69,7 @@ export interface ServiceParts {
 
 /** What exists from `start` on. */
 export interface Running {
+  readonly ensemble: EnsembleId
   /** Resolves when the browser has closed the log's database. */
   readonly closed: Promise<void> | undefined
   readonly platform: Platform

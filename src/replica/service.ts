@@ -1,6 +1,7 @@
 import { BUILD } from '../base/build.ts'
 import { KeeperError } from '../base/errors.ts'
 import { type ReplicaId, sessionFromHex } from '../base/ids.ts'
+import { sessionLock } from '../base/life-locks.ts'
 import { TIMES } from '../base/limits.ts'
 import type { LinkBinding } from '../base/link.ts'
 import type { Claim } from '../storage/claim.ts'
@@ -189,6 +190,11 @@ export class Service implements ReplicaService {
     this.#watchSiblings(this.#running.siblings)
   }
 
+  async holdsSession(session: string): Promise<void> {
+    const { siblings, ensemble } = this.#running
+    siblings.ignore(sessionLock(ensemble, session))
+  }
+
   async sessionEnded(session: string): Promise<void> {
     const { deadSessions } = this.#running
     const id = sessionFromHex(session)
@@ -196,7 +202,8 @@ export class Service implements ReplicaService {
   }
 
   async leave(session: string | null, returns: boolean): Promise<void> {
-    const { replica, talk, deadSessions, browser, platform, release } = this.#running
+    const { replica, talk, deadSessions, siblings, browser, platform, release } = this.#running
+    siblings.stop()
     talk.close()
     const id = session === null ? null : sessionFromHex(session)
     // A page that the browser may show again is to find its session. But if another page of this
@@ -318,6 +325,7 @@ export class Service implements ReplicaService {
     })
     const witness = new Witness({ ensemble, main: replica, server, browser, platform })
     this.#started = {
+      ensemble,
       closed,
       platform,
       replica,

@@ -61,14 +61,18 @@ export interface SiblingListener {
  * live. It notices a crash within about 50 ms, and is never wrong about the holder that it saw. If
  * this worker was frozen, though, another one may run that replica by then. It watches a lock only
  * after it has seen it held, so that a replica that has not begun to live does not count as dead.
+ *
+ * No lock may be granted to this worker while its page is left. Chromium freezes the worker then,
+ * in the middle of a task; if it calls a lock's callback in that state, the whole tab crashes.
  */
 export class SiblingWatcher {
   readonly #locks: LockManager
   readonly #ensemble: EnsembleId
   readonly #self: ReplicaId
   readonly #listener: SiblingListener
-  readonly #watched = new Set<string>()
-  readonly #stop = new AbortController()
+  /** By the lock's name. One that is aborted and still here is never watched again. */
+  readonly #watched = new Map<string, AbortController>()
+  #stopped = false
 
   constructor(locks: LockManager, ensemble: EnsembleId, self: ReplicaId, listener: SiblingListener) {
     this.#locks = locks
@@ -83,8 +87,9 @@ export class SiblingWatcher {
    * back/forward cache, which would go on holding their locks.
    */
   async look(): Promise<void> {
-    if (this.#stop.signal.aborted) return
+    if (this.#stopped) return
     const { held = [] } = await this.#locks.query()
+    if (this.#stopped) return
     for (const { name, mode } of held) {
       // A shared lock belongs to a watcher like this one, which is just learning of a death.
       if (name === undefined || mode !== 'exclusive' || this.#watched.has(name)) continue
@@ -93,15 +98,24 @@ export class SiblingWatcher {
     }
   }
 
+  /** For a lock of this worker's own page, which releases it when it is left. */
+  ignore(name: string): void {
+    const watch = this.#watched.get(name) ?? new AbortController()
+    this.#watched.set(name, watch)
+    watch.abort()
+  }
+
   stop(): void {
-    this.#stop.abort()
+    this.#stopped = true
+    for (const watch of this.#watched.values()) watch.abort()
   }
 
   #watch(name: string, holder: LifeLock): void {
-    const { signal } = this.#stop
-    this.#watched.add(name)
+    const watch = new AbortController()
+    const { signal } = watch
+    this.#watched.set(name, watch)
     const done = () => {
-      this.#watched.delete(name)
+      if (!signal.aborted) this.#watched.delete(name)
     }
     // In shared mode, so that all watchers learn of the death at once; and released at once, so
     // that the next holder does not have to wait.
@@ -110,7 +124,7 @@ export class SiblingWatcher {
         // If this worker was frozen, the lock was granted long ago. A page that came back may hold
         // it again, and go on with its session.
         if (holder.kind === 'session' && (await takenLocks(this.#locks).catch(() => null))?.has(name)) return
-        if (!signal.aborted) this.#listener.died(holder)
+        if (!this.#stopped) this.#listener.died(holder)
       },
       // The watcher was stopped, or the browser refuses locks by now: other signs of death remain.
       done,

@@ -300,6 +300,19 @@ test('back and forward with another tab of the ensemble: that one ends the sessi
   expect(await tab.page.evaluate(() => window.keeper.exists('/mortal'))).toBeNull()
 })
 
+// Chromium can crash if it grants a lock to a worker while it freezes that worker.
+test('a page that is left releases no lock that its own worker waits for', async () => {
+  const [tab] = (await voters(puppets, 'own', 1)) as [Puppet]
+  // By now the worker has looked at the locks of this browser.
+  await pause(2500)
+  const awaited = await tab.page.evaluate(async () => {
+    const { held = [], pending = [] } = await navigator.locks.query()
+    const session = held.find(({ name }) => name?.includes(':session:'))
+    return session && pending.filter(({ name }) => name === session.name)
+  })
+  expect(awaited).toEqual([])
+})
+
 test('a duplicated tab, and one that a page opened, are replicas of their own', async () => {
   const [tab] = (await voters(puppets, 'twice', 1)) as [Puppet]
   await tab.page.evaluate(() => {

@@ -140,6 +140,9 @@ export class Puppets {
   }
 
   async #puppet(page: Page, pid: number): Promise<Puppet> {
+    // Calls to a page that has crashed never return, and the test's timeout would not say why.
+    const report = (): void => console.log(`The renderer of ${page.url()} has ended.`)
+    page.once('error', report)
     const session = await page.createCDPSession()
     const state = (to: 'frozen' | 'active'): Promise<void> =>
       session.send('Page.setWebLifecycleState', { state: to }).then(() => undefined)
@@ -150,6 +153,7 @@ export class Puppets {
       thaw: () => state('active'),
       async crash() {
         // The renderer that should answer is the one that dies, so an error is expected.
+        page.off('error', report)
         const crashed = new Promise((resolve) => page.once('error', resolve))
         session.send('Page.crash' as never).catch(() => undefined)
         await crashed

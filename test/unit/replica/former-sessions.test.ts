@@ -60,7 +60,7 @@ async function page(
     await service.close()
     port2.close()
   }
-  return { client, started, end }
+  return { client, service, started, end }
 }
 
 it('a worker ends the sessions of pages that are gone before it serves its own page, but not the session of a live page', async () => {
@@ -87,4 +87,25 @@ it('a worker ends the sessions of pages that are gone before it serves its own p
   expect(await next.client.exists('/living')).not.toBeNull()
   lock?.release()
   await next.end()
+})
+
+it("a worker waits for the locks of other pages' sessions, not for its own page's, and for none after the page was left", async () => {
+  const shared = browser()
+  const { service, started, end } = await page(shared)
+  const [own, other] = ['1'.repeat(16), '2'.repeat(16)]
+  const lockOf = (session: string): string => sessionLock(started.ensemble, session)
+  const awaited = async (): Promise<unknown[]> => {
+    await service.sessionOpened(other)
+    await new Promise((resolve) => setTimeout(resolve, 20))
+    return (await shared.locks.query()).pending.map(({ name }) => name)
+  }
+  // A page that goes on with its session and a new worker holds the lock before it says so.
+  const held = [await tryLock(shared.locks, lockOf(own)), await tryLock(shared.locks, lockOf(other))]
+  expect(await awaited()).toEqual([lockOf(own), lockOf(other)])
+  await service.holdsSession(own)
+  expect(await awaited()).toEqual([lockOf(other)])
+  await service.leave(own, false)
+  expect(await awaited()).toEqual([])
+  for (const lock of held) lock?.release()
+  await end()
 })

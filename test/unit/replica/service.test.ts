@@ -63,6 +63,7 @@ it('refuses every call but `hello` and `close` before it has started, and never 
     idle.pageHidden(true),
     idle.saidGoodbye(peer),
     idle.sessionOpened('0123456789abcdef'),
+    idle.holdsSession('0123456789abcdef'),
     idle.sessionEnded('0123456789abcdef'),
     idle.leave(null, false),
     idle.discard(),

@@ -8,6 +8,11 @@ export class MemoryLocks implements Locks {
   readonly #tails = new Map<string, Promise<unknown>>()
   readonly #held = new Map<string, number>()
   readonly #modes = new Map<string, string>()
+  readonly #pending = new Set<{
+    readonly name: string
+    readonly mode: string
+    readonly signal: AbortSignal | undefined
+  }>()
 
   async request<T>(
     name: string,
@@ -17,9 +22,12 @@ export class MemoryLocks implements Locks {
     const waiting = this.#held.get(name) ?? 0
     if (options.ifAvailable === true && waiting > 0) return callback(null)
     this.#held.set(name, waiting + 1)
+    const request = { name, mode: options.mode ?? 'exclusive', signal: options.signal }
+    this.#pending.add(request)
     const granted = (this.#tails.get(name) ?? Promise.resolve()).then(() => {
+      this.#pending.delete(request)
       options.signal?.throwIfAborted()
-      this.#modes.set(name, options.mode ?? 'exclusive')
+      this.#modes.set(name, request.mode)
       return callback({ name })
     })
     this.#tails.set(
@@ -38,6 +46,7 @@ export class MemoryLocks implements Locks {
       held: [...this.#held]
         .filter(([, count]) => count > 0)
         .map(([name]) => ({ name, mode: this.#modes.get(name) ?? 'exclusive' })),
+      pending: [...this.#pending].filter(({ signal }) => !signal?.aborted).map(({ name, mode }) => ({ name, mode })),
     }
   }
 }
