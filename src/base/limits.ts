@@ -5,7 +5,8 @@ export * as LIMITS from './sizes.ts'
 export const TIMES = {
   /**
    * How often a replica's core and sessions learn the time. What they do because time has passed,
-   * they do then. Only a gap in the clock is noticed at every turn.
+   * they do then. Only a gap in the clock is noticed at every turn. An observer that serves no
+   * other one learns it at least with each `heartbeat`.
    */
   tick: 50,
   /** How often a leader or relay pings its learners, and replicas report their active sessions. */

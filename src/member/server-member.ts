@@ -36,6 +36,7 @@ export interface ServerMemberOptions {
 
 const TIME = {
   now: () => performance.now(),
+  wall: () => Date.now(),
   every: (ms: number, tick: () => void) => {
     const timer = setInterval(tick, ms)
     return () => clearInterval(timer)
@@ -70,6 +71,7 @@ export class ServerMember {
     const talk = new TalkHost(recovered.replica, recovered.incarnation, TIME, null)
     const links = new LinkAcceptor(
       { ...ownHello(recovered, browser), lasting: true, files: files !== null, talk: true },
+      TIME,
       (link) => {
         replica.linkOpened(link)
         introducer.linkOpened(link)

@@ -134,9 +134,10 @@ export class Disk {
     })
   }
 
-  ticked(committed: Zxid): void {
-    if (this.#writing > 0 && ++this.#silentTicks > SILENT_TICKS)
-      this.#fail(new Error('no write has ended for a minute'))
+  ticked(committed: Zxid, ticks: number): void {
+    if (this.#writing > 0) this.#silentTicks += ticks
+    if (this.#silentTicks > SILENT_TICKS) this.#fail(new Error('no write has ended for a minute'))
+    this.#idleTicks += ticks
     this.#noteCommitted(committed)
   }
 
@@ -147,7 +148,7 @@ export class Disk {
    */
   #noteCommitted(committed: Zxid): void {
     if (committed <= this.#committed || this.#writing > 0 || this.#last > 0 || this.failed) this.#idleTicks = 0
-    else if (++this.#idleTicks > IDLE_TICKS) {
+    else if (this.#idleTicks > IDLE_TICKS) {
       this.#committed = committed
       this.#log.write([], { relaxed: false, committed }).catch((error: unknown) => this.#fail(error))
     }

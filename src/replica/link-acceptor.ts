@@ -7,6 +7,7 @@ import { openPeerLink, type PeerLinkOptions } from '../transport/open-peer-link.
 import type { Hello, IntroducingLink } from '../transport/peer-link.ts'
 import { type Port, portByteChannel } from '../transport/port-byte-channel.ts'
 import { rtcByteChannel } from '../transport/rtc-byte-channel.ts'
+import type { Platform } from './api.ts'
 import type { WorkerEvent } from './service-api.ts'
 import { StaleLinkCloser } from './stale-link-closer.ts'
 
@@ -49,23 +50,18 @@ export class LinkAcceptor {
   #lastLinkId = 0
   /** The control channel of the last attempt with each replica. */
   readonly #controls = new Map<ReplicaId, { readonly attempt: number; readonly channel: ByteChannel }>()
-  readonly #staleLinks = new StaleLinkCloser({
-    now: () => performance.now(),
-    wall: () => Date.now(),
-    every: (ms, tick) => {
-      const timer = setInterval(tick, ms)
-      return () => clearInterval(timer)
-    },
-  })
+  readonly #staleLinks: StaleLinkCloser
   /** How often handshakes have failed, by the error's code or what was wrong. */
   readonly #marks = new Map<string, number>()
 
   constructor(
     hello: Hello,
+    time: Pick<Platform, 'now' | 'wall' | 'every'>,
     opened: (link: IntroducingLink) => void,
     post: (event: WorkerEvent) => void,
     secret: LinkSecrets | null = null,
   ) {
+    this.#staleLinks = new StaleLinkCloser(time)
     this.#secret = secret
     this.#hello = hello
     this.#opened = opened

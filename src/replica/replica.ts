@@ -24,6 +24,7 @@ import { PreparedFeed } from './prepared-feed.ts'
 import { Reconfigs } from './reconfigs.ts'
 import { ReplicaClock } from './replica-clock.ts'
 import { SnapshotMeter } from './snapshot-progress.ts'
+import { Ticker } from './ticker.ts'
 
 /** What waits for the next turn of a replica. */
 type InboxItem = Fact | ClientEvent | { readonly kind: 'sessionGone'; readonly session: SessionId }
@@ -42,6 +43,7 @@ export class Replica implements RunningReplica {
   readonly #server: ReplicaServer
   readonly #platform: Platform
   readonly #clock: ReplicaClock
+  readonly #ticker: Ticker
   readonly #peer: Peer
   readonly #links = new PeerLinks()
   readonly #disk: Disk
@@ -56,10 +58,7 @@ export class Replica implements RunningReplica {
   /** What clients have sent to a leader that does not serve them yet (see `Leading.late`). */
   #held: InboxItem[] = []
   #scheduled = false
-  #stopTicks: (() => void) | null = null
   #turnBeganAt: number
-  /** When this replica last reported the active sessions to the leader. */
-  #touchReportedAt = 0
   #leading = false
   #serving = false
   #ended = false
@@ -75,6 +74,7 @@ export class Replica implements RunningReplica {
     this.#server = server
     this.#platform = platform
     this.#clock = new ReplicaClock(platform)
+    this.#ticker = new Ticker(platform, () => this.#enqueue({ kind: 'ticked', now: this.#clock.now() }))
     this.#turnBeganAt = this.#clock.now()
     this.#announcer = new Announcer(options.listener)
     this.#digests = new DigestWatch(server)
@@ -88,9 +88,7 @@ export class Replica implements RunningReplica {
   }
 
   start(): void {
-    const tick = (): void => this.#enqueue({ kind: 'ticked', now: this.#clock.now() })
-    this.#stopTicks = this.#platform.every(TIMES.tick, tick)
-    tick()
+    this.#ticker.start()
   }
 
   linkOpened(link: PeerLink): void {
@@ -224,6 +222,7 @@ export class Replica implements RunningReplica {
         this.#step({ kind: 'woke', now, gap })
       }
       this.#turnBeganAt = now
+      if (this.#ticker.isDue(now)) this.#handle({ kind: 'ticked', now }, now)
       const inbox = this.#inbox
       this.#inbox = []
       for (const item of inbox) {
@@ -245,6 +244,7 @@ export class Replica implements RunningReplica {
       )
     }
     this.#clock.turnEnded(now)
+    this.#ticker.turnEnded(this.#peer)
   }
 
   get #isLate(): boolean {
@@ -295,11 +295,10 @@ export class Replica implements RunningReplica {
       case 'sessionGone':
         return this.#carryOutServerOrders(this.#server.endSession(item.session))
       case 'ticked':
-        this.#disk.ticked(this.#peer.committed)
+        this.#disk.ticked(this.#peer.committed, this.#ticker.ticked(now))
         this.#step({ kind: 'ticked', now })
         if (this.#leading) this.#carryOutServerOrders(this.#server.ticked(now, this.#platform.wall()))
-        if (now - this.#touchReportedAt >= TIMES.heartbeat) {
-          this.#touchReportedAt = now
+        if (this.#ticker.reports(now)) {
           const sessions = this.#server.touched()
           if (sessions.length > 0) this.#step({ kind: 'touched', sessions })
         }
@@ -437,7 +436,7 @@ export class Replica implements RunningReplica {
     if (this.#ended) return
     this.#ended = true
     this.#role = 'stopped'
-    this.#stopTicks?.()
+    this.#ticker.stop()
     this.#inbox = []
     this.#reconfigs.end()
     this.#connections.closeAll()

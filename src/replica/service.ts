@@ -292,6 +292,7 @@ export class Service implements ReplicaService {
     )
     const linkAcceptor = new LinkAcceptor(
       hello,
+      platform,
       (link) => {
         replica.linkOpened(link)
         introducer.linkOpened(link)
@@ -355,7 +356,7 @@ export class Service implements ReplicaService {
         this.#post({ kind: 'tick', hasSibling: hasSibling(replica, browser), hasOther })
       }),
       platform.every(LOCKS_EVERY_MS, () => {
-        this.#watchSiblings(siblings)
+        siblings.ticked().catch(() => undefined)
         deadSessions.repeat()
         // A replica that cannot be adopted now may be later.
         adoption.look().catch(() => undefined)

@@ -48,6 +48,11 @@ export async function isOnlyReplica(
   })
 }
 
+/** A page has two locks: its replica's and its session's. */
+const PAGE_LOCKS = 2
+/** Each page beyond so many makes the pause between regular queries one tick longer. */
+const FEW_PAGES = 3
+
 export interface SiblingListener {
   /**
    * This worker was granted the lock. So the worker of that replica is gone for certain, or no page
@@ -73,6 +78,8 @@ export class SiblingWatcher {
   /** By the lock's name. One that is aborted and still here is never watched again. */
   readonly #watched = new Map<string, AbortController>()
   #stopped = false
+  /** Since the last regular query. */
+  #ticks = 0
 
   constructor(locks: LockManager, ensemble: EnsembleId, self: ReplicaId, listener: SiblingListener) {
     this.#locks = locks
@@ -82,9 +89,20 @@ export class SiblingWatcher {
   }
 
   /**
+   * To be called regularly, because a query makes the browser drop pages in its back/forward cache,
+   * which would go on holding their locks. One query does that for all workers, and lists what all
+   * of them wait for, so each worker asks less often the more there are.
+   */
+  async ticked(): Promise<void> {
+    const pages = this.#watched.size / PAGE_LOCKS
+    if (++this.#ticks < pages - FEW_PAGES) return
+    this.#ticks = 0
+    await this.look()
+  }
+
+  /**
    * Watches every replica and session of the ensemble whose lock is held now, except this worker's
-   * own replica. To be called regularly, also because the query makes the browser drop pages in its
-   * back/forward cache, which would go on holding their locks.
+   * own replica.
    */
   async look(): Promise<void> {
     if (this.#stopped) return

@@ -2,6 +2,7 @@ import { MessageChannel, type MessagePort as NodePort } from 'node:worker_thread
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import type { LinkBinding } from '../../../src/base/link.ts'
+import { nodePlatform } from '../../../src/node/node-platform.ts'
 import { LinkAcceptor, type LinkChannels } from '../../../src/replica/link-acceptor.ts'
 import type { WorkerEvent } from '../../../src/replica/service-api.ts'
 import type { Hello, PeerLink } from '../../../src/transport/peer-link.ts'
@@ -14,11 +15,12 @@ afterEach(() => {
 
 const hello = (replica: number, more: Partial<Hello> = {}): Hello => ({ ...helloOf(replica as ReplicaId), ...more })
 
-function acceptor(self: Hello, secret: ConstructorParameters<typeof LinkAcceptor>[3] = null) {
+function acceptor(self: Hello, secret: ConstructorParameters<typeof LinkAcceptor>[4] = null) {
   const links: PeerLink[] = []
   const events: WorkerEvent[] = []
   const made = new LinkAcceptor(
     self,
+    nodePlatform,
     (link) => links.push(link),
     (event) => events.push(event),
     secret,

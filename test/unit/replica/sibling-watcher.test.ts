@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { sessionLock } from '../../../src/base/life-locks.ts'
 import { isOnlyReplica, SiblingWatcher } from '../../../src/replica/sibling-watcher.ts'
@@ -141,4 +141,19 @@ test('a replica is the only one while no other identity is claimed, and no page 
   expect(await isOnly()).toBe(true)
   locks.query = () => Promise.reject(new Error('this browser lists no locks'))
   expect(await isOnly()).toBe(false)
+})
+
+test.each([
+  [2, 12],
+  [9, 2],
+])('beside %i other pages a watcher lists the locks %i times in twelve ticks', async (pages, queries) => {
+  for (let page = 2; page < 2 + pages; page++) {
+    await takeLock(replicaLock(page))
+    await takeLock(sessionLock(ENSEMBLE, page.toString(16).padStart(16, '0')))
+  }
+  const { siblings } = watcher(1)
+  await siblings.look()
+  const query = vi.spyOn(locks, 'query')
+  for (let tick = 0; tick < 12; tick++) await siblings.ticked()
+  expect(query).toHaveBeenCalledTimes(queries)
 })

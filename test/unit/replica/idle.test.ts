@@ -1,0 +1,81 @@
+import { afterEach, expect, test, vi } from 'vitest'
+import { workerPlatform } from '../../../src/replica/worker-platform.ts'
+import { MemoryTxnLog } from '../../memory-txn-log.ts'
+import { link, Tab, threeVoters } from './tabs.ts'
+import { during } from './virtual-time.ts'
+
+afterEach(() => {
+  vi.restoreAllMocks()
+  vi.useRealTimers()
+})
+
+/** The leader of three voters, and an observer whose timer's rings are counted. */
+async function leaderAndObserver() {
+  const { time, tabs } = await threeVoters()
+  const platform = time.platform()
+  let rings = 0
+  const every: typeof platform.every = (ms, tick) =>
+    platform.every(ms, () => {
+      rings += 1
+      tick()
+    })
+  const leader = tabs[0]
+  const observer = new Tab(time, 4, { platform: { ...platform, every } })
+  await link(leader, observer)
+  await time.advance(2000)
+  expect((await observer.replica.inspect()).role).toBe('observing')
+  const ringsIn = async (ms: number): Promise<number> => {
+    const before = rings
+    await time.advance(ms)
+    return rings - before
+  }
+  return { time, leader, observer, ringsIn }
+}
+
+test('an observer wakes four times a second, keeps the shortest session alive, and is quick again once its leader is silent', async () => {
+  const { time, leader, observer, ringsIn } = await leaderAndObserver()
+  await during(time, observer.client(2000).create('/mine', null, { mode: 'ephemeral' }))
+  expect(await ringsIn(10_000)).toBe(40)
+  expect(leader.replica.nodeAt('/mine')).not.toBeNull()
+  for (const end of observer.links) end.onframe = () => undefined
+  await time.advance(1000)
+  expect((await observer.replica.inspect()).serving).toBe(true)
+  await time.advance(800)
+  expect((await observer.replica.inspect()).serving).toBe(false)
+  expect(await ringsIn(1000)).toBe(20)
+})
+
+test('an observer whose disk stops answering ends after a minute, too', async () => {
+  const { time, leader, observer } = await leaderAndObserver()
+  const client = leader.client()
+  await during(time, client.create('/a'))
+  await time.advance(2000)
+  // Only an observer's writes are relaxed.
+  const { write } = MemoryTxnLog.prototype
+  vi.spyOn(MemoryTxnLog.prototype, 'write').mockImplementation(function (this: MemoryTxnLog, changes, options) {
+    return options.relaxed ? new Promise(() => undefined) : write.call(this, changes, options)
+  })
+  await during(time, client.create('/b'))
+  await time.advance(59_000)
+  expect(observer.notices).toEqual([])
+  await time.advance(2000)
+  expect(observer.notices).toEqual(['StorageFailed: no write has ended for a minute'])
+})
+
+test("a worker's slow timers ring together, never early, and not after they were stopped", () => {
+  vi.useFakeTimers({ now: 0 })
+  const { every } = workerPlatform()
+  const [often, seldom, quick]: [number[], number[], number[]] = [[], [], []]
+  const stops = [every(250, () => often.push(Date.now()))]
+  vi.advanceTimersByTime(70)
+  stops.push(
+    every(1000, () => seldom.push(Date.now())),
+    every(900, () => quick.push(Date.now())),
+  )
+  vi.advanceTimersByTime(3200)
+  for (const stop of stops) stop()
+  expect(vi.getTimerCount()).toBe(0)
+  expect(often).toEqual([250, 750, 1000, 1250, 1500, 1750, 2000, 2250, 2500, 2750, 3000, 3250])
+  expect(seldom).toEqual([1070, 2250, 3250])
+  expect(quick).toEqual([970, 1870, 2770])
+})
