@@ -98,7 +98,7 @@ export const RESTORED_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/replica/disk.ts',
-        find: 'else if (++this.#idleTicks > IDLE_TICKS) {',
+        find: 'else if (this.#idleTicks > IDLE_TICKS) {',
         replace: 'else if (this.failed) {',
       },
     ],
