@@ -75,8 +75,10 @@ export class SiblingWatcher {
   readonly #ensemble: EnsembleId
   readonly #self: ReplicaId
   readonly #listener: SiblingListener
-  /** By the lock's name. One that is aborted and still here is never watched again. */
+  /** By the lock's name. */
   readonly #watched = new Map<string, AbortController>()
+  /** The lock of the own page's session. */
+  #ignored: string | null = null
   #stopped = false
   /** Since the last regular query. */
   #ticks = 0
@@ -110,17 +112,16 @@ export class SiblingWatcher {
     if (this.#stopped) return
     for (const { name, mode } of held) {
       // A shared lock belongs to a watcher like this one, which is just learning of a death.
-      if (name === undefined || mode !== 'exclusive' || this.#watched.has(name)) continue
+      if (name === undefined || mode !== 'exclusive' || name === this.#ignored || this.#watched.has(name)) continue
       const holder = lifeLockOf(this.#ensemble, name)
       if (holder !== null && !(holder.kind === 'replica' && holder.replica === this.#self)) this.#watch(name, holder)
     }
   }
 
-  /** For a lock of this worker's own page, which releases it when it is left. */
+  /** For the lock of the session that this worker's page has now, and releases when it is left. */
   ignore(name: string): void {
-    const watch = this.#watched.get(name) ?? new AbortController()
-    this.#watched.set(name, watch)
-    watch.abort()
+    this.#ignored = name
+    this.#watched.get(name)?.abort()
   }
 
   stop(): void {
@@ -133,7 +134,7 @@ export class SiblingWatcher {
     const { signal } = watch
     this.#watched.set(name, watch)
     const done = () => {
-      if (!signal.aborted) this.#watched.delete(name)
+      this.#watched.delete(name)
     }
     // In shared mode, so that all watchers learn of the death at once; and released at once, so
     // that the next holder does not have to wait.

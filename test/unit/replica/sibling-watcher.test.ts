@@ -157,3 +157,12 @@ test.each([
   for (let tick = 0; tick < 12; tick++) await siblings.ticked()
   expect(query).toHaveBeenCalledTimes(queries)
 })
+
+test('the sessions that its own page has had do not make a watcher list the locks less often', async () => {
+  const { siblings } = watcher(1)
+  for (let session = 0; session < 50; session++)
+    siblings.ignore(sessionLock(ENSEMBLE, session.toString(16).padStart(16, '0')))
+  const query = vi.spyOn(locks, 'query')
+  for (let tick = 0; tick < 12; tick++) await siblings.ticked()
+  expect(query).toHaveBeenCalledTimes(12)
+})
