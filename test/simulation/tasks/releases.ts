@@ -1,3 +1,4 @@
+import type { PreparedChange } from '../../../src/base/prepared-change.ts'
 import { Client } from '../../../src/client/client.ts'
 import { Dispatcher } from '../../../src/tasks/dispatcher/dispatcher.ts'
 import { watchQueues } from '../../../src/tasks/dispatcher/watch-queues.ts'
@@ -10,9 +11,11 @@ export interface Release {
   readonly Dispatcher: typeof Dispatcher
   readonly TaskQueue: typeof TaskQueue
   readonly watchQueues: typeof watchQueues
+  /** What a replica of this release would tell its dispatcher, of what today's replica tells. */
+  told(changes: readonly PreparedChange[]): readonly PreparedChange[]
 }
 
-export const TODAY: Release = { Client, Dispatcher, TaskQueue, watchQueues }
+export const TODAY: Release = { Client, Dispatcher, TaskQueue, watchQueues, told: (changes) => changes }
 
 // Not a literal, because it has no types.
 const path = '../fixtures/released-tasks/tasks.js'
@@ -21,4 +24,6 @@ export const EARLIER: Release = {
   ...(await import(path)),
   // Its dispatcher watches by itself.
   watchQueues: (context) => context as DispatcherContext,
+  // Its replica tells only changes. Its dispatcher would take a missing node for one that exists.
+  told: (changes) => changes.filter(({ kind }) => kind !== 'missing'),
 }

@@ -1,3 +1,4 @@
+import type { PreparedListener } from '../../../src/base/prepared-change.ts'
 import type { Dispatcher } from '../../../src/tasks/dispatcher/dispatcher.ts'
 import type { AddOptions, TaskContext, TaskHandle, TaskType } from '../../../src/tasks/task-types.ts'
 import { UnfitError } from '../../../src/tasks/worker/unfit-error.ts'
@@ -309,10 +310,9 @@ export class TaskPages {
       }
       // Now and then as with a ZooKeeper server, which does not report what it prepares.
       const replica = this.#chance.is(0.8) ? node.replica : null
-      const place =
-        replica === null
-          ? release.watchQueues(page)
-          : { ...page, followPrepared: replica.followPrepared.bind(replica), nodeAt: replica.nodeAt.bind(replica) }
+      const followPrepared = (below: string, listener: PreparedListener): void =>
+        replica?.followPrepared(below, (changes) => listener(changes === null ? null : release.told(changes)))
+      const place = replica === null ? release.watchQueues(page) : { ...page, followPrepared, nodeAt: replica.nodeAt }
       const dispatcher = new release.Dispatcher(place, { depose: true, onProblem: (problem) => this.#broken(problem) })
       dispatcher.start().catch((error: unknown) => this.#broken(error))
       const dispatching: Dispatching = { boot, page, dispatcher, hasEnded: false }
