@@ -19,7 +19,7 @@ const PARTS = [
   {
     name: 'worker without tasks',
     worker: 'replica',
-    limit: 88.5,
+    limit: 89,
     without: /src\/(tasks|files|client|recipes)\/|node_modules\/(croner|comlink|idb)\//,
   },
   { name: 'shared worker', worker: 'exchange', limit: 1 },

@@ -25,6 +25,7 @@ import type { HeldFiles, ReplicaService, Started, StartOptions, WitnessWrite, Wo
 import type { ClaimedReplica, Running, ServiceParts } from './service-parts.ts'
 import { abandonedSessions, hasPage, hasSibling, isOnlyReplica, SiblingWatcher } from './sibling-watcher.ts'
 import { TalkHost } from './talk-host.ts'
+import { wakesPage } from './ticker.ts'
 import { isUnused } from './unused-ensemble.ts'
 import { Witness } from './witness.ts'
 import { after } from './worker-platform.ts'
@@ -346,12 +347,14 @@ export class Service implements ReplicaService {
       release,
       discard,
     }
+    let ticks = 0
     this.#stops.push(
       () => files?.close(),
       () => talk.close(),
       () => siblings.stop(),
       platform.every(TICK_MS, () => {
         witness.look()
+        if (!wakesPage(replica.peer, ++ticks)) return
         const hasOther = hasPage(replica, (other) => other !== browser)
         this.#post({ kind: 'tick', hasSibling: hasSibling(replica, browser), hasOther })
       }),

@@ -2,9 +2,16 @@ import { TIMES } from '../base/limits.ts'
 import type { Peer } from '../zab/peer.ts'
 import type { Platform } from './api.ts'
 
-/** Is this an observer that is level and serves no other one? Then it only waits for heartbeats. */
+/** Is this an observer that is level? Then time matters to it only for heartbeats. */
 const rests = ({ role }: Readonly<Peer>): boolean =>
-  role.kind === 'following' && role.mode === 'observer' && role.phase === 'broadcast' && role.relay.learners.size === 0
+  role.kind === 'following' && role.mode === 'observer' && role.phase === 'broadcast'
+
+/**
+ * Does the page get the worker's tick of this number? A hidden page whose replica rests has no
+ * links to make, and gets one in four.
+ */
+export const wakesPage = (peer: Readonly<Peer>, tick: number): boolean =>
+  tick % 4 === 0 || !peer.visibility.hidden || !rests(peer)
 
 /**
  * Decides when a replica learns the time: every `TIMES.tick` milliseconds. But most tabs of a crowd

@@ -20,6 +20,7 @@ import { hasQuorum, quorumConfig, quorumReached } from './quorum.ts'
 import { relayOnTick } from './relay.ts'
 import { stepDown } from './roles.ts'
 import { isAnswered, pingAll } from './sync-read.ts'
+import { touchedOnTick } from './touched.ts'
 import { yieldToRival } from './two-histories.ts'
 import { reachesQuorum } from './visibility.ts'
 
@@ -135,6 +136,7 @@ function followingOnTick(peer: Peer, role: Following, orders: Order[]): void {
   const silent = peer.now - role.heardAt
   if (silent > silenceLimit(peer)) return giveUpWaiting(peer, 'the leader is silent', orders)
   adaptPatience(peer, role, silent)
+  touchedOnTick(peer, role, orders)
   relayOnTick(peer, role, orders)
   moveToLeader(peer, role, orders)
   if (peer.role !== role) return

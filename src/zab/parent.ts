@@ -144,7 +144,7 @@ export function continueSearch(peer: Peer, orders: Order[]): void {
   // This replica searches even if it is a voter by its own log, because the leader knows better,
   // and has sent it away as an observer.
   const reachable = search.untried.filter((id) => peer.links.has(id))
-  const next = reachable[Math.floor(nextRandom(peer) * reachable.length)]
+  const next = chooseRelay(peer, reachable)
   if (next !== undefined) {
     peer.search = { ...search, untried: search.untried.filter((id) => id !== next), until: peer.now }
     return startFollowing(peer, next, orders)
@@ -154,6 +154,16 @@ export function continueSearch(peer: Peer, orders: Order[]): void {
   if (!peer.links.has(search.leader)) return
   mark(orders, 'insists')
   startFollowing(peer, search.leader, orders, true)
+}
+
+/**
+ * One of these linked replicas by chance, in this browser if there is one. Then entries and
+ * heartbeats cross the network once for several tabs.
+ */
+function chooseRelay(peer: Peer, ids: readonly ReplicaId[]): ReplicaId | undefined {
+  const near = ids.filter((id) => peer.links.get(id)?.about.browser === peer.options.browser)
+  const among = near.length > 0 ? near : ids
+  return among[Math.floor(nextRandom(peer) * among.length)]
 }
 
 /** Does this observer wait for the first answer of a replica that the leader has named? */
@@ -194,8 +204,7 @@ export function takeOffer(peer: Peer, role: Looking, orders: Order[]): void {
     else if (room && peer.now - at >= (mayAnswer(leader) ? silence : finalizeVote)) free.push(id)
   }
   const insists = free.length === 0 && peer.now - role.since > establish
-  const among = insists ? full : free
-  const chosen = among[Math.floor(nextRandom(peer) * among.length)]
+  const chosen = chooseRelay(peer, insists ? full : free)
   if (chosen === undefined) return
   mark(orders, insists ? 'insists-below' : 'offer-taken')
   startFollowing(peer, chosen, orders, insists)

@@ -140,6 +140,9 @@ export interface Following {
   readonly answeredSyncs: { readonly tag: number; readonly zxid: Zxid }[]
   /** The leader's last round of pings. */
   pingToken: number
+  /** Reports of sessions that are alive, which wait for the next ping, and when the first came. */
+  readonly touched: Uint8Array[]
+  touchedAt: number
   /** The observers that follow this replica. */
   readonly relay: Relay
   /**

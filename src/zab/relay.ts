@@ -28,7 +28,7 @@ import {
 } from './peer.ts'
 import { refuse } from './roles.ts'
 import { planSync, sendHistory } from './synchronization.ts'
-import { makePong } from './visibility.ts'
+import { relayTouched } from './touched.ts'
 
 /**
  * Rounds of pings that an observer may leave unanswered: 6 s at the usual heartbeat, more than slow
@@ -106,7 +106,7 @@ export function relayOnMessage(
     case 'pong':
       if (message.token > role.relay.token) return mark(orders, 'pong-of-the-future')
       learner.pongToken = Math.max(learner.pongToken, message.token)
-      if (message.touched.length > 0) sendToLeader(role, makePong(peer, role, message.touched), orders)
+      if (message.touched.length > 0) relayTouched(peer, role, message.touched, orders)
       return
     case 'request':
       if (learner.stage !== 'active') return mark(orders, 'request-without-leader')

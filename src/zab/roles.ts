@@ -98,6 +98,8 @@ export function startFollowing(peer: Peer, leader: ReplicaId, orders: Order[], i
     treeDiffers: false,
     answeredSyncs: [],
     pingToken: 0,
+    touched: [],
+    touchedAt: 0,
     relay: makeRelay(peer.now),
     wantedUntil: peer.now,
   }

@@ -3,7 +3,6 @@
  * messages, of an earlier link or learner session, are dropped here.
  */
 import { unreachable } from '../base/assert.ts'
-import { EMPTY } from '../base/bytes.ts'
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import { hurryForClosing, onReconfigRequested } from './autopilot.ts'
 import {
@@ -35,16 +34,7 @@ import { goodbyeOnStored } from './leaving.ts'
 import { onLinkClosed, onLinkOpened, onPeerGone, onTicked, onWoke, resume } from './liveness.ts'
 import type { FromLearner, Message, Pong } from './messages.ts'
 import { learnerOnRedirect, learnerOnWanted } from './parent.ts'
-import {
-  type AfterWrite,
-  type Following,
-  hasTrustedTree,
-  type Leading,
-  leaderOf,
-  mark,
-  type Peer,
-  sendToLeader,
-} from './peer.ts'
+import { type AfterWrite, type Following, hasTrustedTree, type Leading, leaderOf, mark, type Peer } from './peer.ts'
 import { leaderOnReadmitted, learnerOnReadmit, learnerReadmissionStored, onRegressed } from './readmission.ts'
 import { relayOnFollowerInfo, relayOnMessage } from './relay.ts'
 import { refuse, stepDown } from './roles.ts'
@@ -58,7 +48,8 @@ import {
   learnerOnUpToDate,
   learnerSyncStored,
 } from './synchronization.ts'
-import { makePong, onVisibilityChanged, recordPong } from './visibility.ts'
+import { onTouched, sendPongs } from './touched.ts'
+import { onVisibilityChanged, recordPong } from './visibility.ts'
 import { halt, stored, write } from './writes.ts'
 
 export function step(peer: Peer, fact: Fact): Order[] {
@@ -277,7 +268,7 @@ function learnerOnMessage(peer: Peer, role: Following, message: FromLeader, orde
       return write(peer, [{ kind: 'currentEpoch', epoch: peer.currentEpoch }], { kind: 'nothing' }, orders)
     case 'ping':
       role.pingToken = message.token
-      sendToLeader(role, makePong(peer, role, EMPTY), orders)
+      sendPongs(peer, role, orders)
       return learnerOnWanted(peer, role, message, orders)
     case 'syncReply':
       if (role.phase !== 'broadcast') return stepDown(peer, 'SyncReply out of turn', orders)
@@ -297,15 +288,4 @@ function learnerOnMessage(peer: Peer, role: Following, message: FromLeader, orde
     default:
       return unreachable(message)
   }
-}
-
-/**
- * Some sessions of this replica's clients are alive. A leader's host notes it at once; a learner
- * tells its leader.
- */
-function onTouched(peer: Peer, sessions: Uint8Array, orders: Order[]): void {
-  const role = peer.role
-  if (role.kind === 'leading') orders.push({ kind: 'touch', sessions })
-  else if (role.kind === 'following' && role.phase === 'broadcast')
-    sendToLeader(role, makePong(peer, role, sessions), orders)
 }

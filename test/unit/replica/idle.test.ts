@@ -1,8 +1,10 @@
 import { afterEach, expect, test, vi } from 'vitest'
+import { wakesPage } from '../../../src/replica/ticker.ts'
 import { workerPlatform } from '../../../src/replica/worker-platform.ts'
+import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { MemoryTxnLog } from '../../memory-txn-log.ts'
 import { link, Tab, threeVoters } from './tabs.ts'
-import { during } from './virtual-time.ts'
+import { during, VirtualTime } from './virtual-time.ts'
 
 afterEach(() => {
   vi.restoreAllMocks()
@@ -43,6 +45,60 @@ test('an observer wakes four times a second, keeps the shortest session alive, a
   await time.advance(800)
   expect((await observer.replica.inspect()).serving).toBe(false)
   expect(await ringsIn(1000)).toBe(20)
+})
+
+test("a hidden page gets one of its worker's ticks in four, but only while its replica observes", async () => {
+  const { time, leader, observer } = await leaderAndObserver()
+  const ticks = ({ replica }: Tab): number => [1, 2, 3, 4].filter((tick) => wakesPage(replica.peer, tick)).length
+  expect(ticks(observer)).toBe(4)
+  for (const { replica } of [leader, observer]) replica.pageHidden(true)
+  await time.advance(100)
+  expect([ticks(leader), ticks(observer)]).toEqual([4, 1])
+  for (const end of observer.links) end.close('cut')
+  await time.advance(100)
+  expect(ticks(observer)).toBe(4)
+})
+
+/** A leader that votes alone, and observers in a row, each linked only to the one before it. */
+async function row(observers: number) {
+  const time = new VirtualTime()
+  const tabs = [new Tab(time, 1, { voters: 1 })]
+  for (let id = 2; id <= observers + 1; id++) {
+    const tab = new Tab(time, id, { voters: 1, browser: 'browser 1' })
+    await link(tabs.at(-1) as Tab, tab)
+    tabs.push(tab)
+    await time.advance(2000)
+  }
+  return { time, tabs }
+}
+
+test('the shortest sessions live below four relays, and their reports cost the leader no frames of their own', async () => {
+  const { time, tabs } = await row(5)
+  const [leader, first] = tabs as [Tab, Tab]
+  const paths = tabs.map(({ id }) => `/${id}`)
+  for (const tab of tabs) await during(time, tab.client(2000).create(`/${tab.id}`, null, { mode: 'ephemeral' }))
+  const [pings, pongs] = [leader, first].map(({ links }) => vi.spyOn(links[0] as ByteChannel, 'send'))
+  await time.advance(10_000)
+  expect(paths.filter((path) => leader.replica.nodeAt(path) === null)).toEqual([])
+  expect(pongs?.mock.calls.length).toBeLessThanOrEqual((pings?.mock.calls.length ?? 0) + 2)
+})
+
+test('sessions are reported although no ping comes', async () => {
+  const { time, observer } = await leaderAndObserver()
+  await during(time, observer.client().create('/mine'))
+  const [end] = observer.links as [ByteChannel]
+  end.onframe = () => undefined
+  const sent = vi.spyOn(end, 'send')
+  await time.advance(1250)
+  expect(sent.mock.calls.length).toBeGreaterThanOrEqual(2)
+})
+
+test.each([2, 3])('an observer that cannot reach the leader follows replica %i, of its own browser', async (near) => {
+  const { time, tabs } = await threeVoters()
+  const observers = [4, 5, 6, 7].map((id) => new Tab(time, id, { browser: `browser ${near}` }))
+  await Promise.all(observers.flatMap((observer) => [link(observer, tabs[1]), link(observer, tabs[2])]))
+  await time.advance(2000)
+  for (const { replica } of observers) expect((await replica.inspect()).parent).toBe(near)
 })
 
 test('an observer whose disk stops answering ends after a minute, too', async () => {
