@@ -4,8 +4,8 @@ import { type MemberStatus, partnersOf, type Standing, standingOf, votes } from 
 
 /** What Mesh must do, in this order. */
 export type MeshOrder =
-  /** Announce this member to all. */
-  | { readonly kind: 'announce' }
+  /** Announce this member to all. `routine`: only so that they do not forget it. */
+  | { readonly kind: 'announce'; readonly routine?: true }
   /** Announce it to one member, or to a page that asks which members are here. */
   | { readonly kind: 'answer'; readonly to: ReplicaId }
   /** Ask a member to dial: this one needs a link to it, and it has the larger id. */
@@ -237,10 +237,10 @@ export class Dialing {
     // The pause begins anew when the replica is served or no longer served: so observers that have
     // lost their leader do not all announce themselves at once.
     if (this.#announcesNow || now >= Math.max(this.#announcedAt, this.#since) + this.#announcePause * this.#spread) {
-      this.#announcesNow = false
+      const isRoutine = !this.#announcesNow && this.#status?.serving === true && this.connecting(now).length === 0
+      orders.push(isRoutine ? { kind: 'announce', routine: true } : { kind: 'announce' })
       this.#announcedAt = now
       this.#spread = 0.75 + this.#chance() / 2
-      orders.push({ kind: 'announce' })
     }
     const needed = this.#needed(now)
     this.#announcesNow = this.#foundNoPlace(needed) && now - this.#announcedAt >= DIALING.seekEvery
@@ -281,6 +281,14 @@ export class Dialing {
    */
   #wanted(id: ReplicaId, peer: Peer): boolean {
     return this.#dials(id) ? peer.askedAt < peer.metAt : peer.mayAskAt > peer.metAt
+  }
+
+  /**
+   * Does this member announce itself so often that others never forget it? Then it answers no
+   * routine announcement: among thirty tabs, answers would be nine tenths of all signals.
+   */
+  get staysKnown(): boolean {
+    return this.#announcePause * 1.25 < DIALING.forgetAfter
   }
 
   get #announcePause(): number {

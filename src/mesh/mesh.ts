@@ -95,7 +95,10 @@ export class Mesh {
   }
 
   /** From now on links to these members are needed, besides those that the protocol needs. */
-  readonly needAlso = (peers: readonly ReplicaId[]): void => this.#dialing.needAlso(peers)
+  readonly needAlso = (peers: readonly ReplicaId[]): void => {
+    this.#dialing.needAlso(peers)
+    this.ticked()
+  }
 
   /** The replica has finished the handshake over the link of this attempt. */
   linkOpened(peer: ReplicaId, attempt: number): void {
@@ -190,7 +193,7 @@ export class Mesh {
           this.#dialing.announced(
             signal.from,
             signal.incarnation,
-            signal.kind === 'announce',
+            signal.kind === 'announce' && !(signal.routine === true && this.#dialing.staysKnown),
             now,
             signal.relays === true ? 'relays' : (signal.stands ?? null),
             signal.kind === 'here' && signal.call === true,
@@ -218,7 +221,7 @@ export class Mesh {
     for (const order of orders) {
       switch (order.kind) {
         case 'announce':
-          this.#send({ ...this.#head(), kind: 'announce', ...standing })
+          this.#send({ ...this.#head(), ...order, ...standing })
           break
         case 'answer':
           this.#send({ ...this.#head(), kind: 'here', to: order.to, ...standing }, order.to)

@@ -46,7 +46,9 @@ export function parseSignal(value: unknown): Signal | null {
   switch (value.kind) {
     case 'announce': {
       const role = parseRole(value)
-      return role === null ? null : { ...head, kind: 'announce', ...role }
+      return role === null
+        ? null
+        : { ...head, kind: 'announce', ...role, ...(value.routine === true ? { routine: true } : {}) }
     }
     case 'seek':
     case 'bye':
@@ -129,6 +131,7 @@ type Field =
   | 'stands'
   | 'relays'
   | 'call'
+  | 'routine'
 
 const isRecord = (value: unknown): value is { readonly [field in Field]?: unknown } =>
   typeof value === 'object' && value !== null && !Array.isArray(value)

@@ -38,10 +38,11 @@ interface Standing {
 export type Signal = SignalHead &
   /**
    * To all: the sender is a member. One that has no link to it may answer `here`. Sent only while
-   * the sender holds the lock of its identity.
+   * the sender holds the lock of its identity. `routine`: the sender is served and lacks no link,
+   * so members that announce themselves often enough need not answer.
    */
   (
-    | ({ readonly kind: 'announce' } & Standing)
+    | ({ readonly kind: 'announce'; readonly routine?: true } & Standing)
     /**
      * The sender is a member. Answers `announce` or `seek`, or is sent unasked with `call`: the
      * sender needs a link to the receiver, which has the larger id of the two and so has to dial.

@@ -277,3 +277,17 @@ it('connects every two members by one attempt, whatever signals are lost, late o
     { numRuns: 100 },
   )
 })
+
+it('an announcement is routine only if it is a repeated one of a member that is served and lacks no link', () => {
+  const mesh = new Dialing(HIGH, chance)
+  const status = { stands: 'leads', voters: [HIGH], leader: HIGH, parent: null, wantedBy: null, serving: true } as const
+  const announced = (round: number) => mesh.ticked(round * 13_000).filter(({ kind }) => kind === 'announce')
+  mesh.statusChanged(status, 0)
+  expect(announced(0)).toEqual([{ kind: 'announce' }])
+  expect(announced(1)).toEqual([{ kind: 'announce', routine: true }])
+  mesh.statusChanged({ ...status, serving: false }, 13_000)
+  expect(announced(2)).toEqual([{ kind: 'announce' }])
+  mesh.statusChanged(status, 26_000)
+  mesh.announced(LOW, 1, false, 26_000, 'votes')
+  expect(announced(3)).toEqual([{ kind: 'announce' }])
+})

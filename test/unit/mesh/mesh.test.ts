@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { Mesh } from '../../../src/mesh/mesh.ts'
-import type { Signal } from '../../../src/signaling/signal.ts'
+import type { MemberStatus } from '../../../src/mesh/partners.ts'
+import type { MemberRole, Signal } from '../../../src/signaling/signal.ts'
 import type { MemberSignaling } from '../../../src/signaling/signaling.ts'
 
 const ensemble = 'a'.repeat(32) as EnsembleId
@@ -149,4 +150,35 @@ it('a page announces itself only when it has joined, whatever its replica report
     mesh.ticked()
   })
   expect(first).toEqual(['announce'])
+})
+
+const served = (stands: MemberRole): MemberStatus => ({
+  ...{ stands, voters: [stands === 'observes' ? small : self], leader: small },
+  ...{ parent: null, wantedBy: null, serving: true },
+})
+
+it('answers no routine announcement, unless it announces itself so seldom that others forget it', async () => {
+  const { mesh, done, head, hear } = await page()
+  const announce = (from: number, routine?: true): string[] => {
+    done.length = 0
+    hear({ ...head, from: from as ReplicaId, kind: 'announce', stands: 'observes', ...(routine && { routine }) })
+    return done
+  }
+  mesh.statusChanged(served('leads'))
+  expect(announce(third, true)).toEqual([])
+  expect(announce(third)).toEqual(['here to 3'])
+  mesh.statusChanged(served('observes'))
+  hear({ ...head, kind: 'here', to: self, stands: 'leads' })
+  for (let id = 10; id < 40; id++) expect(announce(id, true)).toEqual([])
+  for (let id = 40; id < 50; id++) announce(id, true)
+  expect(announce(50, true)).toEqual(['here to 50'])
+})
+
+it('dials a member at once that is needed for a file', async () => {
+  const { mesh, done, head, hear } = await page()
+  mesh.statusChanged(served('leads'))
+  hear({ ...head, kind: 'here', to: self, stands: 'observes' })
+  done.length = 0
+  mesh.needAlso([small])
+  expect(done).toEqual(['dialed'])
 })

@@ -52,6 +52,12 @@ describe('parseSignal', () => {
     expect(parseSignal({ ...head, kind: 'here', to, call: 'yes' })).toEqual({ ...head, kind: 'here', to })
   })
 
+  it('keeps whether an announcement is routine', () => {
+    const routine: Signal = { ...head, kind: 'announce', routine: true }
+    expect(parseSignal(routine)).toEqual(routine)
+    expect(parseSignal({ ...routine, routine: 'yes' })).toEqual({ ...head, kind: 'announce' })
+  })
+
   it('drops unknown fields', () => {
     expect(parseSignal({ ...head, kind: 'bye', extra: 1 })).toEqual({ ...head, kind: 'bye' })
   })
