@@ -4,15 +4,7 @@ import { decodeConnectResponse } from '../jute/protocol.ts'
 import { DecodeError } from '../jute/reader.ts'
 import { Writer } from '../jute/writer.ts'
 import type { ReplicaServer } from '../sessions/orders.ts'
-import {
-  CLIENT_BYTES,
-  CLIENT_MESSAGES,
-  LINK_BYTES,
-  SHOW_EVERY,
-  SHOW_HIDDEN_EVERY,
-  SILENCE,
-  SILENCE_MAX,
-} from '../talk/bounds.ts'
+import { CLIENT_BYTES, CLIENT_MESSAGES, LINK_BYTES, SHOW_EVERY, SHOW_HIDDEN_EVERY } from '../talk/bounds.ts'
 import {
   decodeAnnouncement,
   decodeRouted,
@@ -27,8 +19,9 @@ import { Network } from '../talk/network.ts'
 import type { ByteChannel } from '../transport/byte-channel.ts'
 import type { IntroducingLink } from '../transport/peer-link.ts'
 import { PulledLinks } from '../transport/pulled-links.ts'
-import type { ClientPipe, Platform } from './api.ts'
-import { createPace, type Pace } from './pace.ts'
+import type { ClientPipe } from './api.ts'
+import { createPace, type Pace, type TalkPlatform } from './pace.ts'
+import { TalkNeighbours } from './talk-neighbours.ts'
 
 /** How often neighbours hear from this replica, and clients may send more, in milliseconds. */
 const SECOND = 1000
@@ -49,11 +42,6 @@ interface Served {
 const isOver = ({ isLimited, messages, bytes }: Served): boolean =>
   isLimited && (messages >= CLIENT_MESSAGES || bytes >= CLIENT_BYTES)
 
-/** `every`: null where there are no timers, as in the tests of applications. */
-export interface TalkPlatform extends Pick<Platform, 'now'> {
-  readonly every: Platform['every'] | null
-}
-
 /** Passes on what pages say: those of other replicas, and those that this one serves. */
 export class TalkHost {
   readonly #network: Network
@@ -64,13 +52,8 @@ export class TalkHost {
   /** For shared values that visible pages wait for, and for the others. */
   readonly #often: Pace<NodeId>
   readonly #seldom: Pace<NodeId>
-  /** When each replica has last sent anything. Null: too long ago, so it counts as gone. */
-  readonly #heardAt = new Map<NodeId, number | null>()
-  /** How long each may be silent, if longer than SILENCE. */
-  readonly #patience = new Map<NodeId, number>()
+  readonly #neighbours: TalkNeighbours
   readonly #clients: ClientRights | null
-  readonly #platform: TalkPlatform
-  #tickedAt: number
   readonly #stop: (() => void) | undefined
 
   /** `clients`: null if this replica serves no pages without one, as that of a gateway. */
@@ -78,15 +61,13 @@ export class TalkHost {
     this.#clients = clients
     this.#network = new Network(self as number as NodeId, life)
     this.#network.announce()
-    this.#platform = platform
-    this.#tickedAt = platform.now()
-    const pace = (ms: number) => createPace(platform.every, ms, this.#network.ready, () => this.#send())
+    this.#neighbours = new TalkNeighbours(this.#network, platform)
+    const pace = (ms: number) => createPace(platform, ms, this.#network.ready, () => this.#send())
     this.#often = pace(SHOW_EVERY)
     this.#seldom = pace(SHOW_HIDDEN_EVERY)
     this.#stop = platform.every?.(SECOND, () => {
       this.#network.ways.ticked(platform.now())
-      this.#network.repeat()
-      this.#missSilent()
+      this.#neighbours.ticked()
       for (const [node, page] of this.#pages) {
         page.messages = 0
         page.bytes = 0
@@ -104,7 +85,10 @@ export class TalkHost {
    */
   linkOpened(link: IntroducingLink): void {
     const { peer, further, about, onclose } = link
-    if (further.talk !== undefined) return this.#add(peer as number as NodeId, further.talk)
+    if (further.talk !== undefined) {
+      this.#add(peer as number as NodeId, further.talk)
+      return this.#neighbours.add(peer as number as NodeId, link)
+    }
     // An adopted replica has no page, and a gateway none that could hear.
     if (about.adopted === true || about.lasting === true) return
     this.#network.deaf(peer, true)
@@ -170,39 +154,11 @@ export class TalkHost {
     this.#send(true)
   }
 
-  #missSilent(): void {
-    const now = this.#platform.now()
-    // If this worker has slept or was held up, that says nothing of the others.
-    const isAwake = now - this.#tickedAt < SILENCE / 2
-    this.#tickedAt = now
-    for (const [peer, at] of this.#heardAt) {
-      if (at === null) continue
-      if (!isAwake) this.#heardAt.set(peer, now)
-      else if (now - at > this.#patienceFor(peer)) {
-        this.#heardAt.set(peer, null)
-        this.#network.fellSilent(peer)
-      }
-    }
-  }
-
-  #patienceFor(peer: NodeId): number {
-    return this.#patience.get(peer) ?? SILENCE
-  }
-
-  #heard(peer: NodeId): void {
-    if (this.#pages.has(peer)) return
-    const isBack = this.#heardAt.get(peer) === null
-    this.#heardAt.set(peer, this.#platform.now())
-    if (!isBack) return
-    this.#patience.set(peer, Math.min(this.#patienceFor(peer) * 2, SILENCE_MAX))
-    this.#network.linkOpened(peer)
-  }
-
   #add(peer: NodeId, link: ByteChannel): void {
     this.#links.get(peer)?.close('there is a newer link')
     const messagesOf = this.#links.add(peer, link)
     link.onframe = (frame) => {
-      this.#heard(peer)
+      this.#neighbours.heard(peer)
       try {
         for (const message of messagesOf(frame)) this.#received(peer, message)
       } catch (error) {
@@ -220,12 +176,10 @@ export class TalkHost {
       this.#links.remove(peer)
       this.#pages.delete(peer)
       this.#held.delete(peer)
-      this.#heardAt.delete(peer)
-      this.#patience.delete(peer)
+      this.#neighbours.remove(peer)
       this.#network.linkClosed(peer)
       this.#send()
     }
-    if (!this.#pages.has(peer)) this.#heardAt.set(peer, this.#platform.now())
     this.#network.linkOpened(peer)
     this.#send()
   }
@@ -283,10 +237,10 @@ export class TalkHost {
       ready: network.ready,
       next: (peer) => {
         const shownFor = network.shownFor(peer)
-        const isHidden = shownFor === 'hidden'
-        if (shownFor !== null) (isHidden ? this.#seldom : this.#often).shows(peer)
-        if (network.hasNews(peer)) this.#often.shows(peer)
-        return network.next(peer, isHidden ? isTimeForHidden : isTime, isTime)
+        const [pace, leave] = shownFor === 'hidden' ? [this.#seldom, isTimeForHidden] : [this.#often, isTime]
+        if (shownFor !== null) pace.shows(peer, leave)
+        if (network.hasNews(peer)) this.#often.shows(peer, isTime)
+        return network.next(peer, leave, isTime)
       },
     })
     for (const peer of this.#held) {

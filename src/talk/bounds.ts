@@ -38,6 +38,16 @@ export const CLIENT_BYTES: number = 256 * 1024
 /** The shortest time between two shared values of one page. */
 export const SHARE_EVERY = 33
 /**
+ * A page whose values leave late has a busy machine, and writes would wait for its cursor. So each
+ * millisecond by which they are late on average, beyond LATE_USUAL, makes the time between two
+ * values SLOWER_BY longer, up to SHARE_EVERY_BUSY.
+ */
+export const LATE_USUAL = 2
+export const SLOWER_BY = 12
+export const SHARE_EVERY_BUSY = 66
+/** A longer delay counts as this one, so that a single long task slows nothing down. */
+export const LATE_MAX = 16
+/**
  * How often replicas pass on shared values: all that came meanwhile leave together, so a page that
  * sees many cursors wakes up as often as for one. A little less than SHARE_EVERY, so that a single
  * page's values never wait.

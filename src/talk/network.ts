@@ -99,9 +99,10 @@ export class Network {
     this.#tell(this.self, encodeAnnouncement(own), this.self)
   }
 
-  /** Says the same again, so that neighbours know that this node lives. */
-  repeat(): void {
-    this.#tell(this.self, encodeAnnouncement(this.ways.of(this.self) as Announcement), this.self)
+  /** Says the same again, so that this neighbour knows that this node lives. */
+  repeat(peer: NodeId): void {
+    this.#links.get(peer)?.announce(this.self, encodeAnnouncement(this.ways.of(this.self) as Announcement))
+    this.ready.add(peer)
   }
 
   /** Returns the announcement, and passes it on, if it is new. Throws DecodeError. */

@@ -48,6 +48,8 @@ export class OwnStream {
   /** A newer shared value, which waits for its time. */
   nextShared: Uint8Array | null = null
   sharedAt = Number.NEGATIVE_INFINITY
+  /** By how many milliseconds values that had to wait have left late: the latest count most. */
+  late = 0
   /** When the last message left. */
   sentAt = Number.NEGATIVE_INFINITY
   /** When to tell the others the last numbers. */

@@ -1,5 +1,15 @@
 import { EMPTY } from '../base/bytes.ts'
-import { CHECK_AFTER, PART_BYTES, QUEUE_BYTES_HIGH, SHARE_EVERY, WINDOW_BYTES } from './bounds.ts'
+import {
+  CHECK_AFTER,
+  LATE_MAX,
+  LATE_USUAL,
+  PART_BYTES,
+  QUEUE_BYTES_HIGH,
+  SHARE_EVERY,
+  SHARE_EVERY_BUSY,
+  SLOWER_BY,
+  WINDOW_BYTES,
+} from './bounds.ts'
 import type { DirectLinks } from './direct-links.ts'
 import { encodeRouted, encodeState, encodeVersion, type NodeId, type Part, type Routed } from './messages.ts'
 import type { Network } from './network.ts'
@@ -29,15 +39,18 @@ export class Speaking {
 
   /** Sends the newest shared value, or waits until it is time. */
   share(own: OwnStream, content: Uint8Array): void {
-    own.nextShared = content
     const at = this.#shareAt(own)
-    if (at > this.#time.now) this.#time.due(at)
+    const late = this.#time.now - at
+    if (late >= 0 && own.nextShared !== null) own.late += (Math.min(late, LATE_MAX) - own.late) / 8
+    own.nextShared = content
+    if (late < 0) this.#time.due(at)
     else if (this.#ways.isOpen(own)) this.#show(own, content)
   }
 
-  /** So that no page gets more than 1000 shared values in a second. */
-  #shareAt({ sharedAt, others }: OwnStream): number {
-    return sharedAt + Math.max(SHARE_EVERY, others.size)
+  /** Later on a busy machine, and so that no page gets more than 1000 shared values in a second. */
+  #shareAt({ sharedAt, others, late }: OwnStream): number {
+    const busy = Math.min(SHARE_EVERY + (late - LATE_USUAL) * SLOWER_BY, SHARE_EVERY_BUSY)
+    return sharedAt + Math.max(SHARE_EVERY, busy, others.size)
   }
 
   #show(own: OwnStream, content: Uint8Array): void {

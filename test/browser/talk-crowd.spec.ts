@@ -21,18 +21,23 @@ type Cursors = ReturnType<typeof window.keeper.channel<never, { x: number; y: nu
 const watchCursors = ({ page }: Puppet) =>
   page.evaluate(() => {
     const cursors = window.keeper.channel<never, { x: number; y: number }>('cursors')
-    const seen = { cursors, shown: 0, changes: 0 }
+    const seen = { cursors, shown: 0, moves: 0 }
+    const places = new Map<bigint, number>()
     cursors.addEventListener('change', () => {
       seen.shown = cursors.others.filter(({ data }) => data !== undefined).length
-      seen.changes += 1
+      for (const { page, data } of cursors.others) {
+        if (data === undefined || places.get(page) === data.x) continue
+        places.set(page, data.x)
+        seen.moves += 1
+      }
     })
     window.kept = seen
   })
 
 const seenBy = ({ page }: Puppet) =>
   page.evaluate(() => {
-    const { cursors, shown, changes } = window.kept as { cursors: Cursors; shown: number; changes: number }
-    return { pages: cursors.others.length + 1, shown, changes }
+    const { cursors, shown, moves } = window.kept as { cursors: Cursors; shown: number; moves: number }
+    return { pages: cursors.others.length + 1, shown, moves }
   })
 
 /** Moves this page's cursor 60 times a second for a while. */
@@ -84,8 +89,8 @@ test('thirty tabs in three browsers, five of them with a moving cursor: writes g
     const [writer, ...others] = tabs as [Puppet, ...Puppet[]]
     await writer.page.evaluate(() => window.keeper.create('/written').then(() => undefined))
     for (const tab of tabs) await watchCursors(tab)
-    const heard = async () => (await seenBy(writer)).pages
-    await expect.poll(heard, { timeout: 60_000 }).toBe(TABS)
+    // Until all pages know each other, their greetings would slow the first writes down.
+    for (const tab of tabs) await expect.poll(async () => (await seenBy(tab)).pages, { timeout: 60_000 }).toBe(TABS)
     const voters = async () => (await inspectPuppet(writer)).voters.length
     await expect.poll(voters, { timeout: 60_000 }).toBe(VOTERS)
 
@@ -95,8 +100,10 @@ test('thirty tabs in three browsers, five of them with a moving cursor: writes g
         return [leader, epoch.current]
       })
     const before = await ruledBy()
+    const visible = others.at(-1) as Puppet
     for (const pause of PAUSES) {
       const [alone, among]: [number[], number[]] = [[], []]
+      const seen = await seenBy(visible)
       for (let round = 0; round < ROUNDS; round++) {
         alone.push(...(await timeWrites(writer, pause)))
         const moving = others.slice(0, CURSORS).map(moveCursor)
@@ -107,13 +114,14 @@ test('thirty tabs in three browsers, five of them with a moving cursor: writes g
       console.log(
         `with pauses of ${pause} ms a write takes ${middle(alone).toFixed(1)} ms, and ${middle(among).toFixed(1)} ms while ${CURSORS} cursors move: ${ratio.toFixed(2)} times as long`,
       )
+      const moves = ((await seenBy(visible)).moves - seen.moves) / ((CURSORS * ROUNDS * MEASURED_MS) / 1000)
+      console.log(`  a visible page sees each cursor move ${moves.toFixed(1)} times a second`)
+      // Cursors whose timers were slowed down, as in hidden pages, would move once a second.
+      expect(moves).toBeGreaterThan(4)
       // The aim is 1.5. This only finds writes that wait for messages.
       expect(ratio).toBeLessThan(4)
     }
     expect((await seenBy(writer)).shown).toBe(CURSORS)
-    // The last tab is visible. Cursors whose timers were slowed down would move once a second.
-    const { changes } = await seenBy(others.at(-1) as Puppet)
-    expect(changes / ((PAUSES.length * ROUNDS * MEASURED_MS) / 1000)).toBeGreaterThan(8)
     expect(await ruledBy()).toEqual(before)
   } finally {
     for (const browser of browsers) await browser.end()

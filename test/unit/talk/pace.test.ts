@@ -149,3 +149,76 @@ describe('shared values of several pages', () => {
     expect(here.heard).toEqual([])
   })
 })
+
+describe('a page whose timers ring late', () => {
+  /** Two linked pages. `rate`: how many values arrive in a second, of one every 25 ms. */
+  async function pair() {
+    const world = new World()
+    const [a, b] = world.tabs(2) as [Tab, Tab]
+    world.link(a, b)
+    const [mine, theirs] = [a.page.channel<unknown, number>(), b.page.channel<unknown, number>()]
+    await world.time.advance(500)
+    let [value, changes] = [0, 0]
+    theirs.addEventListener('change', () => {
+      changes += 1
+    })
+    const rate = async (late: number): Promise<number> => {
+      world.timersLate = late
+      changes = 0
+      for (let calls = 0; calls < 40; calls++) {
+        mine.share(++value)
+        await world.time.advance(25)
+      }
+      return changes
+    }
+    return { world, rate, isLast: () => theirs.others[0]?.data === value }
+  }
+
+  it('sends half as many values, ends with the last one, and is quick again when its timers are', async () => {
+    const { world, rate, isLast } = await pair()
+    expect(await rate(1)).toBeGreaterThanOrEqual(29)
+    await rate(8)
+    const busy = await rate(8)
+    expect(busy).toBeGreaterThanOrEqual(13)
+    expect(busy).toBeLessThanOrEqual(16)
+    await world.time.advance(100)
+    expect(isLast()).toBe(true)
+    await rate(0)
+    expect(await rate(0)).toBeGreaterThanOrEqual(29)
+  })
+})
+
+describe('two linked replicas', () => {
+  it('say nothing to each other while heartbeats show that both live, and go on when these end', async () => {
+    const world = new World()
+    const [a, b] = world.tabs(2) as [Tab, Tab]
+    const heartbeat = world.link(a, b)
+    const [here] = [a.page.channel(), b.page.channel()]
+    const stop = world.time.platform().every(250, heartbeat)
+    await world.time.advance(2000)
+    here.heard.length = 0
+    const sent = vi.spyOn(a.links.get(b)?.ends[0] as ByteChannel, 'send')
+    await world.time.advance(10_000)
+    expect(sent).not.toHaveBeenCalled()
+    stop()
+    await world.time.advance(10_000)
+    expect([here.others.length, here.heard]).toEqual([1, []])
+  })
+
+  it('set no timer for values that need not wait', async () => {
+    const world = new World()
+    const platform = world.time.platform()
+    const every = vi.spyOn(platform, 'every')
+    vi.spyOn(world.time, 'platform').mockReturnValue(platform)
+    const [a, b] = world.tabs(2) as [Tab, Tab]
+    world.link(a, b)
+    const [mine, theirs] = [a.page.channel(), b.page.channel()]
+    await world.time.advance(1100)
+    every.mockClear()
+    for (let value = 1; value <= 20; value++) {
+      mine.share(value)
+      await world.time.advance(40)
+    }
+    expect([theirs.others[0]?.data, every.mock.calls]).toEqual([20, []])
+  })
+})

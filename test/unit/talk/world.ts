@@ -59,7 +59,7 @@ export class Page {
     }
     this.talker = new Talker({
       sessions: sessions as never,
-      clock: world.time,
+      clock: { now: () => world.time.now(), after: (ms, then) => world.time.after(ms + world.timersLate, then) },
       connect: async (_, ticked) => {
         const [here, there] = memoryLinkPair()
         this.#ticks ??= world.time.platform().every(250, () => this.#ticked())
@@ -116,6 +116,8 @@ export class World {
   latency = 1
   /** How long the processor that all pages share is busy with a frame between members. */
   frameCost = 0
+  /** By how many milliseconds the timers of pages ring late. */
+  timersLate = 0
   #busyUntil = 0
   /** May a page without a replica use a node? */
   mayUse: (session: SessionId, path: string) => boolean = () => true
@@ -132,8 +134,11 @@ export class World {
     return Array.from({ length: count }, (_, at) => new Tab(this, at + 1))
   }
 
-  /** Links two members. `isOld`: the second one runs a build without talk. */
-  link(a: Tab, b: Tab, isOld = false): void {
+  /**
+   * Links two members. `isOld`: the second one runs a build without talk. Returns what counts a
+   * heartbeat of Zab and its answer on that link.
+   */
+  link(a: Tab, b: Tab, isOld = false): () => void {
     const state = { ends: [] as readonly ByteChannel[], lost: false }
     const schedule = (deliver: () => void): void =>
       void this.time.after(this.latency + this.backlog(this.frameCost), () => {
@@ -143,14 +148,19 @@ export class World {
     state.ends = ends
     a.links.set(b, state)
     b.links.set(a, state)
-    a.host.linkOpened(this.#end(b, isOld ? null : ends[0]))
-    if (!isOld) b.host.linkOpened(this.#end(a, ends[1]))
+    const [here, there] = [this.#end(b, isOld ? null : ends[0]), this.#end(a, ends[1])]
+    a.host.linkOpened(here)
+    if (!isOld) b.host.linkOpened(there)
+    return () => {
+      for (const end of [here, there]) Object.assign(end, { sent: end.sent + 1, received: end.received + 1 })
+    }
   }
 
   #end(peer: Tab, talk: ByteChannel | null): IntroducingLink {
     const id = ++this.#links as LinkId
     const further = talk === null ? {} : { talk }
-    return { id, peer: peer.id, about: { incarnation: 1, browser: '', format: 1 }, further, onclose: null } as never
+    const about = { incarnation: 1, browser: '', format: 1 }
+    return { id, peer: peer.id, about, further, sent: 0, received: 0, onclose: null } as never
   }
 
   /**
