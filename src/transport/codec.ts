@@ -153,7 +153,7 @@ const FORMATS: { readonly [K in Kind]: Format<Extract<Message, { kind: K }>> } =
   candidate: { type: 10, fields: { nonce } },
   proposal: { type: 11, fields: { nonce, entries } },
   ack: { type: 12, fields: { nonce, zxid } },
-  commit: { type: 13, fields: { nonce, zxid } },
+  commit: { type: 13, fields: { nonce, zxid }, added: { 4: { early: bool } } },
   inform: { type: 14, fields: { nonce, entries } },
   ping: {
     type: 15,

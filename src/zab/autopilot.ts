@@ -341,7 +341,7 @@ function prepareCandidates(
 export function becomeCandidate(peer: Peer, role: Leading, learner: Learner, orders: Order[]): void {
   const { history } = peer
   const { nonce } = learner
-  // Not expected, because observers are informed before entries leave the memory.
+  // Entries may have left the memory while this observer was being synchronized.
   if (learner.informedUpTo < history.base) return void role.learners.delete(learner.id)
   mark(orders, 'candidate')
   for (const entries of entryBatches(entriesBetween(history, learner.informedUpTo, peer.committed)))

@@ -16,18 +16,21 @@ import { LIMITS } from '../base/limits.ts'
 import { COUNTER_MAX, counterOf, makeZxid, type Zxid } from '../base/zxid.ts'
 import { continueVoterChange } from './autopilot.ts'
 import { entryBatches, splitBySize } from './batches.ts'
+import { commitEarly, takeEarlyCommit } from './early-commit.ts'
 import { currentNotification } from './election.ts'
 import { type Entry, entryBytes } from './entry.ts'
 import type { Order } from './facts.ts'
 import { entriesBetween, forget, lastZxid, whyNotAppend } from './history.ts'
 import { recordProgress } from './known-progress.ts'
 import { countingLearner, type Learner, sendToLearner } from './learner.ts'
+import type { Commit } from './messages.ts'
 import { type Following, type Leading, mark, type Peer, sendToLeader } from './peer.ts'
 import { quorumConfig, quorumReached } from './quorum.ts'
 import { readmitAll } from './readmission.ts'
 import { relayInform, relayTurnEnded } from './relay.ts'
 import { refuse, stepDown } from './roles.ts'
 import { answerSyncs } from './sync-read.ts'
+import { leaderSyncLearner } from './synchronization.ts'
 import { restoring, write } from './writes.ts'
 
 /**
@@ -173,6 +176,8 @@ export function onAppendStored(peer: Peer, orders: Order[]): void {
     (role.phase === 'broadcast' || role.phase === 'awaitingUpToDate')
   ) {
     sendToLeader(role, { kind: 'ack', nonce: role.nonce, zxid: peer.durable.zxid }, orders)
+    role.acked = peer.durable.zxid
+    takeEarlyCommit(peer, role)
   }
 }
 
@@ -211,11 +216,13 @@ export function tryCommit(peer: Peer, role: Leading, orders: Order[]): void {
   prepareNext(peer, role, orders)
 }
 
-/** 8. Follower: everything up to `zxid` is committed. */
-export function followerOnCommit(peer: Peer, role: Following, zxid: Zxid, orders: Order[]): void {
+/** 8. Follower: everything up to `zxid` is committed, or will be once it has acknowledged it. */
+export function followerOnCommit(peer: Peer, role: Following, { zxid, early }: Commit, orders: Order[]): void {
   if (role.phase !== 'broadcast') return stepDown(peer, 'Commit out of turn', orders)
   if (zxid > lastZxid(peer.history)) return stepDown(peer, 'Commit beyond the log', orders)
-  peer.committed = Math.max(peer.committed, zxid) as Zxid
+  if (early === true) role.earlyUpTo = zxid
+  else peer.committed = Math.max(peer.committed, zxid) as Zxid
+  takeEarlyCommit(peer, role)
 }
 
 /** 8b. Observer: gets committed entries with their content, and writes them. */
@@ -283,7 +290,10 @@ const holdsBatchBack = (peer: Peer, role: Leading): boolean =>
   peer.pending.length > 0 && role.inFlight.length > 0 && role.handingOver === null && !peer.closing
 
 function sendCommitted(peer: Peer, role: Leading, learner: Learner, orders: Order[]): void {
-  if (learner.stage !== 'active' || learner.informedUpTo >= peer.committed) return
+  if (learner.isAhead) leaderSyncLearner(peer, role, learner, orders)
+  if (learner.stage !== 'active') return
+  if (learner.mode === 'follower') commitEarly(peer, role, learner, orders)
+  if (learner.informedUpTo >= peer.committed) return
   const { nonce } = learner
   if (learner.mode === 'follower') {
     sendToLearner(learner, { kind: 'commit', nonce, zxid: peer.committed }, orders)

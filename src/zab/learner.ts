@@ -19,6 +19,8 @@ export interface Learner {
   /** These two are from AckEpoch, and serve to plan the synchronization. */
   lastZxid: Zxid
   epochEnds: readonly Zxid[]
+  /** An observer waits for its synchronization, because it may be ahead by an early Commit. */
+  isAhead: boolean
   /** The learner's disk has everything up to here. */
   acked: Zxid
   /** The learner was sent everything up to here: by its synchronization, by Commit or by Inform. */
@@ -64,6 +66,7 @@ export const makeLearner = (
   snapshotWanted,
   lastZxid: 0 as Zxid,
   epochEnds: [],
+  isAhead: false,
   acked: 0 as Zxid,
   informedUpTo: 0 as Zxid,
   heardAt: peer.now,

@@ -223,6 +223,8 @@ export interface Commit {
   readonly kind: 'commit'
   readonly nonce: number
   readonly zxid: Zxid
+  /** Only as far as the follower has acknowledged it (see early-commit.ts). Since version 4. */
+  readonly early?: boolean
 }
 
 /** Leader → observers: these are committed. */

@@ -120,6 +120,9 @@ export interface Following {
    * the relaxed writes before it, and the replica may acknowledge. 0: there is none.
    */
   ackBarrier: number
+  /** The zxid of its last Ack, and that of the leader's last early Commit. */
+  acked: Zxid
+  earlyUpTo: Zxid
   phase: 'discovery' | 'synchronization' | 'awaitingUpToDate' | 'broadcast'
   epoch: number
   staged: Staged | null
@@ -183,6 +186,8 @@ export interface Leading {
   /** Batches that are proposed and not committed yet, and their size in bytes. */
   readonly inFlight: { readonly last: Zxid; readonly bytes: number }[]
   inFlightBytes: number
+  /** The zxid of its last early Commit. */
+  earlyUpTo: Zxid
   /** The zxid of the request that the host is turning into a txn. */
   preparing: Zxid | null
   /** Requests without a zxid yet, from `queueStart` on. */

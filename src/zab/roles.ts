@@ -3,6 +3,7 @@
  * ordered for an earlier role takes effect.
  */
 import type { ReplicaId } from '../base/ids.ts'
+import { ZXID_NONE } from '../base/zxid.ts'
 import { leaderOnFollowerInfo, tryChooseEpoch } from './discovery.ts'
 import { ownVote, startLooking } from './election.ts'
 import type { Order } from './facts.ts'
@@ -35,6 +36,7 @@ export function startLeading(peer: Peer, orders: Order[]): void {
     batchBytes: 0,
     inFlight: [],
     inFlightBytes: 0,
+    earlyUpTo: ZXID_NONE,
     preparing: null,
     queue: [],
     queueStart: 0,
@@ -86,6 +88,8 @@ export function startFollowing(peer: Peer, leader: ReplicaId, orders: Order[], i
     nonce: peer.nonce,
     mode: 'observer',
     ackBarrier: 0,
+    acked: ZXID_NONE,
+    earlyUpTo: ZXID_NONE,
     phase: 'discovery',
     epoch: 0,
     staged: null,

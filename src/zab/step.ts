@@ -256,7 +256,7 @@ function learnerOnMessage(peer: Peer, role: Following, message: FromLeader, orde
     case 'upToDate':
       return learnerOnUpToDate(peer, role, message, orders)
     case 'commit':
-      return followerOnCommit(peer, role, message.zxid, orders)
+      return followerOnCommit(peer, role, message, orders)
     case 'inform':
       return observerOnInform(peer, role, message.entries, orders)
     case 'candidate':

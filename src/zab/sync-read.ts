@@ -5,6 +5,7 @@
  */
 import type { Zxid } from '../base/zxid.ts'
 import { forwardRequests } from './broadcast.ts'
+import { shownUpTo } from './early-commit.ts'
 import type { Order } from './facts.ts'
 import { countingLearner, type Learner, sendToLearner } from './learner.ts'
 import type { Ping, SyncReply } from './messages.ts'
@@ -26,12 +27,12 @@ export function onSyncRequested(peer: Peer, tag: number, orders: Order[]): void 
 }
 
 /**
- * 2. Leader: notes what is committed, which is all that any client can have seen. The answer waits
- * for a round of pings that begins after this.
+ * 2. Leader: notes all that any client can have seen. The answer waits for a round of pings that
+ * begins after this.
  */
 export function leaderOnSync(peer: Peer, role: Leading, tag: number, learner: Learner | null): void {
   const { id: from, link, nonce } = learner ?? { id: peer.options.id, link: null, nonce: 0 }
-  role.syncs.push({ tag, from, link, nonce, zxid: peer.committed, token: 0 })
+  role.syncs.push({ tag, from, link, nonce, zxid: shownUpTo(peer, role), token: 0 })
 }
 
 /**

@@ -68,12 +68,14 @@ export function leaderSyncAll(peer: Peer, role: Leading, orders: Order[]): void 
 /**
  * 1. Leader: sends the plan, the content and NewLeader, and registers the learner, all in one step,
  * so that no proposal is lost in between (ZOOKEEPER-962, 3104). Observers and demoted learners wait
- * until the leader is established. An observer gets only what is committed.
+ * until the leader is established. An observer gets only what is committed, so one that has more by
+ * an early Commit waits until the leader has committed that, too.
  */
 export function leaderSyncLearner(peer: Peer, role: Leading, learner: Learner, orders: Order[]): void {
   const observer = learner.mode === 'observer'
   if ((observer || learner.demoted) && role.phase !== 'broadcast') return
-  if (redirectIfFull(peer, role, learner, orders)) return
+  learner.isAhead = observer && peer.committed < Math.min(learner.lastZxid, role.earlyUpTo)
+  if (learner.isAhead || redirectIfFull(peer, role, learner, orders)) return
   const { history } = peer
   const last = observer ? peer.committed : lastZxid(history)
   const plan = planSync(history, learner, last, peer.delivered)

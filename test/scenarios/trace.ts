@@ -75,7 +75,7 @@ function message(m: Message): string {
     case 'ack':
       return `Ack ${formatZxid(m.zxid)}`
     case 'commit':
-      return `Commit ${formatZxid(m.zxid)}`
+      return `Commit ${formatZxid(m.zxid)}${m.early === true ? ', early' : ''}`
     case 'inform':
       return `Inform ${span(m.entries)}`
     case 'ping':

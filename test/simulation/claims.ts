@@ -18,6 +18,8 @@ export function checkClaims({ role, options }: Readonly<Peer>, disk: DiskState, 
   switch (message.kind) {
     case 'ack':
       return holds(message.zxid)
+    case 'commit':
+      return message.early === true ? holds(message.zxid) : undefined
     case 'ackNewLeader':
       holds(message.zxid)
       return demand(sure.currentEpoch >= message.epoch, `epoch ${message.epoch}`)

@@ -1,3 +1,4 @@
+import { EARLY_COMMIT_MUTANTS } from './early-commit-mutants.ts'
 import { ELECTION_MUTANTS } from './election-mutants.ts'
 import { FILES_MUTANTS } from './files/files-mutants.ts'
 import { JOURNAL_MUTANTS } from './journal-mutants.ts'
@@ -35,6 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SAFETY_MUTANTS,
   ...QUIET_MUTANTS,
   ...LATE_LEADER_MUTANTS,
+  ...EARLY_COMMIT_MUTANTS,
   ...SCALE_MUTANTS,
   ...WITNESS_MUTANTS,
   ...RESTORED_MUTANTS,

@@ -91,7 +91,10 @@ export const messages: { readonly [K in Message['kind']]: fc.Arbitrary<Message> 
   candidate: fc.record({ kind: kind('candidate'), nonce: long }),
   proposal: fc.record({ kind: kind('proposal'), nonce: long, entries }),
   ack: fc.record({ kind: kind('ack'), nonce: long, zxid }),
-  commit: fc.record({ kind: kind('commit'), nonce: long, zxid }),
+  commit: fc.record(
+    { kind: kind('commit'), nonce: long, zxid, early: fc.boolean() },
+    { requiredKeys: ['kind', 'nonce', 'zxid'] },
+  ),
   inform: fc.record({ kind: kind('inform'), nonce: long, entries }),
   ping: fc.record(
     {

@@ -1,0 +1,44 @@
+/**
+ * Of three voters, the leader and one follower are a quorum. So an entry that both have on their
+ * disks is committed, and the follower need not wait a round trip for the leader to count its Ack.
+ * The leader sends an *early* Commit as soon as its own disk has the entry, and the follower takes
+ * as committed what it has acknowledged of that. See docs/protocol.md, "Early commits".
+ *
+ * So a follower, and its observers, may know more to be committed than the leader does.
+ */
+import type { Zxid } from '../base/zxid.ts'
+import type { Order } from './facts.ts'
+import { configOf, configZxid } from './history.ts'
+import { type Learner, sendToLearner } from './learner.ts'
+import { type Config, isVoter } from './membership.ts'
+import { type Following, type Leading, type Peer, speaksVersion } from './peer.ts'
+import { hasQuorum } from './quorum.ts'
+
+/**
+ * Leader: are it and this learner a quorum? Not during a change of voters, and not if the leader
+ * has no vote.
+ */
+function decidesWith(peer: Peer, { id, demoted }: Learner): boolean {
+  const { history, committed, options } = peer
+  const config = configOf(history) as Config
+  if (demoted || configZxid(history) > committed || !isVoter(config, options.id)) return false
+  return hasQuorum(config, (one) => one === id || one === options.id)
+}
+
+/** Leader: sends an active follower an early Commit for what is on this disk, if that is due. */
+export function commitEarly(peer: Peer, role: Leading, learner: Learner, orders: Order[]): void {
+  const { zxid } = peer.durable
+  if (zxid <= Math.max(peer.committed, learner.informedUpTo) || role.late !== null) return
+  if (!speaksVersion(peer, learner.id, 4) || !decidesWith(peer, learner)) return
+  role.earlyUpTo = zxid
+  learner.informedUpTo = zxid
+  sendToLearner(learner, { kind: 'commit', nonce: learner.nonce, zxid, early: true }, orders)
+}
+
+/** Follower, after an early Commit or an Ack: what both disks have is committed. */
+export function takeEarlyCommit(peer: Peer, { earlyUpTo, acked }: Following): void {
+  peer.committed = Math.max(peer.committed, Math.min(earlyUpTo, acked)) as Zxid
+}
+
+/** Leader: no replica has shown a client more than this. */
+export const shownUpTo = (peer: Peer, role: Leading): Zxid => Math.max(peer.committed, role.earlyUpTo) as Zxid
