@@ -44,7 +44,7 @@ export const SHARE_EVERY = 33
  */
 export const LATE_USUAL = 2
 export const SLOWER_BY = 12
-export const SHARE_EVERY_BUSY = 66
+export const SHARE_EVERY_BUSY = 100
 /** A longer delay counts as this one, so that a single long task slows nothing down. */
 export const LATE_MAX = 16
 /**

@@ -174,15 +174,17 @@ describe('a page whose timers ring late', () => {
     return { world, rate, isLast: () => theirs.others[0]?.data === value }
   }
 
-  it('sends half as many values, ends with the last one, and is quick again when its timers are', async () => {
+  it('sends a third as many values, ends with the last one, and is quick again when its timers are', async () => {
     const { world, rate, isLast } = await pair()
     expect(await rate(1)).toBeGreaterThanOrEqual(29)
-    await rate(8)
-    const busy = await rate(8)
-    expect(busy).toBeGreaterThanOrEqual(13)
-    expect(busy).toBeLessThanOrEqual(16)
-    await world.time.advance(100)
+    await rate(20)
+    await rate(20)
+    const busy = await rate(20)
+    expect(busy).toBeGreaterThanOrEqual(8)
+    expect(busy).toBeLessThanOrEqual(12)
+    await world.time.advance(150)
     expect(isLast()).toBe(true)
+    await rate(0)
     await rate(0)
     expect(await rate(0)).toBeGreaterThanOrEqual(29)
   })
