@@ -1,11 +1,6 @@
-import { editIn, type Mutant } from './mutant.ts'
+import { byScenario, editIn, type Mutant } from './mutant.ts'
 
 const edit = editIn('src/zab')
-
-const shown = (name: string, why: string, shownBy: string, ...edits: Mutant['edits']): Mutant => ({
-  ...{ name, why, shownBy, edits },
-  ...{ harness: 'scenario', budget: 1 },
-})
 
 /** Mutants of early commits: one for each rule. */
 export const EARLY_COMMIT_MUTANTS: readonly Mutant[] = [
@@ -16,52 +11,52 @@ export const EARLY_COMMIT_MUTANTS: readonly Mutant[] = [
     budget: 20,
     edits: [edit('early-commit', 'const { zxid } = peer.durable', 'const zxid = role.inFlight.at(-1)?.last ?? 0')],
   },
-  shown(
+  byScenario(
     'early-commit-without-an-ack',
-    'a follower takes entries as committed that only the leader has on its disk',
     'early-commit',
+    'a follower takes entries as committed that only the leader has on its disk',
     edit('early-commit', 'Math.min(earlyUpTo, acked)', 'earlyUpTo'),
   ),
-  shown(
+  byScenario(
     'early-commit-without-a-quorum',
-    'two of five voters commit an entry',
     'no-early-commit',
+    'two of five voters commit an entry',
     edit('early-commit', 'one === id || one === options.id', 'true'),
   ),
-  shown(
+  byScenario(
     'early-commit-amid-a-change',
-    'a follower commits a change of voters, and what follows it, before the leader does',
     'no-early-commit',
+    'a follower commits a change of voters, and what follows it, before the leader does',
     edit('early-commit', ' || configZxid(history) > committed', ''),
   ),
-  shown(
+  byScenario(
     'early-commit-to-an-earlier-build',
-    'a follower of an earlier build gets a message that it cannot read',
     'no-early-commit',
+    'a follower of an earlier build gets a message that it cannot read',
     edit('early-commit', '!speaksVersion(peer, learner.id, 4) || ', ''),
   ),
-  shown(
+  byScenario(
     'early-commit-with-a-demoted-follower',
-    'a follower whose store went backwards counts for an early Commit',
     'went-backwards-torn',
+    'a follower whose store went backwards counts for an early Commit',
     edit('early-commit', 'if (demoted || ', 'if ('),
   ),
-  shown(
+  byScenario(
     'sync-misses-an-early-commit',
-    'a sync does not wait for a write that a follower has answered before the leader has committed it',
     'early-commit-and-sync',
+    'a sync does not wait for a write that a follower has answered before the leader has committed it',
     edit('sync-read', 'zxid: shownUpTo(peer, role)', 'zxid: peer.committed'),
   ),
-  shown(
+  byScenario(
     'observer-loses-an-early-commit',
-    'the leader tells an observer to cut off an entry that it has applied',
     'early-commit-and-observer',
+    'the leader tells an observer to cut off an entry that it has applied',
     edit('synchronization', 'learner.isAhead = observer &&', 'learner.isAhead = false &&'),
   ),
-  shown(
+  byScenario(
     'observer-ahead-waits-for-ever',
-    'an observer that was ahead of the leader is never synchronized',
     'early-commit-and-observer',
+    'an observer that was ahead of the leader is never synchronized',
     edit('broadcast', 'if (learner.isAhead) leaderSyncLearner(peer, role, learner, orders)', ''),
   ),
 ]

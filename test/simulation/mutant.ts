@@ -38,6 +38,13 @@ export const editIn =
     replace,
   })
 
+/** A mutant that a scenario kills, because lives and walks hardly ever reach the situation. */
+export const byScenario = (name: string, shownBy: string, why: string, ...edits: Mutant['edits']): Mutant => ({
+  ...{ name, shownBy, why, edits },
+  harness: 'scenario',
+  budget: 1,
+})
+
 /**
  * Applies the mutant to the sources in `dir`. White space in an edit matches any white space. An
  * edit that matches nowhere, or in several places, is an error, so that the list has to follow the

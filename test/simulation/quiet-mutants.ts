@@ -1,13 +1,6 @@
-import { editIn, type Mutant } from './mutant.ts'
+import { byScenario, editIn, type Mutant } from './mutant.ts'
 
 const edit = editIn('src')
-
-/** A mutant that a scenario kills, because lives and walks hardly ever reach the situation. */
-const byScenario = (name: string, shownBy: string, why: string, ...edits: Mutant['edits']): Mutant => ({
-  ...{ name, shownBy, why, edits },
-  harness: 'scenario',
-  budget: 1,
-})
 
 /** A mutant that a unit test of the real parts kills. */
 const byUnitTest = (...args: Parameters<typeof byScenario>): Mutant => ({ ...byScenario(...args), harness: 'test' })
