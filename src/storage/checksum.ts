@@ -1,15 +1,30 @@
-const TABLE = Uint32Array.from({ length: 256 }, (_, n) => {
-  let c = n
+/**
+ * Eight tables of 256 numbers. The first gives the remainder of one byte, and each further one that
+ * of a byte with one more zero after it, so that eight bytes take one step ("slicing by 8").
+ */
+const TABLES = new Int32Array(8 * 256)
+const of = (table: number, byte: number): number => TABLES[(table << 8) | (byte & 0xff)] as number
+for (let n = 0; n < TABLES.length; n++) {
+  let c = n < 256 ? n : (TABLES[n - 256] as number)
   for (let bit = 0; bit < 8; bit++) c = c & 1 ? (c >>> 1) ^ 0xedb88320 : c >>> 1
-  return c
-})
+  TABLES[n] = c
+}
 
 /**
  * CRC-32 (IEEE 802.3), as an unsigned number. The records of the log and of the journal carry it,
  * and the chunks of snapshots.
  */
 export function checksum(bytes: Uint8Array): number {
-  let c = 0xffffffff
-  for (let i = 0; i < bytes.length; i++) c = (c >>> 8) ^ (TABLE[(c ^ (bytes[i] as number)) & 0xff] as number)
-  return (c ^ 0xffffffff) >>> 0
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  const { length } = bytes
+  let c = -1
+  let at = 0
+  for (; at + 8 <= length; at += 8) {
+    const a = c ^ view.getInt32(at, true)
+    const b = view.getInt32(at + 4, true)
+    c = of(7, a) ^ of(6, a >>> 8) ^ of(5, a >>> 16) ^ of(4, a >>> 24)
+    c ^= of(3, b) ^ of(2, b >>> 8) ^ of(1, b >>> 16) ^ of(0, b >>> 24)
+  }
+  for (; at < length; at++) c = (c >>> 8) ^ of(0, c ^ (bytes[at] as number))
+  return ~c >>> 0
 }
