@@ -25,10 +25,16 @@ export class Writer {
   #bytes: Uint8Array<ArrayBuffer>
   #start = 0
   #at = 0
+  readonly #shares: boolean
 
-  /** `capacity`, in bytes: too much costs little, too little a copy or two. */
-  constructor(capacity = 128) {
-    if (capacity > SHARED_BYTES) this.#bytes = new Uint8Array(capacity)
+  /**
+   * `capacity`, in bytes: too much costs little, too little a copy or two. Or a buffer of the
+   * caller's to write into; later writers do not get it.
+   */
+  constructor(capacity: number | Uint8Array<ArrayBuffer> = 128) {
+    this.#shares = typeof capacity === 'number'
+    if (typeof capacity !== 'number') this.#bytes = capacity
+    else if (capacity > SHARED_BYTES) this.#bytes = new Uint8Array(capacity)
     else if (shared === null || capacity > SHARED_BYTES - sharedAt) this.#bytes = new Uint8Array(SHARED_BYTES)
     else {
       this.#bytes = shared
@@ -160,7 +166,7 @@ export class Writer {
 
   /** Lets the next writer use the buffer from `at` on, if there is room. */
   #release(at: number): void {
-    if (this.#bytes.length === SHARED_BYTES && at < SHARED_BYTES) {
+    if (this.#shares && this.#bytes.length === SHARED_BYTES && at < SHARED_BYTES) {
       shared = this.#bytes
       sharedAt = at
     }

@@ -4,7 +4,7 @@ import type { Entry } from '../zab/entry.ts'
 import type { DurableChange } from '../zab/facts.ts'
 import { formatOfLog } from '../zab/format.ts'
 import { JOURNAL_FORMAT } from '../zab/membership.ts'
-import { journalRecord } from './journal.ts'
+import { END_BYTES, journalRecord, recordLength } from './journal.ts'
 import type { JournalFile } from './journal-files.ts'
 import type { Recovered, StoredChange, TxnLog } from './txn-log.ts'
 
@@ -36,7 +36,8 @@ export interface JournalParts {
 
 /**
  * The journal is moved into IndexedDB at the latest MOVE_AFTER_MS milliseconds after its first
- * record. Once it has FULL_BYTES bytes, the next write moves it.
+ * record. Once it has FULL_BYTES bytes, the next write moves it. If it has no record for as long,
+ * its file is emptied.
  */
 const MOVE_AFTER_MS = 1000
 const FULL_BYTES = 2 ** 20
@@ -47,10 +48,10 @@ const FULL_BYTES = 2 ** 20
 const SLOW_MS = 150
 const REST_MS = 10_000
 /**
- * A write of this many entries or more goes to IndexedDB. While that writes, the thread can gather
- * the next batch; a flush of the journal would block it.
+ * A write of more bytes goes to IndexedDB. While that writes, the thread can gather the next batch;
+ * a flush of the journal would block it.
  */
-const MANY_ENTRIES = 128
+const RECORD_BYTES_MAX = 256 * 1024
 /**
  * A worker that is ending will close the file soon, so opening it is tried again, RETRIES times.
  * Each pause is twice as long as the one before.
@@ -90,6 +91,10 @@ export class JournaledLog implements TxnLog {
   #journaled: Entry[] = []
   /** The length of the journal's records, in bytes. */
   #bytes = 0
+  /**
+   * Records are built here, because new memory costs more than filling it. Null: the file is empty.
+   */
+  #buffer: Uint8Array<ArrayBuffer> | null = null
   #committed = 0 as Zxid
   /** The last zxid of the log, and that of its first record that allows a journal. */
   #last: Zxid
@@ -179,22 +184,31 @@ export class JournaledLog implements TxnLog {
         last = entry.zxid
       }
     }
-    return found.length > 0 && found.length < MANY_ENTRIES ? found : null
+    return found.length > 0 && recordLength(found) <= RECORD_BYTES_MAX ? found : null
   }
 
   #append(entries: readonly Entry[], committed: Zxid): void {
     const file = this.#file as JournalFile
-    const record = journalRecord(this.#generation, committed, entries)
+    this.#buffer ??= new Uint8Array(RECORD_BYTES_MAX)
+    const record = journalRecord(this.#generation, committed, entries, this.#buffer)
     const began = this.#parts.now()
     if (file.write(record, { at: this.#bytes }) < record.length) throw new Error('the disk is full')
     file.flush()
     const ended = this.#parts.now()
     if (ended - began > SLOW_MS) this.#restsUntil = ended + REST_MS
-    this.#bytes += record.length
+    this.#bytes += record.length - END_BYTES
     this.#journaled.push(...entries)
     this.#committed = committed
     this.#last = (entries.at(-1) as Entry).zxid
-    this.#cancelMove ??= this.#parts.after(MOVE_AFTER_MS, () => this.#move())
+    this.#moveLater()
+  }
+
+  #moveLater(): void {
+    this.#cancelMove ??= this.#parts.after(MOVE_AFTER_MS, () => {
+      this.#cancelMove = null
+      if (this.#journaled.length > 0) this.#move()
+      else this.#emptyFile()
+    })
   }
 
   /** Moves the journal's entries into IndexedDB. */
@@ -231,10 +245,15 @@ export class JournaledLog implements TxnLog {
     return cut || this.#generation === 0 ? ++this.#nextGeneration : this.#generation
   }
 
-  /** Empties the journal once IndexedDB has everything. Then it can be used again. */
+  /** Once IndexedDB has everything, the journal begins anew, and overwrites its old records. */
   #written(): void {
-    if (--this.#writing > 0 || this.#bytes === 0) return
+    if (--this.#writing > 0) return
     this.#bytes = 0
+    if (this.#buffer !== null && this.#file !== null) this.#moveLater()
+  }
+
+  #emptyFile(): void {
+    this.#buffer = null
     try {
       this.#file?.truncate(0)
     } catch {

@@ -1,9 +1,12 @@
+import { END_BYTES } from '../../src/storage/journal.ts'
 import type { JournalFile } from '../../src/storage/journal-files.ts'
 import type { Chance } from './chance.ts'
 import type { DiskState } from './disk.ts'
 
 /** For each file that was changed since its last flush, what a power cut leaves of it. */
 const flushed = new WeakMap<DiskState, Uint8Array>()
+/** For each file, where its last record ends. */
+const ends = new WeakMap<DiskState, number>()
 
 const spliced = (file: Uint8Array, at: number, bytes: Uint8Array): Uint8Array => {
   const longer = new Uint8Array(Math.max(file.length, at + bytes.length))
@@ -28,6 +31,7 @@ export function journalFile(disk: DiskState, fails: () => boolean, onFlushed: ()
     write(bytes, { at }) {
       demand()
       disk.file = spliced(disk.file, at, bytes)
+      ends.set(disk, at + bytes.length - END_BYTES)
       return bytes.length
     },
     flush() {
@@ -38,6 +42,7 @@ export function journalFile(disk: DiskState, fails: () => boolean, onFlushed: ()
     truncate(length) {
       demand()
       disk.file = disk.file.slice(0, length)
+      ends.set(disk, length)
     },
     close() {
       taken = true
@@ -49,5 +54,6 @@ export function journalFile(disk: DiskState, fails: () => boolean, onFlushed: ()
 export function crashJournal(disk: DiskState, chance: () => Chance): void {
   if (disk.journal === 0) return
   if (chance().is(0.5)) disk.file = flushed.get(disk) ?? disk.file
-  if (chance().is(0.5)) disk.file = spliced(disk.file, disk.file.length, chance().bytes(chance().int(1, 40)))
+  if (chance().is(0.5))
+    disk.file = spliced(disk.file, ends.get(disk) ?? disk.file.length, chance().bytes(chance().int(1, 40)))
 }

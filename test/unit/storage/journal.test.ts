@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { makeZxid, type Zxid } from '../../../src/base/zxid.ts'
-import { journalRecord, journalTail, movingChanges, withTail } from '../../../src/storage/journal.ts'
+import { END_BYTES, journalRecord, journalTail, movingChanges, withTail } from '../../../src/storage/journal.ts'
 import type { JournalFile } from '../../../src/storage/journal-files.ts'
 import { type DatabaseLog, JournaledLog } from '../../../src/storage/journaled-log.ts'
 import type { Recovered, StoredChange } from '../../../src/storage/txn-log.ts'
@@ -10,6 +10,7 @@ import type { Entry } from '../../../src/zab/entry.ts'
 import type { DurableChange } from '../../../src/zab/facts.ts'
 import { entry, run } from '../../conformance/txn-log.contract.ts'
 import { applyChanges, type DiskState, emptyDisk, recover } from '../../simulation/disk.ts'
+import { releasedTail } from './released-journal.ts'
 
 const z = makeZxid
 const GENERATION = 7
@@ -23,9 +24,34 @@ const joined = (parts: readonly Uint8Array[]): Uint8Array => {
   return whole
 }
 
+/** The file after these bytes were written at `at`. */
+const overwritten = (file: Uint8Array, at: number, bytes: Uint8Array): Uint8Array =>
+  joined([file.slice(0, at), new Uint8Array(Math.max(0, at - file.length)), bytes, file.slice(at + bytes.length)])
+
+/**
+ * What a power cut may leave of a write: its first bytes, or its last ones, because a disk writes
+ * sectors in any order.
+ */
+function* torn(file: Uint8Array, at: number, bytes: Uint8Array): Generator<Uint8Array> {
+  for (let length = 0; length < bytes.length; length++) {
+    yield overwritten(file, at, bytes.slice(0, length))
+    yield overwritten(file, at + length + 1, bytes.slice(length + 1))
+  }
+}
+
+/** The file after these batches were written from its beginning, and where the next one goes. */
+function written(file: Uint8Array, batches: readonly (readonly Entry[])[]): { file: Uint8Array; at: number } {
+  let now = { file, at: 0 }
+  for (const entries of batches) {
+    const record = journalRecord(GENERATION, 0 as Zxid, entries)
+    now = { file: overwritten(now.file, now.at, record), at: now.at + record.length - END_BYTES }
+  }
+  return now
+}
+
 describe('the tail that a journal holds', () => {
   const batches = [run(1, 4, 5), run(1, 6, 6), [...run(1, 7, 7), ...run(2, 1, 2)]]
-  const records = batches.map((entries) => journalRecord(GENERATION, z(1, 4), entries))
+  const records = batches.map((entries) => journalRecord(GENERATION, z(1, 4), entries).slice(0, -END_BYTES))
   const file = joined(records)
   const ends = records.map((_, i) => joined(records.slice(0, i + 1)).length)
   const wholeUpTo = (length: number): Entry[] => batches.filter((_, i) => (ends[i] as number) <= length).flat()
@@ -74,6 +100,48 @@ describe('the tail that a journal holds', () => {
   })
 })
 
+describe.each([
+  ['as long as those before', 1],
+  ['of other lengths', 2],
+])('a journal that overwrites moved records with records %s', (_, count) => {
+  const moved = written(
+    new Uint8Array(0),
+    Array.from({ length: 9 }, (_, n) => run(1, 10 + n, 10 + n)),
+  ).file
+  const last = z(1, 18)
+  const batches = [0, 1, 2].map((n) => run(1, 19 + n * count, 18 + (n + 1) * count))
+
+  it.each([
+    ['this build', journalTail],
+    ['the released build', releasedTail],
+  ])('has the new entries and lacks none, when %s reads it', (_, tail) => {
+    for (let n = 0; n <= batches.length; n++) {
+      const some = batches.slice(0, n)
+      expect(tail(written(moved, some).file, GENERATION, last)).toMatchObject({ entries: some.flat(), lost: false })
+    }
+  })
+
+  it('lacks nothing if the last record is torn, although old records follow it', () => {
+    for (const [n, next] of batches.entries()) {
+      const { file, at } = written(moved, batches.slice(0, n))
+      const acknowledged = batches.slice(0, n).flat()
+      for (const left of torn(file, at, journalRecord(GENERATION, 0 as Zxid, next))) {
+        const { entries, lost } = journalTail(left, GENERATION, last)
+        expect(lost).toBe(false)
+        expect([acknowledged, [...acknowledged, ...next]]).toContainEqual(entries)
+        expect(releasedTail(left, GENERATION, last).entries).toEqual(entries)
+      }
+    }
+  })
+
+  it('is reported as incomplete if a new record before the last one is damaged', () => {
+    const { file } = written(moved, batches)
+    const at = written(moved, batches.slice(0, 2)).at - 1
+    const damaged = overwritten(file, at, Uint8Array.of((file[at] ?? 0) ^ 1))
+    expect(journalTail(damaged, GENERATION, last)).toMatchObject({ entries: batches[0], lost: true })
+  })
+})
+
 const ensemble = '0123456789abcdef0123456789abcdef' as EnsembleId
 const replica = 7 as ReplicaId
 const MARK: Entry = entry(0, 1, 'config')
@@ -119,12 +187,9 @@ class CrashTest {
   #openFile(): JournalFile {
     return {
       write: (bytes, { at }) => {
-        const before = this.file
-        // A crash can leave any number of the written bytes.
-        for (let length = 0; length <= bytes.length; length++) {
-          this.file = joined([before.slice(0, at), bytes.slice(0, length), before.slice(at + length)])
-          this.#crash()
-        }
+        for (const left of torn(this.file, at, bytes)) this.#crashed(this.disk, left)
+        this.file = overwritten(this.file, at, bytes)
+        this.#crash()
         return bytes.length
       },
       flush: () => {
@@ -159,7 +224,9 @@ class CrashTest {
   }
 
   tick(): void {
-    this.#timer?.()
+    const timer = this.#timer
+    this.#timer = null
+    timer?.()
   }
 }
 
@@ -225,11 +292,11 @@ it('after a crash between any two steps, and at any byte, the log is the result 
         applyChanges(model, changes)
         states.push(shown(model))
         const number = states.length - 1
-        const length = crashTest.file.length
+        const before = crashTest.file
         void crashTest.log.write(changes, { relaxed: false, committed: 0 as Zxid }).then(() => {
           acknowledged = Math.max(acknowledged, number)
         })
-        if (crashTest.file.length > length) journaled++
+        if (crashTest.file !== before) journaled++
       }
       const next = (): Zxid => {
         const last = model.entries.at(-1)?.zxid ?? model.base

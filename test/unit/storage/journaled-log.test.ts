@@ -56,27 +56,41 @@ it('a write goes to the journal, which is moved into IndexedDB a second later', 
   const { open, file, inDatabase } = await logWithJournal()
   const { log } = await open()
   await write(log, ...run(1, 1, 2))
-  expect([file() > 0, (await inDatabase()).last]).toEqual([true, MARK.zxid])
+  const bytes = file()
+  expect([bytes > 0, (await inDatabase()).last]).toEqual([true, MARK.zxid])
   expect((await log.usage()).entries).toBe(3)
   vi.advanceTimersByTime(1000)
-  await vi.waitFor(() => expect(file()).toBe(0), 10_000)
   expect((await inDatabase()).last).toBe(makeZxid(1, 2))
+  // The next record overwrites the moved one, so that its flush need not store a new size.
+  await write(log, entry(1, 3))
+  expect([file(), (await inDatabase()).last]).toEqual([bytes, makeZxid(1, 2)])
+  expect((await open()).recovered).toMatchObject({ entries: [MARK, ...run(1, 1, 3)], demoted: false })
+})
+
+it('the file of a journal that gets no record for a second is emptied, and used again later', async () => {
+  const { open, file, inDatabase } = await logWithJournal()
+  const { log } = await open()
+  await write(log, ...run(1, 1, 2))
+  vi.advanceTimersByTime(1000)
+  await inDatabase()
+  vi.advanceTimersByTime(1000)
+  expect([file(), vi.getTimerCount()]).toEqual([0, 0])
   await write(log, entry(1, 3))
   expect([file() > 0, (await inDatabase()).last]).toEqual([true, makeZxid(1, 2)])
 })
 
-it('64 txns of one turn go to the journal in one flush, 128 go to IndexedDB', async () => {
+it('512 small txns of one turn go to the journal in one flush, more than 256 KiB go to IndexedDB', async () => {
   const { open, journals, inDatabase } = await logWithJournal()
   const { log } = await open()
   let flushes = 0
   journals.onFlush = () => {
     flushes++
   }
-  await write(log, ...run(1, 1, 64))
+  await write(log, ...run(1, 1, 512))
   expect([flushes, (await inDatabase()).last]).toEqual([1, MARK.zxid])
-  await write(log, ...run(1, 65, 192))
-  expect((await inDatabase()).last).toBe(makeZxid(1, 192))
-  expect((await open()).recovered.entries).toEqual([MARK, ...run(1, 1, 192)])
+  await write(log, { ...entry(1, 513), bytes: new Uint8Array(256 * 1024) })
+  expect([flushes, (await inDatabase()).last]).toEqual([1, makeZxid(1, 513)])
+  expect((await open()).recovered.entries.slice(0, -1)).toEqual([MARK, ...run(1, 1, 512)])
 })
 
 it('`writeNow` has txns on the disk when it returns, and writes nothing that must go to IndexedDB', async () => {
@@ -98,11 +112,11 @@ it('`writeNow` has txns on the disk when it returns, and writes nothing that mus
 })
 
 it('the journal is moved at once when anything but txns is written, and for a snapshot', async () => {
-  const { open, file, inDatabase } = await logWithJournal()
+  const { open, inDatabase } = await logWithJournal()
   const { log } = await open()
   await write(log, entry(1, 1))
   await write(log, entry(1, 2, 'format'))
-  expect([file(), (await inDatabase()).last]).toEqual([0, makeZxid(1, 2)])
+  expect((await inDatabase()).last).toBe(makeZxid(1, 2))
   await write(log, entry(1, 3))
   await log.saveSnapshot(makeZxid(1, 3), MARK, [new Uint8Array(9)], makeZxid(1, 3))
   expect((await open()).recovered).toMatchObject({ base: makeZxid(1, 3), entries: [] })
@@ -141,7 +155,7 @@ it('a log works without a journal in a browser that offers no file for it', asyn
 })
 
 it('a log does not use its journal for ten seconds after a flush that blocked the thread for long', async () => {
-  const { open, journals, file } = await logWithJournal()
+  const { open, journals, inDatabase } = await logWithJournal()
   let now = 0
   vi.spyOn(performance, 'now').mockImplementation(() => now)
   const { log } = await open()
@@ -149,14 +163,14 @@ it('a log does not use its journal for ten seconds after a flush that blocked th
     now += 400
   }
   await write(log, entry(1, 1))
-  const slow = file()
+  expect((await inDatabase()).last).toBe(MARK.zxid)
   await write(log, entry(1, 2))
   now += 9000
   await write(log, entry(1, 3))
-  expect([slow > 0, file()]).toEqual([true, 0])
+  expect((await inDatabase()).last).toBe(makeZxid(1, 3))
   now += 1000
   await write(log, entry(1, 4))
-  expect(file()).toBeGreaterThan(0)
+  expect((await inDatabase()).last).toBe(makeZxid(1, 3))
   expect((await open()).recovered.entries).toEqual([MARK, ...run(1, 1, 4)])
 })
 
