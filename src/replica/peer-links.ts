@@ -1,14 +1,28 @@
 import { EMPTY } from '../base/bytes.ts'
 import type { LinkId } from '../base/ids.ts'
 import type { PeerLink } from '../transport/peer-link.ts'
+import type { Fact } from '../zab/facts.ts'
 import type { Message, SnapshotChunk } from '../zab/messages.ts'
+
+interface Outgoing {
+  readonly link: PeerLink
+  waiting: Message[]
+  /** Has the peer sent requests since it last got a proposal? */
+  hasAsked: boolean
+  /** Was its last Commit an early one? Then it and this leader are a quorum. */
+  decides: boolean
+}
+
+const isProposal = ({ kind }: Message): boolean => kind === 'proposal'
 
 /**
  * The links of this replica to its peers. The messages of a turn wait here for its end, or until
  * the replica applies entries. All those for one link then leave as one batch, in order.
  */
 export class PeerLinks {
-  readonly #links = new Map<LinkId, { readonly link: PeerLink; waiting: Message[] }>()
+  readonly #links = new Map<LinkId, Outgoing>()
+  /** Links whose messages wait for the leader's write (see `flushBeforeWrite`). */
+  readonly #deferred = new Set<Outgoing>()
 
   get size(): number {
     return this.#links.size
@@ -18,8 +32,16 @@ export class PeerLinks {
     return [...this.#links.values()].map(({ link }) => link)
   }
 
-  add(link: PeerLink): void {
-    this.#links.set(link.id, { link, waiting: [] })
+  /** `received` gets each message that arrives on the link. */
+  add(link: PeerLink, received: (fact: Fact) => void): void {
+    const out: Outgoing = { link, waiting: [], hasAsked: false, decides: false }
+    this.#links.set(link.id, out)
+    link.onmessages = (messages) => {
+      for (const message of messages) {
+        out.hasAsked ||= message.kind === 'request'
+        received({ kind: 'received', from: link.peer, link: link.id, message })
+      }
+    }
   }
 
   remove(link: PeerLink): void {
@@ -27,7 +49,10 @@ export class PeerLinks {
   }
 
   send(to: LinkId, message: Message): void {
-    this.#links.get(to)?.waiting.push(message)
+    const out = this.#links.get(to)
+    if (out === undefined) return
+    out.waiting.push(message)
+    if (message.kind === 'commit') out.decides = message.early === true
   }
 
   /**
@@ -43,13 +68,33 @@ export class PeerLinks {
   }
 
   flush(): void {
-    for (const out of this.#links.values()) this.#flush(out)
+    for (const out of this.#links.values()) if (!this.#deferred.has(out)) this.#flush(out)
+    this.flushDeferred()
   }
 
-  #flush(out: { readonly link: PeerLink; waiting: Message[] }): void {
+  /**
+   * Like `flush`. But if a follower that has asked for a proposal is a quorum with this leader, its
+   * clients wait for these two disks only. The other follower then gets the proposal after the
+   * leader's write, in one batch with its early Commit. That saves a message, and the write begins
+   * sooner. The caller must call `flushDeferred` before the turn ends.
+   */
+  flushBeforeWrite(): void {
+    const followers = [...this.#links.values()].filter(({ waiting }) => waiting.some(isProposal))
+    if (!followers.some(({ hasAsked, decides }) => hasAsked && decides)) return this.flush()
+    for (const out of followers) if (!out.hasAsked) this.#deferred.add(out)
+    for (const out of this.#links.values()) if (!this.#deferred.has(out)) this.#flush(out)
+  }
+
+  flushDeferred(): void {
+    for (const out of this.#deferred) this.#flush(out)
+    this.#deferred.clear()
+  }
+
+  #flush(out: Outgoing): void {
     if (out.waiting.length === 0) return
     const messages = out.waiting
     out.waiting = []
+    if (messages.some(isProposal)) out.hasAsked = false
     out.link.send(messages)
   }
 

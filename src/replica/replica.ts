@@ -93,10 +93,7 @@ export class Replica implements RunningReplica {
 
   linkOpened(link: PeerLink): void {
     if (this.#ended) return link.close('this replica has ended')
-    this.#links.add(link)
-    link.onmessages = (messages) => {
-      for (const message of messages) this.#enqueue({ kind: 'received', from: link.peer, link: link.id, message })
-    }
+    this.#links.add(link, (fact) => this.#enqueue(fact))
     link.onclose = (reason, bad) => {
       this.#links.remove(link)
       if (bad) this.#reportBadPeer(link.peer, reason)
@@ -236,6 +233,7 @@ export class Replica implements RunningReplica {
       }
       if (this.#prepared.deliver() && mayWait) this.#turnSoon()
       else this.#endTurn(now)
+      this.#links.flushDeferred()
     } catch (error) {
       // An invariant does not hold, here or in the state machine. The replica stops as in a crash:
       // what counts is in the log.
@@ -265,7 +263,7 @@ export class Replica implements RunningReplica {
       // write a proposal at the same time. None of the messages needs that write: the core orders
       // those that promise something durable only after the fact `stored`.
       this.#connections.flush()
-      this.#links.flush()
+      this.#links.flushBeforeWrite()
       // A journal has the write when this returns. A second round then ends what waits for that.
       const stored = this.#disk.flush(this.#peer.committed)
       if (stored === null) break
