@@ -26,6 +26,8 @@ export interface ActorOptions {
   readonly browser: string
   /** The only vote stays in its browser. */
   readonly keepVote: boolean
+  /** It is the voter that a signaling server keeps. */
+  readonly witness: boolean
   /** The highest version of the peer protocol. */
   readonly version: number
 }
@@ -98,6 +100,7 @@ export class Stage {
         browser,
         adopted,
         keepVote,
+        witness: actor.options.witness,
         format: actor.format,
         voters: target,
         timing: TIMES,

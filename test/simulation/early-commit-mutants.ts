@@ -36,6 +36,18 @@ export const EARLY_COMMIT_MUTANTS: readonly Mutant[] = [
     edit('early-commit', '!speaksVersion(peer, learner.id, 4) || ', ''),
   ),
   byScenario(
+    'early-commit-of-a-late-leader',
+    'no-early-commit',
+    'a leader that has slept lets a follower commit before a quorum has answered its ping',
+    edit('early-commit', ' || role.late !== null', ''),
+  ),
+  byScenario(
+    'early-commit-without-a-vote',
+    'no-early-commit',
+    'a leader that has no vote sends an early Commit',
+    edit('early-commit', ' || !isVoter(config, options.id)', ''),
+  ),
+  byScenario(
     'early-commit-with-a-demoted-follower',
     'went-backwards-torn',
     'a follower whose store went backwards counts for an early Commit',
