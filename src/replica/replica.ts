@@ -261,7 +261,8 @@ export class Replica implements RunningReplica {
       } while (this.#hasRequested)
       // Messages leave before this turn's write begins, so that the followers' disks and this one
       // write a proposal at the same time. None of the messages needs that write: the core orders
-      // those that promise something durable only after the fact `stored`.
+      // those that promise something durable only after the fact `stored`. A follower that no
+      // client waits for may get its proposal after the write (see PeerLinks).
       this.#connections.flush()
       this.#links.flushBeforeWrite()
       // A journal has the write when this returns. A second round then ends what waits for that.

@@ -36,8 +36,8 @@ export interface JournalParts {
 
 /**
  * The journal is moved into IndexedDB at the latest MOVE_AFTER_MS milliseconds after its first
- * record. Once it has FULL_BYTES bytes, the next write moves it. If it has no record for as long,
- * its file is emptied.
+ * record. Once it has FULL_BYTES bytes, the next write moves it. If it gets no record for
+ * MOVE_AFTER_MS after a move, its file is emptied.
  */
 const MOVE_AFTER_MS = 1000
 const FULL_BYTES = 2 ** 20
