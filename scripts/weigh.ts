@@ -14,12 +14,12 @@ const top = join(dirname(fileURLToPath(import.meta.url)), '..')
 const PARTS = [
   { name: 'page: { Keeper }', code: "export { Keeper } from './src/index.ts'", limit: 59 },
   { name: 'page: all exports', code: "export * from './src/index.ts'", limit: 66 },
-  { name: 'worker', worker: 'replica', limit: 140.5 },
+  { name: 'worker', worker: 'replica', limit: 141 },
   // What remains without everything that tasks need, and without their client.
   {
     name: 'worker without tasks',
     worker: 'replica',
-    limit: 89.5,
+    limit: 90,
     without: /src\/(tasks|files|client|recipes)\/|node_modules\/(croner|comlink|idb)\//,
   },
   { name: 'shared worker', worker: 'exchange', limit: 1 },

@@ -45,7 +45,7 @@ export class Replica implements RunningReplica {
   readonly #clock: ReplicaClock
   readonly #ticker: Ticker
   readonly #peer: Peer
-  readonly #links = new PeerLinks()
+  readonly #links: PeerLinks
   readonly #disk: Disk
   readonly #connections: Connections
   readonly #marks = new Map<string, number>()
@@ -73,6 +73,7 @@ export class Replica implements RunningReplica {
     this.#options = { log, listener, snapshotEvery }
     this.#server = server
     this.#platform = platform
+    this.#links = new PeerLinks(platform)
     this.#clock = new ReplicaClock(platform)
     this.#ticker = new Ticker(platform, () => this.#enqueue({ kind: 'ticked', now: this.#clock.now() }))
     this.#turnBeganAt = this.#clock.now()
@@ -204,8 +205,8 @@ export class Replica implements RunningReplica {
 
   /**
    * Runs one turn. A gap in the clock comes first, so that the core knows of it before it reads
-   * what arrived meanwhile. `mayWait`: if the task dispatcher has just sent requests, the turn ends
-   * only with the next one, so that all leave together (see PreparedFeed).
+   * what arrived meanwhile. `mayWait`: requests of the task dispatcher (see PreparedFeed) and
+   * proposals for a quiet follower (see PeerLinks) may wait, to leave together with later ones.
    */
   #turn(mayWait = true): void {
     this.#scheduled = false
@@ -233,7 +234,7 @@ export class Replica implements RunningReplica {
       }
       if (this.#prepared.deliver() && mayWait) this.#turnSoon()
       else this.#endTurn(now)
-      this.#links.flushDeferred()
+      this.#links.flushDeferred(mayWait)
     } catch (error) {
       // An invariant does not hold, here or in the state machine. The replica stops as in a crash:
       // what counts is in the log.
