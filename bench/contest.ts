@@ -1,4 +1,4 @@
-import type { Result } from './report.ts'
+import { type Result, withStolenShare } from './report.ts'
 import type { Sample, Workload } from './workload.ts'
 
 /** An ensemble that is ready for the work of one client. */
@@ -22,11 +22,13 @@ export async function contest(
   const results: Result[][] = contenders.map(() => [])
   for (const workload of workloads) {
     const samples: Sample[][] = contenders.map(() => [])
-    for (let round = 0; round < roundsEach; round++) {
-      for (const [index, contender] of contenders.entries()) samples[index]?.push(await contender.run(workload))
-    }
+    const [, stolen] = await withStolenShare(async () => {
+      for (let round = 0; round < roundsEach; round++) {
+        for (const [index, contender] of contenders.entries()) samples[index]?.push(await contender.run(workload))
+      }
+    })
     for (const [index, { name }] of contenders.entries()) {
-      results[index]?.push({ ensemble: name, workload, rounds: samples[index] ?? [] })
+      results[index]?.push({ ensemble: name, workload, rounds: samples[index] ?? [], stolen })
     }
   }
   return results

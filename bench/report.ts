@@ -7,6 +7,8 @@ export interface Result {
   readonly ensemble: string
   readonly workload: Workload
   readonly rounds: readonly Sample[]
+  /** See `withStolenShare`. It covers the rounds of all contenders in this workload. */
+  readonly stolen?: number | null
 }
 
 /** The element at `q` (0 to 1) of sorted numbers, by nearest rank; NaN if there is none. */
@@ -66,8 +68,9 @@ export function ratiosOf(ours: readonly Result[], others: readonly Result[]): st
     const other = others.find((one) => name(one.workload) === name(our.workload))
     if (!other) return []
     const [mine, theirs] = [middle(our.rounds).opsPerSecond, middle(other.rounds).opsPerSecond]
+    const stolen = our.stolen == null ? '' : `, ${Math.round(100 * our.stolen)} % of the cores' time stolen`
     return [
-      `ratio  ${name(our.workload)}: ${(mine / theirs).toFixed(2)} times ${other.ensemble} (${count(mine)} / ${count(theirs)} ops/s)`,
+      `ratio  ${name(our.workload)}: ${(mine / theirs).toFixed(2)} times ${other.ensemble} (${count(mine)} / ${count(theirs)} ops/s)${stolen}`,
     ]
   })
 }
@@ -85,6 +88,25 @@ export function machine(load: readonly number[], versions: readonly string[]): s
     `versions ${[`Node ${process.versions.node}`, ...versions].join(', ')}`,
   ].join('\n')
 }
+
+/**
+ * Runs `work`, and also returns the share of the cores' time, from 0 to 1, for which the host of
+ * this virtual machine ran something else although the machine had work ("steal"). The load does
+ * not show that. Null: the system does not say.
+ */
+export async function withStolenShare<T>(work: () => Promise<T>): Promise<[T, number | null]> {
+  const before = cpuTimes()
+  const result = await work()
+  const spent = cpuTimes().map((time, at) => time - (before[at] ?? 0))
+  const stolen = spent[STEAL]
+  return [result, stolen === undefined ? null : stolen / spent.reduce((sum, time) => sum + time)]
+}
+
+/** The place of stolen time in the first line of Linux's /proc/stat. */
+const STEAL = 7
+
+const cpuTimes = (): number[] =>
+  (/^cpu +(.*)/.exec(readIfThere('/proc/stat'))?.[1]?.split(' ') ?? []).slice(0, STEAL + 1).map(Number)
 
 const text = (load: readonly number[]): string => load.map((one) => one.toFixed(2)).join(' ')
 
