@@ -1,12 +1,9 @@
 import { h, listed, svg } from './dom.ts'
 import type { Status } from './gossip.ts'
 import { colourOf } from './names.ts'
+import { type Box, CENTRE, discOf, labelOf, NODE, placeOf, SIZE, scaleOf } from './ring-layout.ts'
 import type { MemberHere, Roster } from './roster.ts'
 
-const SIZE = { width: 330, height: 300 }
-const CENTRE = { x: 165, y: 146 }
-const RADIUS = 92
-const NODE = 27
 const CROWN = 'M-12 5 L-15 -7 L-7 -1 L0 -11 L7 -1 L15 -7 L12 5 Z'
 
 interface Spot {
@@ -48,10 +45,12 @@ export class Ring {
     const key = JSON.stringify([spots, links, leader, own, now?.epoch, now?.voters])
     if (key !== this.#drawn) {
       this.#drawn = key
+      const scale = scaleOf(spots.length)
       this.#root.replaceChildren(
         svg('g', {}, ...links.map(([a, b]) => this.#line(spots, a, b, leader))),
         svg('g', { class: 'pulses' }),
-        ...spots.map((spot) => this.#node(spot, now, own)),
+        ...spots.map((spot) => this.#node(spot, scale, now, own)),
+        ...this.#labels(spots, scale, now, own),
       )
       this.#root.setAttribute('aria-label', this.#words(spots, now))
     }
@@ -68,16 +67,12 @@ export class Ring {
     const all = new Set<number>([...known.keys(), ...(now?.voters ?? [])])
     if (own !== null) all.add(own)
     const order = [...all].sort((a, b) => (this.#roster.nameOf(a) ?? 1e9) - (this.#roster.nameOf(b) ?? 1e9) || a - b)
-    return order.map((replica, i) => {
-      const angle = (i / order.length) * 2 * Math.PI - Math.PI / 2
-      return {
-        replica,
-        x: Math.round(CENTRE.x + RADIUS * Math.cos(angle) * 1.2),
-        y: Math.round(CENTRE.y + RADIUS * Math.sin(angle)),
-        name: this.#roster.nameOf(replica),
-        member: known.get(replica) ?? null,
-      }
-    })
+    return order.map((replica, i) => ({
+      replica,
+      ...placeOf(i, order.length),
+      name: this.#roster.nameOf(replica),
+      member: known.get(replica) ?? null,
+    }))
   }
 
   #links(now: Status | null, spots: readonly Spot[]): [number, number][] {
@@ -97,26 +92,32 @@ export class Ring {
     return svg('line', { class: kind, x1: from.x, y1: from.y, x2: to.x, y2: to.y })
   }
 
-  #node({ replica, x, y, name, member }: Spot, now: Status | null, own: number | null): SVGElement {
-    const leads = now?.leader === replica && member !== null
+  #node(spot: Spot, scale: number, now: Status | null, own: number | null): SVGElement {
+    const { replica, x, y, name, member } = spot
     const votes = now?.voters.includes(replica) ?? false
-    const here = own === replica
     const kind = member === null ? 'node gone' : votes ? 'node voter' : 'node observer'
-    // As long as this page has heard of no member, it cannot say that one is missing.
-    const isGone = member === null && this.#roster.members.length > 0
-    const label = here ? 'this page' : leads ? 'leader' : isGone ? 'gone' : ''
-    // The label of the topmost member is to its right, because links leave it downwards. The labels
-    // of all others are below them.
-    const at = y < CENTRE.y - RADIUS * 0.9 ? { x: NODE + 13, y: 5 } : { x: 0, y: NODE + 20, 'text-anchor': 'middle' }
+    const style = name === null ? null : `--tint: ${colourOf(name)}`
     return svg(
       'g',
-      { class: kind, transform: `translate(${x} ${y})`, style: name === null ? null : `--tint: ${colourOf(name)}` },
-      ...(here ? [svg('circle', { class: 'own', r: NODE + 5 })] : []),
+      { class: kind, transform: `translate(${x} ${y}) scale(${scale})`, style },
+      ...(own === replica ? [svg('circle', { class: 'own', r: NODE + 5 })] : []),
       svg('circle', { class: 'disc', r: NODE }),
       svg('text', { class: 'node-letter', y: 7, 'text-anchor': 'middle' }, this.#roster.letterOf(replica)),
-      ...(leads ? [svg('path', { class: 'crown', d: CROWN, transform: `translate(0 ${-NODE - 9})` })] : []),
-      svg('text', { ...at, class: 'node-role' }, label),
+      ...(leads(spot, now) ? [svg('path', { class: 'crown', d: CROWN, transform: `translate(0 ${-NODE - 9})` })] : []),
     )
+  }
+
+  #labels(spots: readonly Spot[], scale: number, now: Status | null, own: number | null): SVGElement[] {
+    const taken = spots.map((spot) => discOf(spot, scale, leads(spot, now)))
+    return spots.flatMap((spot, index) => {
+      // As long as this page has heard of no member, it cannot say that one is missing.
+      const isGone = spot.member === null && this.#roster.members.length > 0
+      const text = spot.replica === own ? 'this page' : leads(spot, now) ? 'leader' : isGone ? 'gone' : ''
+      if (text === '') return []
+      const box = labelOf(text, taken[index] as Box, taken)
+      taken.push(box)
+      return [svg('text', { class: 'node-role', x: box.x, y: box.y + 5, 'text-anchor': 'middle' }, text)]
+    })
   }
 
   #words(spots: readonly Spot[], now: Status | null): string {
@@ -125,9 +126,9 @@ export class Ring {
     const others = here.filter(({ replica }) => replica !== now.leader).map((one) => this.#roster.letterOf(one.replica))
     const absent = spots.filter(({ member }) => member === null).map((one) => this.#roster.letterOf(one.replica))
     const gone = here.length > 0 ? absent : []
-    const leads = now.leader === null ? 'Nobody leads' : `Member ${this.#roster.letterOf(now.leader)} leads`
+    const lead = now.leader === null ? 'Nobody leads' : `Member ${this.#roster.letterOf(now.leader)} leads`
     const rest = others.length > 0 ? `; ${listed(others)} follow` : ''
-    return `${leads}${rest}${gone.length > 0 ? `; ${listed(gone)} voted and is gone` : ''}.`
+    return `${lead}${rest}${gone.length > 0 ? `; ${listed(gone)} voted and is gone` : ''}.`
   }
 
   /** Shows a commit that travels from the leader to the other members. */
@@ -144,6 +145,8 @@ export class Ring {
     }
   }
 }
+
+const leads = ({ replica, member }: Spot, now: Status | null): boolean => now?.leader === replica && member !== null
 
 const at = (spots: readonly Spot[], replica: number): { readonly x: number; readonly y: number } =>
   spots.find((spot) => spot.replica === replica) ?? CENTRE
