@@ -15,6 +15,8 @@ export interface Page {
    * Stops the tab's process for so many milliseconds, as systems do with apps that nobody looks at.
    */
   sleep(ms: number): Promise<void>
+  /** Runs a function in the page like `do`, and kills the tab's process as soon as it has ended. */
+  crashAfter<R>(run: (keeper: Keeper) => R): Promise<Awaited<R>>
   close(): Promise<void>
 }
 
@@ -87,6 +89,14 @@ export class Play {
         process.kill(pid, 'SIGSTOP')
         await new Promise((resolve) => setTimeout(resolve, ms))
         process.kill(pid, 'SIGCONT')
+      },
+      crashAfter: async (run) => {
+        const pid = await processOf(tab)
+        const result = await page.do(run)
+        process.kill(pid, 'SIGKILL')
+        this.#pages.delete(tab)
+        await tab.close().catch(() => undefined)
+        return result as never
       },
       close: () => this.#close(tab),
     }

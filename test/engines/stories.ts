@@ -45,6 +45,31 @@ async function ledBy(play: Play): Promise<[Page, Page, Page]> {
   return [...pages.splice(leader, 1), ...pages] as [Page, Page, Page]
 }
 
+/**
+ * Makes the page's new journal look as if it had been in use, and loads the page anew. A replica
+ * would wait for a minute otherwise.
+ */
+async function skipWaitForJournal(page: Page): Promise<void> {
+  await page.do(async (keeper) => {
+    const { ensembleId, replica } = await keeper.inspect()
+    const root = await navigator.storage.getDirectory()
+    for (;;) {
+      try {
+        const handle = await root.getFileHandle(`tabkeeper-${ensembleId}-${replica}`)
+        if ((await handle.getFile()).size === 1) {
+          const file = await handle.createWritable()
+          await file.write(new Uint8Array(2))
+          return await file.close()
+        }
+      } catch {
+        // The worker has not made the file yet, or has it open.
+      }
+      await new Promise((resolve) => setTimeout(resolve, 100))
+    }
+  })
+  await page.reload()
+}
+
 /** What the README promises, each in the words of the table in docs/testing.md. */
 export const STORIES: Readonly<Record<string, Story>> = {
   async 'Tabs share data'(play) {
@@ -162,6 +187,28 @@ export const STORIES: Readonly<Record<string, Story>> = {
     const [again] = await play.pages(2)
     equal(await read(again, '/kept'), 'on the disk')
     await write(again, '/kept', 'still writable')
+  },
+
+  async 'The only tab crashes right after a write, which is in its journal'(play) {
+    // A log gets a journal once it has had three voters.
+    const [page, ...others] = await ledBy(play)
+    if (!(await page.do(() => 'storage' in navigator))) return 'no journal'
+    await skipWaitForJournal(page)
+    for (const other of others) await other.close()
+    await page.do(async (keeper) => {
+      while ((await keeper.inspect()).voters.length > 1) await new Promise((resolve) => setTimeout(resolve, 100))
+    })
+    await write(page, '/kept', '')
+    const last = await page.crashAfter(async (keeper) => {
+      // The journal moves twice meanwhile, so the last records overwrite older ones.
+      for (let n = 0, end = performance.now() + 2500; ; n++) {
+        const { version } = await keeper.setData('/kept', 'x'.repeat(n % 97))
+        if (performance.now() > end) return version
+      }
+    })
+    const [again] = await play.pages(1)
+    equal(await again.do(async (keeper) => (await keeper.getData('/kept')).stat.version), last)
+    return 'yes'
   },
 
   async 'A tab is loaded anew'(play) {
