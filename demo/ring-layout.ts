@@ -17,6 +17,8 @@ export const NODE = 27
 const RADIUS = 92
 /** A letter of a label is at most this wide, and this high. */
 const LETTER = { width: 7.5, height: 16 }
+/** Room beside a label, for its outline. */
+const MARGIN = 4
 /** Where a label may be, as directions from its member, in order of preference. */
 const DIRECTIONS = [90, 0, 180, 270, 45, 135, 315, 225].map((degrees) => (degrees * Math.PI) / 180)
 
@@ -51,7 +53,7 @@ export function overlap(a: Box, b: Box): number {
  * of the topmost member is not below it, because links leave it downwards.
  */
 export function labelOf(text: string, disc: Box, taken: readonly Box[]): Box {
-  const [width, height] = [text.length * LETTER.width, LETTER.height]
+  const [width, height] = [text.length * LETTER.width + 2 * MARGIN, LETTER.height]
   const isTopmost = disc.x === CENTRE.x && disc.y < CENTRE.y
   const boxAt = (angle: number, gap: number): Box => {
     const x = disc.x + (Math.round(Math.cos(angle)) * (disc.width + width)) / 2
