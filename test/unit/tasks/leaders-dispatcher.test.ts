@@ -130,7 +130,8 @@ test('among three replicas a task and its assignment are proposed together', asy
     expect(await second.result()).toBe('done')
     const isProposal = (frame: string): boolean => frame.includes('/second') && frame.includes('/second.0')
     const isRecord = (frame: string): boolean => /\/t\/[0-9a-f]{2}\/second/.test(frame) && frame.includes('"wait"')
-    expect(frames.filter((frame) => isProposal(frame) && isRecord(frame))).toHaveLength(2)
+    // The follower without a client may get its proposal after the result has come.
+    await expect.poll(() => frames.filter((frame) => isProposal(frame) && isRecord(frame))).toHaveLength(2)
   } finally {
     await client.close()
     await replicas.stop()
