@@ -1,4 +1,4 @@
-import { type Result, withStolenShare } from './report.ts'
+import { type Result, stolenDuring } from './report.ts'
 import type { Sample, Workload } from './workload.ts'
 
 /** An ensemble that is ready for the work of one client. */
@@ -22,7 +22,7 @@ export async function contest(
   const results: Result[][] = contenders.map(() => [])
   for (const workload of workloads) {
     const samples: Sample[][] = contenders.map(() => [])
-    const [, stolen] = await withStolenShare(async () => {
+    const stolen = await stolenDuring(async () => {
       for (let round = 0; round < roundsEach; round++) {
         for (const [index, contender] of contenders.entries()) samples[index]?.push(await contender.run(workload))
       }

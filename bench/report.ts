@@ -7,7 +7,7 @@ export interface Result {
   readonly ensemble: string
   readonly workload: Workload
   readonly rounds: readonly Sample[]
-  /** See `withStolenShare`. It covers the rounds of all contenders in this workload. */
+  /** See `stolenDuring`. It covers the rounds of all contenders in this workload. */
   readonly stolen?: number | null
 }
 
@@ -90,16 +90,16 @@ export function machine(load: readonly number[], versions: readonly string[]): s
 }
 
 /**
- * Runs `work`, and also returns the share of the cores' time, from 0 to 1, for which the host of
- * this virtual machine ran something else although the machine had work ("steal"). The load does
+ * Runs `work`, and returns the share of the cores' time, from 0 to 1, for which the host of this
+ * virtual machine ran something else although the machine had work ("steal"). The load does
  * not show that. Null: the system does not say.
  */
-export async function withStolenShare<T>(work: () => Promise<T>): Promise<[T, number | null]> {
+export async function stolenDuring(work: () => Promise<void>): Promise<number | null> {
   const before = cpuTimes()
-  const result = await work()
+  await work()
   const spent = cpuTimes().map((time, at) => time - (before[at] ?? 0))
   const stolen = spent[STEAL]
-  return [result, stolen === undefined ? null : stolen / spent.reduce((sum, time) => sum + time)]
+  return stolen === undefined ? null : stolen / spent.reduce((sum, time) => sum + time)
 }
 
 /** The place of stolen time in the first line of Linux's /proc/stat. */
