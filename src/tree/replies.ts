@@ -3,7 +3,8 @@ import { LIMITS } from '../base/limits.ts'
 import type { Stat } from '../base/stat.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { isAfter, replyWeight } from '../jute/numbers.ts'
-import { type Digest, finish, HIGH, LOW, mix, mixBig, mixText, mixWide } from './digest.ts'
+import type { Digest } from './digest.ts'
+import { hash } from './hash.ts'
 
 /** The result of one operation, for its reply. */
 export type Outcome =
@@ -54,10 +55,10 @@ export class Replies {
    * begun anew without its knowledge.
    */
   readonly since: Zxid
-  /**
-   * The seeds for the hashes of the numbering and of its replies. Both depend on the session's id.
-   */
-  readonly #seeds: { readonly numberingId: HashSeeds; readonly reply: HashSeeds }
+  readonly #session: SessionId
+  /** The hashes of all replies begin with these halves, which depend on the session's id. */
+  readonly #seedHigh: number
+  readonly #seedLow: number
   readonly #digest: Digest
   readonly #stored = new Map<number, StoredReply>()
   #weight = 0
@@ -65,7 +66,9 @@ export class Replies {
   hasEnded = false
 
   constructor(session: SessionId, numberingId: number, since: Zxid, digest: Digest) {
-    this.#seeds = { numberingId: seedsOf(session, 1), reply: seedsOf(session, 2) }
+    this.#session = session
+    this.#seedHigh = hash.begin().int(2).bigLong(session).high
+    this.#seedLow = hash.low
     this.numberingId = numberingId
     this.since = since
     this.#digest = digest
@@ -133,7 +136,12 @@ export class Replies {
 
   #keep(number: number, { error, outcomes }: Reply): void {
     let lengths = 0
-    for (const outcome of outcomes) if (outcome.kind === 'create') lengths += outcome.path.length
+    hash.begin(this.#seedHigh, this.#seedLow).int(number).int(error)
+    for (const outcome of outcomes) {
+      if (outcome.kind === 'create') lengths += outcome.path.length
+      hashOutcome(outcome)
+    }
+    hash.finish()
     // Each field is named, because spreading an object would take longer than all the rest of a
     // write.
     const stored: StoredReply = {
@@ -141,20 +149,20 @@ export class Replies {
       error,
       outcomes,
       weight: replyWeight(outcomes.length, lengths),
-      high: hash(this.#seeds.reply.high, number, error, outcomes),
-      low: hash(this.#seeds.reply.low, number, error, outcomes),
+      high: hash.high,
+      low: hash.low,
     }
     const before = this.#stored.get(number)
     if (before !== undefined) this.#drop(before)
     this.#stored.set(number, stored)
     this.#weight += stored.weight
-    this.#digest.add(stored.high, stored.low)
+    this.#digest.count(1, stored.high, stored.low)
   }
 
   #drop(stored: StoredReply): void {
     this.#stored.delete(stored.number)
     this.#weight -= stored.weight
-    this.#digest.remove(stored.high, stored.low)
+    this.#digest.count(-1, stored.high, stored.low)
   }
 
   #forgetUpTo(number: number): void {
@@ -164,43 +172,19 @@ export class Replies {
   }
 
   #countInDigest(sign: 1 | -1): void {
-    const high = this.#hash(this.#seeds.numberingId.high)
-    const low = this.#hash(this.#seeds.numberingId.low)
-    if (sign === 1) this.#digest.add(high, low)
-    else this.#digest.remove(high, low)
-  }
-
-  #hash(seed: number): number {
-    return finish(mix(mixWide(mixWide(seed, this.numberingId), this.since), this.#forgotten))
+    hash.begin().int(1).bigLong(this.#session).long(this.numberingId).long(this.since).int(this.#forgotten).finish()
+    this.#digest.count(sign, hash.high, hash.low)
   }
 }
 
-interface HashSeeds {
-  readonly high: number
-  readonly low: number
-}
-
-const seedsOf = (session: SessionId, kind: number): HashSeeds => ({
-  high: mixBig(mix(HIGH, kind), session),
-  low: mixBig(mix(LOW, kind), session),
-})
-
-function hash(seed: number, number: number, error: number, outcomes: readonly Outcome[]): number {
-  let h = mix(mix(seed, number), error)
-  // By index, because an iterator takes more memory than all the rest of the hash.
-  for (let i = 0; i < outcomes.length; i++) {
-    const outcome = outcomes[i] as Outcome
-    // Tells the kinds apart. `stat` and `done` have the same length, but only `stat` adds more.
-    h = mix(h, outcome.kind.length)
-    if (outcome.kind === 'error') h = mix(h, outcome.code)
-    else if (outcome.kind === 'create') h = mixStat(mixText(h, outcome.path), outcome.stat)
-    else if (outcome.kind === 'stat') h = mixStat(h, outcome.stat)
-  }
-  return finish(h)
-}
-
-function mixStat(hash: number, stat: Stat): number {
-  let h = mixWide(mixWide(mixWide(hash, stat.czxid), stat.mzxid), stat.pzxid)
-  h = mix(mix(mix(mixWide(mixWide(h, stat.ctime), stat.mtime), stat.version), stat.cversion), stat.aversion)
-  return mix(mix(mixBig(h, stat.ephemeralOwner), stat.dataLength), stat.numChildren)
+function hashOutcome(outcome: Outcome): void {
+  // Tells the kinds apart. `stat` and `done` have the same length, but only `stat` adds more.
+  hash.int(outcome.kind.length)
+  if (outcome.kind === 'error') hash.int(outcome.code)
+  if (outcome.kind === 'error' || outcome.kind === 'done') return
+  if (outcome.kind === 'create') hash.text(outcome.path)
+  const { stat } = outcome
+  hash.long(stat.czxid).long(stat.mzxid).long(stat.pzxid).long(stat.ctime).long(stat.mtime)
+  hash.int(stat.version).int(stat.cversion).int(stat.aversion)
+  hash.bigLong(stat.ephemeralOwner).int(stat.dataLength).int(stat.numChildren)
 }

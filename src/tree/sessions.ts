@@ -1,6 +1,7 @@
 import type { SessionId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
-import { type Digest, finish, HIGH, LOW, mix, mixBig, mixBytes, mixWide } from './digest.ts'
+import type { Digest } from './digest.ts'
+import { hash } from './hash.ts'
 import { Replies, type RepliesFields } from './replies.ts'
 
 /** What all replicas know of a session. Never changed, only replaced. */
@@ -47,7 +48,7 @@ export class SessionTable {
   set(session: Session): void {
     this.#remove(session.id)
     this.#sessions.set(session.id, session)
-    this.#digest.add(hash(HIGH, session), hash(LOW, session))
+    this.#countInDigest(1, session)
   }
 
   delete(id: SessionId): void {
@@ -83,10 +84,12 @@ export class SessionTable {
   #remove(id: SessionId): void {
     const session = this.#sessions.get(id)
     if (session === undefined) return
-    this.#digest.remove(hash(HIGH, session), hash(LOW, session))
+    this.#countInDigest(-1, session)
     this.#sessions.delete(id)
   }
-}
 
-const hash = (seed: number, { id, timeout, password, origin, numberingId }: Session): number =>
-  finish(mixWide(mixWide(mix(mixBytes(mixBig(seed, id), password), timeout), origin), numberingId))
+  #countInDigest(sign: 1 | -1, { id, timeout, password, origin, numberingId }: Session): void {
+    hash.begin().bigLong(id).bytes(password).int(timeout).long(origin).long(numberingId).finish()
+    this.#digest.count(sign, hash.high, hash.low)
+  }
+}

@@ -3,7 +3,7 @@ import type { SessionId } from '../base/ids.ts'
 import { parentOf } from '../base/paths.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { type Acls, READ_ACL } from './acl.ts'
-import { type Digest, HIGH, LOW } from './digest.ts'
+import type { Digest } from './digest.ts'
 import { FrozenTree } from './frozen-tree.ts'
 import { ownerKind } from './owner.ts'
 import { CONFIG_PATH, nameOf, QUOTA_PATH } from './path.ts'
@@ -83,7 +83,7 @@ export class ZnodeTree {
     const node = this.#nodes.get(path)
     assert(node !== undefined, 'a missing node is removed')
     for (const frozen of this.#frozen) frozen.keepReplaced(node)
-    this.#countInDigest(node, false)
+    node.countIn(this.#digest, -1)
     this.#nodes.delete(path)
     this.#dataBytes -= node.data?.length ?? 0
     this.#reapable.delete(path)
@@ -148,7 +148,7 @@ export class ZnodeTree {
     const node = new Znode(fields, ++this.#serial, this.#era)
     node.hashRoot()
     this.#nodes.set(node.path, node)
-    this.#countInDigest(node, true)
+    node.countIn(this.#digest, 1)
     this.#dataBytes += node.data?.length ?? 0
     this.#index(node)
     return node
@@ -186,7 +186,7 @@ export class ZnodeTree {
   #change(path: string): Znode {
     const node = this.#nodes.get(path)
     assert(node !== undefined, 'a missing node is changed')
-    this.#countInDigest(node, false)
+    node.countIn(this.#digest, -1)
     if (node.era === this.#era) return node
     for (const frozen of this.#frozen) frozen.keepReplaced(node)
     const next = node.copyForEra(this.#era)
@@ -196,16 +196,8 @@ export class ZnodeTree {
 
   /** The change is complete, so the digest counts the node again. */
   #changed(node: Znode): Znode {
-    this.#countInDigest(node, true)
+    node.countIn(this.#digest, 1)
     return node
-  }
-
-  /** `present` false: takes the node out of the digest. */
-  #countInDigest(node: Znode, present: boolean): void {
-    const high = node.hash(HIGH) ^ node.contentHigh
-    const low = node.hash(LOW) ^ node.contentLow
-    if (present) this.#digest.add(high, low)
-    else this.#digest.remove(high, low)
   }
 }
 

@@ -1,7 +1,8 @@
 import type { Stat } from '../base/stat.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { type Acls, OPEN_ACL } from './acl.ts'
-import { finish, HIGH, LOW, mix, mixBig, mixBytes, mixText, mixWide } from './digest.ts'
+import type { Digest } from './digest.ts'
+import { hash } from './hash.ts'
 import { PERSISTENT, visibleOwner } from './owner.ts'
 
 /** The fields of a node that are in snapshots and in the digest. */
@@ -81,8 +82,8 @@ export class Znode implements ZnodeFields {
   #rootHigh = 0
   #rootLow = 0
   /** Hash of that and the data. */
-  contentHigh = 0
-  contentLow = 0
+  #contentHigh = 0
+  #contentLow = 0
 
   constructor(fields: ZnodeFields, serial: number, era: number) {
     this.path = fields.path
@@ -108,28 +109,32 @@ export class Znode implements ZnodeFields {
     next.siblings = this.siblings
     next.#rootHigh = this.#rootHigh
     next.#rootLow = this.#rootLow
-    next.contentHigh = this.contentHigh
-    next.contentLow = this.contentLow
+    next.#contentHigh = this.#contentHigh
+    next.#contentLow = this.#contentLow
     return next
   }
 
   /** Hashes what seldom changes, and then the data. */
   hashRoot(): void {
-    this.#rootHigh = rootHash(HIGH, this)
-    this.#rootLow = rootHash(LOW, this)
+    hash.begin().text(this.path)
+    for (const entry of this.acl) hash.text(entry.scheme).text(entry.id).int(entry.perms)
+    hash.bigLong(this.owner).long(this.czxid).long(this.ctime)
+    this.#rootHigh = hash.high
+    this.#rootLow = hash.low
     this.hashData()
   }
 
   hashData(): void {
-    this.contentHigh = finish(mixBytes(this.#rootHigh, this.data))
-    this.contentLow = finish(mixBytes(this.#rootLow, this.data))
+    hash.begin(this.#rootHigh, this.#rootLow).bytes(this.data).finish()
+    this.#contentHigh = hash.high
+    this.#contentLow = hash.low
   }
 
-  /** Hashes what changes with most writes. */
-  hash(seed: number): number {
-    let h = mix(seed, this.version)
-    h = mix(mix(h, this.creates), this.aversion)
-    return finish(mixWide(mixWide(mixWide(h, this.mzxid), this.pzxid), this.mtime))
+  /** Hashes what changes with most writes, and adds the node to the digest or (−1) removes it. */
+  countIn(digest: Digest, sign: 1 | -1): void {
+    hash.begin().int(this.version).int(this.creates).int(this.aversion)
+    hash.long(this.mzxid).long(this.pzxid).long(this.mtime).finish()
+    digest.count(sign, hash.high ^ this.#contentHigh, hash.low ^ this.#contentLow)
   }
 
   get numChildren(): number {
@@ -151,12 +156,6 @@ export class Znode implements ZnodeFields {
       numChildren: this.numChildren,
     }
   }
-}
-
-function rootHash(seed: number, node: ZnodeFields): number {
-  let h = mixText(seed, node.path)
-  for (const entry of node.acl) h = mix(mixText(mixText(h, entry.scheme), entry.id), entry.perms)
-  return mixWide(mixWide(mixBig(h, node.owner), node.czxid), node.ctime)
 }
 
 /** A node that exists from the beginning, without zxids and times. */

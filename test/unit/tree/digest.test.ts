@@ -88,3 +88,24 @@ test('the digest tells trees apart by everything in a remembered reply', () => {
   })
   expect(new Set(digests).size).toBe(outcomes.length)
 })
+
+test('the digest is that of released builds, with which a replica compares its own', () => {
+  const state = State.fresh()
+  const data = Uint8Array.from({ length: 103 }, (_, at) => 255 - at)
+  const bodies: TxnBody[] = [
+    { ...began, password: data.subarray(0, 16), numberingId: 2 ** 47 + 5 },
+    { ...made, data, acl: acl('bä:x', 31) },
+    { ...below, owner: 2n ** 62n + 7n },
+    { ...set, data: data.subarray(1) },
+    { kind: 'multi', ops: [{ kind: 'check' }, { ...made, path: '/c', owner: -(2n ** 63n) }, set] },
+    { kind: 'setACL', path: '/a', acl: acl('b:y'), version: 1 },
+    { kind: 'error', code: -101, codes: [0, -101] },
+    gone,
+  ]
+  for (const [at, body] of bodies.entries()) {
+    const txn = { session: (2n ** 62n + 7n) as SessionId, cxid: at, origin: 2 ** 47 + 3, time: 1_790_000_000_000 + at }
+    state.apply((3 * 2 ** 32 + at + 1) as Zxid, { ...txn, repliesRead: at === 0 ? null : Math.min(at - 1, 1), body })
+  }
+  // As the build 4eae6bf4 computes it.
+  expect(state.digest).toBe('142afed8eba80ea9')
+})

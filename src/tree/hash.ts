@@ -1,0 +1,82 @@
+/**
+ * Computes the 64-bit hash of one member of the digest: two hashes by murmur3's rounds, over the
+ * same numbers and with different seeds. Replicas of all builds compare their digests, so the
+ * results must never change.
+ *
+ * The halves stay in a typed array. Chromium would take memory for most 32-bit numbers that one
+ * function returns to another, and a write has some 150 such steps.
+ */
+class Hash {
+  readonly #halves = new Int32Array(2)
+
+  get high(): number {
+    return this.#halves[0] as number
+  }
+
+  get low(): number {
+    return this.#halves[1] as number
+  }
+
+  /** Begins another hash, from the usual seeds or from the halves of an earlier one. */
+  begin(high = 0x9747b28c, low = 0x1b873593): this {
+    this.#halves[0] = high
+    this.#halves[1] = low
+    return this
+  }
+
+  /** Mixes in the low 32 bits of a number. */
+  int(value: number): this {
+    const k = Math.imul(value, 0xcc9e2d51)
+    const mixed = Math.imul((k << 15) | (k >>> 17), 0x1b873593)
+    const halves = this.#halves
+    halves[0] = round((halves[0] as number) ^ mixed)
+    halves[1] = round((halves[1] as number) ^ mixed)
+    return this
+  }
+
+  /** Mixes in a safe integer. */
+  long(value: number): this {
+    return this.int(value).int(Math.floor(value / 2 ** 32))
+  }
+
+  bigLong(value: bigint): this {
+    // Most values are 0, and BigInt arithmetic costs ten times as much as the rest.
+    if (value === 0n) return this.long(0)
+    return this.int(Number(BigInt.asIntN(32, value))).int(Number(BigInt.asIntN(32, value >> 32n)))
+  }
+
+  text(text: string): this {
+    this.int(text.length)
+    for (let i = 0; i < text.length; i++) this.int(text.charCodeAt(i))
+    return this
+  }
+
+  /** Mixes in bytes, four a round. Null differs from no bytes. */
+  bytes(bytes: Uint8Array | null): this {
+    if (bytes === null) return this.int(-1)
+    this.int(bytes.length)
+    const whole = bytes.length & ~3
+    for (let i = 0; i < whole; i += 4)
+      this.int(at(bytes, i) | (at(bytes, i + 1) << 8) | (at(bytes, i + 2) << 16) | (at(bytes, i + 3) << 24))
+    for (let i = whole; i < bytes.length; i++) this.int(at(bytes, i))
+    return this
+  }
+
+  /** The last step: every bit of the input moves every bit of the result. */
+  finish(): this {
+    for (let i = 0; i < 2; i++) {
+      let h = this.#halves[i] as number
+      h = Math.imul(h ^ (h >>> 16), 0x85ebca6b)
+      h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35)
+      this.#halves[i] = h ^ (h >>> 16)
+    }
+    return this
+  }
+}
+
+const round = (h: number): number => (Math.imul((h << 13) | (h >>> 19), 5) + 0xe6546b64) | 0
+
+const at = (bytes: Uint8Array, index: number): number => bytes[index] as number
+
+/** All hashes are computed here, one after the other: read a result before the next `begin`. */
+export const hash: Hash = new Hash()
