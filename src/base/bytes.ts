@@ -48,6 +48,23 @@ export function textOrEmpty(bytes: Uint8Array | null): string {
 export const owned = (bytes: Uint8Array): Uint8Array =>
   bytes.length === bytes.buffer.byteLength ? bytes : bytes.slice()
 
+/** Smaller buffers are left to the garbage collector: `free` would cost more than it saves. */
+const FREED_BYTES_MIN = 2048
+
+/**
+ * Frees the buffer of bytes that were copied elsewhere and are not needed any more. They may be
+ * empty afterwards. A view of a part of a buffer stays as it is, and so do all bytes in browsers
+ * without `ArrayBuffer.transfer`.
+ *
+ * The next buffer then gets the same memory. The garbage collector would free thousands at once,
+ * Chromium would return them to the system, and each page of a new buffer would cost a page fault.
+ */
+export function free(bytes: Uint8Array): void {
+  if (bytes.length < FREED_BYTES_MIN || bytes.length < bytes.buffer.byteLength) return
+  const buffer: ArrayBufferLike & { transfer?(length: number): unknown } = bytes.buffer
+  buffer.transfer?.(0)
+}
+
 const SLAB_BYTES = 16 * 1024
 
 /**

@@ -1,3 +1,4 @@
+import { free } from '../base/bytes.ts'
 import type { FramePipe } from './frame-pipe.ts'
 
 /** The part of a MessagePort that is used here. */
@@ -14,7 +15,8 @@ const COPIED_MAX: number = 16 * 1024
 /**
  * A pipe over a MessagePort. Each frame is one ArrayBuffer; the message null says that the sender
  * has closed. Frames that arrive before `onframe` is set wait in the port. A port does not report
- * the death of the worker at its other end, so the page must close its own end then.
+ * the death of the worker at its other end, so the page must close its own end then. A frame that
+ * has a buffer of its own may be empty once it is sent.
  */
 export function portPipe(port: PipePort): FramePipe {
   let onframe: ((frame: Uint8Array) => void) | null = null
@@ -35,6 +37,7 @@ export function portPipe(port: PipePort): FramePipe {
       if (!open) return
       const buffer = frame.byteLength === frame.buffer.byteLength ? frame.buffer : frame.slice().buffer
       port.postMessage(buffer, buffer.byteLength > COPIED_MAX ? [buffer] : [])
+      free(frame)
     },
     close: () => {
       if (!open) return

@@ -23,7 +23,7 @@ export class PacketBatch {
 
   /** The frame, in a buffer of its own; the batch is empty afterwards. */
   take(): Uint8Array<ArrayBuffer> {
-    const writer = new Writer(this.#length)
+    const writer = new Writer(new Uint8Array(this.#length))
     for (const packet of this.#packets) writer.buffer(packet)
     this.#packets = []
     this.#length = 0

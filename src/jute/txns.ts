@@ -1,3 +1,4 @@
+import { EMPTY } from '../base/bytes.ts'
 import { ERROR_CODES } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -153,10 +154,14 @@ function readNumbered(reader: Reader): Pick<Txn, 'repliesRead' | 'body'> {
   return { repliesRead: reader.int(), body: readBody(reader, reader.byte()) }
 }
 
-/** The bytes share a buffer with other packets, so they are to be copied for keeping. */
-export function encodeTxn(txn: Txn): Uint8Array<ArrayBuffer> {
+/**
+ * The bytes are to be copied for keeping: they are a view into `scratch`, or, if that is too short,
+ * into a buffer that other packets may share.
+ */
+export function encodeTxn(txn: Txn, scratch = EMPTY): Uint8Array<ArrayBuffer> {
   const { body } = txn
-  const writer = new Writer(128 + ('data' in body && body.data !== null ? body.data.length + body.path.length : 0))
+  const capacity = 128 + ('data' in body && body.data !== null ? body.data.length + body.path.length : 0)
+  const writer = new Writer(capacity > scratch.length ? capacity : scratch)
   writer.bigLong(txn.session).int(txn.cxid).long(txn.origin).long(txn.time)
   if (txn.repliesRead !== null) writer.byte(NUMBERED).int(txn.repliesRead)
   writeBody(writer, body)

@@ -28,6 +28,8 @@ export class Leader {
    * which costs less than one for each txn.
    */
   readonly #txns = new Slab()
+  /** Txns are encoded here, because new memory costs more than filling it. */
+  readonly #scratch = new Uint8Array(16 * 1024)
   #prepared: PreparedChanges | null = null
   /** The time of the last `touch` or `ticked`, for `applied`, which is not told the time. */
   #now: number
@@ -50,7 +52,7 @@ export class Leader {
     const txn = this.#preparer.prepare(zxid, request, wall)
     this.#prepared?.add(zxid, txn, this.#preparer.missing)
     if (showsActivity(txn.body)) this.touch(txn.session, now)
-    return this.#txns.copy(encodeTxn(txn))
+    return this.#txns.copy(encodeTxn(txn, this.#scratch))
   }
 
   /** See `ReplicaServer.followPrepared`. */

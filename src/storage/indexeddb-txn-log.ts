@@ -1,5 +1,5 @@
 import { unwrap } from 'idb'
-import { owned } from '../base/bytes.ts'
+import { free, owned } from '../base/bytes.ts'
 import type { KeeperError } from '../base/errors.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
@@ -206,7 +206,7 @@ class IndexedDbTxnLog implements TxnLog {
       const store = tx.objectStore(storeOf(step))
       switch (step.kind) {
         case 'put':
-          store.put(logRecord(step.entries, committed), (step.entries[0] as Entry).zxid)
+          putRecord(store, step.entries, committed)
           break
         case 'clear':
           store.clear()
@@ -294,19 +294,21 @@ const completed = (tx: IDBTransaction): Promise<void> =>
     tx.onabort = () => reject(tx.error ?? storageFailed('a record is garbled'))
   })
 
+/** Writes the entries as one record, whose key is their first zxid. */
+function putRecord(store: IDBObjectStore, entries: readonly Entry[], committed: Zxid): void {
+  const record = logRecord(entries, committed)
+  store.put(record, (entries[0] as Entry).zxid)
+  free(record.bytes)
+}
+
 /** Writes the record that starts at `key` again, without the entries after `zxid`. */
 function shorten(store: IDBObjectStore, key: Zxid, zxid: Zxid, committed: Zxid, issued: () => void): void {
   const request: IDBRequest<LogRecord | undefined> = store.get(key)
   request.onsuccess = () => {
     const entries = request.result && recordEntries(key, request.result)
     if (!entries) return store.transaction.abort()
-    store.put(
-      logRecord(
-        entries.filter((entry) => entry.zxid <= zxid),
-        committed,
-      ),
-      key,
-    )
+    const kept = entries.filter((entry) => entry.zxid <= zxid)
+    putRecord(store, kept, committed)
     issued()
   }
 }

@@ -6,6 +6,8 @@
 export interface ByteChannel {
   /** The largest frame that `send` takes, in bytes. */
   readonly frameBytesMax: number
+  /** True: `send` copies a frame before it returns, so the caller may free it. */
+  readonly copies?: boolean
   /** Bytes that were handed to `send` and, as far as this side knows, not taken by the other. */
   readonly bufferedBytes: number
   /**

@@ -201,16 +201,22 @@ for (const [name, { type, fields, added }] of Object.entries(FORMATS)) {
   PARTS.set(kind, { kind, type, parts }).set(type, { kind, type, parts })
 }
 
-/** Estimates the encoded length in bytes, so that one allocation is enough for large messages. */
-function capacityFor(message: Message): number {
+/** Bytes of the version, the type and the nonce, with which each batch begins. */
+const HEAD_BYTES = 2 + 8
+
+/**
+ * What a Writer needs for the message. A batch gets a buffer of its own and of its exact length,
+ * which the link can free once it is sent.
+ */
+function roomFor(message: Message): number | Uint8Array<ArrayBuffer> {
   switch (message.kind) {
     case 'proposal':
     case 'inform':
-      return 16 + entriesLength(message.entries)
+      return new Uint8Array(HEAD_BYTES + entriesLength(message.entries))
+    case 'request':
+      return new Uint8Array(message.requests.reduce((sum, request) => sum + 4 + request.length, HEAD_BYTES + 4))
     case 'snapshotChunk':
       return 32 + message.bytes.length
-    case 'request':
-      return message.requests.reduce((sum, request) => sum + 4 + request.length, 16)
     default:
       return 64
   }
@@ -226,9 +232,9 @@ function formatOf(message: Kind | number) {
 export function encodeMessage(message: Message): Uint8Array<ArrayBuffer> {
   const { type, parts } = formatOf(message.kind)
   const last = parts.findLast(({ first }) => Reflect.get(message, first) !== undefined)?.version ?? PEER_VERSION
-  const writer = new Writer(capacityFor(message)).byte(last).byte(type)
+  const writer = new Writer(roomFor(message)).byte(last).byte(type)
   for (const { version, codec } of parts) if (version <= last) codec.write(writer, message)
-  return message.kind === 'proposal' || message.kind === 'inform' ? writer.finish() : writer.pack()
+  return writer.pack()
 }
 
 const isVersion = (byte = 0): boolean => byte >= PEER_VERSION && byte <= PEER_VERSION_MAX

@@ -1,3 +1,4 @@
+import { free } from '../base/bytes.ts'
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
 import type { Further } from '../base/link.ts'
@@ -115,8 +116,11 @@ export class FramedPeerLink implements IntroducingLink {
 
   send(messages: readonly Message[]): void {
     if (this.#end !== null) return
-    for (const message of messages) this.#sender.push(this.#encoded(message), this.#control.bufferedBytes)
+    const encoded = messages.map((message) => this.#encoded(message))
+    for (const bytes of encoded) this.#sender.push(bytes, this.#control.bufferedBytes)
     this.#pump()
+    // If nothing waits, all of them were copied into frames.
+    if (this.#sender.bytes === 0) encoded.forEach(free)
   }
 
   sendStream(messages: Iterable<Message>): void {
@@ -178,6 +182,7 @@ export class FramedPeerLink implements IntroducingLink {
       const frame = next()
       if (frame === null) break
       channel.send(frame)
+      if (channel.copies) free(frame)
       hasSent = true
     }
     return hasSent

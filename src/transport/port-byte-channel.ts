@@ -26,6 +26,7 @@ const LOW_WATER = LIMITS.linkBufferedBytesMax / 4
 
 class PortByteChannel implements ByteChannel {
   readonly frameBytesMax = FRAME_BYTES_MAX
+  readonly copies = true
   onframe: ((frame: Uint8Array) => void) | null = null
   onclose: ((reason: string) => void) | null = null
   ondrain: (() => void) | null = null

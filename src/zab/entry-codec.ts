@@ -64,7 +64,7 @@ export function entriesLength(entries: readonly Entry[]): number {
 
 /** Encodes a batch as one record of the stored log or of the journal. */
 export function encodeEntries(entries: readonly Entry[]): Uint8Array<ArrayBuffer> {
-  const writer = new Writer(entriesLength(entries))
+  const writer = new Writer(new Uint8Array(entriesLength(entries)))
   writeEntries(writer, entries)
   return writer.finish()
 }
