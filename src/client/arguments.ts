@@ -33,11 +33,9 @@ function pathFlaw(path: string): string | null {
   for (let i = 1; i < path.length; i++) {
     if (isForbidden(path.charCodeAt(i))) return 'has a forbidden character'
   }
-  for (const name of path.slice(1).split('/')) {
-    if (name === '') return 'has an empty name'
-    if (name === '.' || name === '..') return 'has a relative name'
-  }
-  return null
+  const badName = /\/(\.{0,2})(?:\/|$)/.exec(path)?.[1]
+  if (badName === undefined) return null
+  return badName === '' ? 'has an empty name' : 'has a relative name'
 }
 
 /**

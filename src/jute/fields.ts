@@ -54,19 +54,17 @@ export const listOf = <T>({ write, read }: Codec<T>, size: number): Codec<readon
 export type Fields<T> = { readonly [K in keyof T]-?: Codec<T[K]> }
 
 export function record<T extends object>(fields: Fields<T>): Codec<T> {
-  const names = Object.keys(fields) as (keyof T)[]
-  const codecs = names.map((name) => fields[name])
+  const all = (Object.keys(fields) as (keyof T)[]).map((name) => {
+    const { write, read } = fields[name]
+    return { name, write, read }
+  })
   return {
     write: (writer, value) => {
-      codecs.forEach((codec, at) => {
-        codec.write(writer, value[names[at] as keyof T])
-      })
+      for (const { name, write } of all) write(writer, value[name])
     },
     read: (reader) => {
       const value = {} as T
-      codecs.forEach((codec, at) => {
-        value[names[at] as keyof T] = codec.read(reader)
-      })
+      for (const { name, read } of all) value[name] = read(reader)
       return value
     },
   }

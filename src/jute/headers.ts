@@ -177,7 +177,7 @@ export function readWatcherEvent(reader: Reader): WatcherEvent {
 
 /** Reads a zxid of ZooKeeper's client protocol, which may also be −1. */
 function readClientZxid(reader: Reader): number {
-  const value = Number(reader.bigLong())
+  const value = reader.int() * 2 ** 32 + reader.uint()
   if (!Number.isSafeInteger(value) || value < -1) throw new DecodeError('zxid out of range')
   return value
 }

@@ -106,7 +106,7 @@ export class WatchIndex {
    * whose parent it watches recursively.
    */
   fire({ type, path }: ZnodeChange): ReadonlyMap<ConnectionId, boolean> {
-    if (this.#size === 0) return NOBODY
+    if (!this.#byPath.has(path) && this.#recursive.above(path) === null) return NOBODY
     const { seenBy, uses } = TRIGGERS[type]
     const watchers = new Map<ConnectionId, boolean>()
     for (const [connection, modes] of this.#byPath.get(path) ?? []) {
