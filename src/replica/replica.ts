@@ -13,7 +13,7 @@ import { step } from '../zab/step.ts'
 import { Announcer } from './announcer.ts'
 import type { ClientPipe, Platform, ReplicaState, RunningReplica } from './api.ts'
 import { closedOrLate, isNeeded, untilNotNeeded } from './closing.ts'
-import { type ClientEvent, Connections } from './connections.ts'
+import { Connections } from './connections.ts'
 import { deliverEntries, deliverRecovered } from './delivery.ts'
 import { DigestWatch } from './digest-watch.ts'
 import { Disk } from './disk.ts'
@@ -25,9 +25,7 @@ import { Reconfigs } from './reconfigs.ts'
 import { ReplicaClock } from './replica-clock.ts'
 import { SnapshotMeter } from './snapshot-progress.ts'
 import { Ticker } from './ticker.ts'
-
-/** What waits for the next turn of a replica. */
-type InboxItem = Fact | ClientEvent | { readonly kind: 'sessionGone'; readonly session: SessionId }
+import { type InboxItem, Turns } from './turns.ts'
 
 /**
  * Runs one peer of Zab. In each turn it hands everything in its inbox to the core (`step`) and to
@@ -44,6 +42,7 @@ export class Replica implements RunningReplica {
   readonly #platform: Platform
   readonly #clock: ReplicaClock
   readonly #ticker: Ticker
+  readonly #turns: Turns
   readonly #peer: Peer
   readonly #links: PeerLinks
   readonly #disk: Disk
@@ -57,7 +56,6 @@ export class Replica implements RunningReplica {
   #inbox: InboxItem[] = []
   /** What clients have sent to a leader that does not serve them yet (see `Leading.late`). */
   #held: InboxItem[] = []
-  #scheduled = false
   #turnBeganAt: number
   #leading = false
   #serving = false
@@ -76,6 +74,7 @@ export class Replica implements RunningReplica {
     this.#links = new PeerLinks(platform)
     this.#clock = new ReplicaClock(platform)
     this.#ticker = new Ticker(platform, () => this.#enqueue({ kind: 'ticked', now: this.#clock.now() }))
+    this.#turns = new Turns(platform, () => this.#turn())
     this.#turnBeganAt = this.#clock.now()
     this.#announcer = new Announcer(options.listener)
     this.#digests = new DigestWatch(server)
@@ -194,13 +193,7 @@ export class Replica implements RunningReplica {
   #enqueue(item: InboxItem): void {
     if (this.#ended) return
     this.#inbox.push(item)
-    this.#turnSoon()
-  }
-
-  #turnSoon(): void {
-    if (this.#scheduled) return
-    this.#scheduled = true
-    this.#platform.soon(() => this.#turn())
+    this.#turns.arrived(item)
   }
 
   /**
@@ -209,7 +202,6 @@ export class Replica implements RunningReplica {
    * proposals for a quiet follower (see PeerLinks) may wait, to leave together with later ones.
    */
   #turn(mayWait = true): void {
-    this.#scheduled = false
     if (this.#ended) return
     let now = this.#clock.now()
     try {
@@ -230,9 +222,9 @@ export class Replica implements RunningReplica {
       if (this.#held.length > 0 && !this.#isLate) {
         this.#inbox = this.#held
         this.#held = []
-        this.#turnSoon()
+        this.#turns.soon()
       }
-      if (this.#prepared.deliver() && mayWait) this.#turnSoon()
+      if (this.#prepared.deliver() && mayWait) this.#turns.soon()
       else this.#endTurn(now)
       this.#links.flushDeferred(mayWait)
     } catch (error) {
@@ -270,7 +262,7 @@ export class Replica implements RunningReplica {
       const stored = this.#disk.flush(this.#peer.committed)
       if (stored === null) break
       this.#step(stored)
-      if (this.#prepared.deliver() || rounds === 1) return this.#turnSoon()
+      if (this.#prepared.deliver() || rounds === 1) return this.#turns.soon()
     }
     this.#disk.snapshotIfDue(this.#peer, this.#server, this.#options.snapshotEvery)
     this.#announcer.announce(this.#peer, this.#role, this.#leader, this.#serving, this.#leading && this.#serving)

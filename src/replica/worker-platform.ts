@@ -26,6 +26,7 @@ export function workerPlatform(): Platform {
       turns.push(turn)
       port2.postMessage(null)
     },
+    atOnce: (turn) => queueMicrotask(turn),
   }
 }
 
