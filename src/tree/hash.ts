@@ -4,7 +4,7 @@
  * results must never change.
  *
  * The halves stay in a typed array. Chromium would take memory for most 32-bit numbers that one
- * function returns to another, and a write has some 150 such steps.
+ * function returns to another, and one write takes 80 rounds or more.
  */
 class Hash {
   readonly #halves = new Int32Array(2)
