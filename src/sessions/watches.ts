@@ -106,7 +106,8 @@ export class WatchIndex {
    * whose parent it watches recursively.
    */
   fire({ type, path }: ZnodeChange): ReadonlyMap<ConnectionId, boolean> {
-    if (!this.#byPath.has(path) && this.#recursive.above(path) === null) return NOBODY
+    const nearest = this.#recursive.above(path)
+    if (nearest === null && !this.#byPath.has(path)) return NOBODY
     const { seenBy, uses } = TRIGGERS[type]
     const watchers = new Map<ConnectionId, boolean>()
     for (const [connection, modes] of this.#byPath.get(path) ?? []) {
@@ -117,7 +118,7 @@ export class WatchIndex {
     const recursive = seenBy & WATCH.recursive
     if (recursive === 0) return watchers
     const parent = type === 'NodeCreated' ? parentOf(path) : null
-    for (let at = this.#recursive.above(path); at !== null; at = this.#recursive.above(path, at.length)) {
+    for (let at = nearest; at !== null; at = this.#recursive.above(path, at.length)) {
       for (const [connection, modes] of this.#byPath.get(at) ?? []) {
         if ((modes & recursive) !== 0) watchers.set(connection, watchers.get(connection) === true || at === parent)
       }
