@@ -185,6 +185,15 @@ export class Node implements Station {
   platform(): Platform {
     const { world } = this.options
     const { boot } = this
+    const soon = (turn: () => void): void => {
+      if (this.boot === boot) world.after(0, this, turn)
+    }
+    const atOnce = (turn: () => void): void =>
+      queueMicrotask(() => {
+        if (this.boot !== boot || this.frozen) return soon(turn)
+        this.#mark('turn-at-once')
+        turn()
+      })
     return {
       // On every second machine the monotonic clock stands still while the machine sleeps, as it
       // does everywhere but on Windows.
@@ -203,9 +212,9 @@ export class Node implements Station {
           on = false
         }
       },
-      soon: (turn) => {
-        if (this.boot === boot) world.after(0, this, turn)
-      },
+      soon,
+      // As in the product, only a page's worker has it, and not in earlier builds.
+      ...(!this.options.lasting && world.chance('turns').is(0.5) ? { atOnce } : {}),
     }
   }
 
