@@ -313,7 +313,9 @@ export class Network {
       wire.dead = !arrives
       this.#wires.delete(wire)
       const other = wire.ends.find((end) => end !== dead) as End
-      this.world.at(Math.max(dead.lastAt, this.world.now + noticed()), other.self, () => other.lost('peer crashed'))
+      // Simultaneous events may come in any order, and the end must not overtake the last frames.
+      const drainedAt = dead.lastAt + (arrives ? 1 : 0)
+      this.world.at(Math.max(drainedAt, this.world.now + noticed()), other.self, () => other.lost('peer crashed'))
     }
   }
 }
