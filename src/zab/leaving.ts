@@ -8,7 +8,7 @@ import type { ReplicaId } from '../base/ids.ts'
 import { becomeCandidate } from './autopilot.ts'
 import { proposeRecord } from './broadcast.ts'
 import { entryBytes } from './entry.ts'
-import type { Order } from './facts.ts'
+import type { HowGone, Order } from './facts.ts'
 import { HAND_OVER_MAX, heir, heirRank, isStaying } from './handover.ts'
 import { configOf, configZxid, entriesBetween, holdsZxid, lastZxid } from './history.ts'
 import { takeProgressChange } from './known-progress.ts'
@@ -216,9 +216,9 @@ export function takeOver(peer: Peer, role: Following, orders: Order[]): boolean 
  * that lives a little longer does for the others. Returns true if the link therefore stays open for
  * a moment.
  */
-export function awaitGoodbye(peer: Peer, id: ReplicaId, orders: Order[]): boolean {
+export function awaitGoodbye(peer: Peer, id: ReplicaId, how: HowGone, orders: Order[]): boolean {
   const link = peer.links.get(id)
-  const wait = goodbyeWait(peer, id)
+  const wait = goodbyeWait(peer, id, how)
   if (link === undefined || wait === 0) return false
   if (link.closesAt === null) {
     mark(orders, 'last-word-awaited')
@@ -228,14 +228,16 @@ export function awaitGoodbye(peer: Peer, id: ReplicaId, orders: Order[]): boolea
 }
 
 /** For how many milliseconds to wait for the last words of this peer. */
-function goodbyeWait(peer: Peer, id: ReplicaId): number {
+function goodbyeWait(peer: Peer, id: ReplicaId, how: HowGone): number {
   const { role, history, options, links } = peer
   const config = configOf(history)
-  if (config !== null && role.kind === 'following' && role.leader === id) {
-    const { voters, oldVoters } = config
+  if (role.kind === 'following' && role.leader === id) {
+    // A joining replica has an old log or none, so it may not know that its leader votes.
+    if (role.phase === 'broadcast' && !isVoter(config, id)) return 0
+    const { voters = [], oldVoters = null } = config ?? {}
     const [holder, ...others] = oldVoters ?? voters
     if (holder === id && others.length === 0 && (oldVoters === null || voters[0] === options.id)) return GOODBYE_WAIT
   } else if (!isVoter(config, id) || (role.kind === 'following' && isStaying(peer, role.leader))) return 0
   const isElsewhere = links.get(id)?.about.browser !== options.browser
-  return isElsewhere && peer.goneVoters.get(id) === 'closed' ? CLOSING_WAIT : 0
+  return isElsewhere && how === 'closed' ? CLOSING_WAIT : 0
 }

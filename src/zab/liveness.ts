@@ -264,7 +264,7 @@ export function onPeerGone(peer: Peer, id: ReplicaId, seen: HowGone, orders: Ord
   peer.goneVoters.set(id, how)
   for (const one of peer.goneVoters.keys()) if (!isVoter(configOf(peer.history), one)) peer.goneVoters.delete(one)
   if (role.kind === 'leading') recordGoneVoter(peer, role, id, how)
-  if (state !== undefined && !awaitGoodbye(peer, id, orders)) {
+  if (state !== undefined && !awaitGoodbye(peer, id, how, orders)) {
     closeLink(peer, id, state.link, how, orders)
   }
 }

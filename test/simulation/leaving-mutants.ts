@@ -111,7 +111,7 @@ export const LEAVING_MUTANTS: readonly Mutant[] = [
     harness: 'scenario',
     budget: 1,
     shownBy: 'goodbye-heard-out',
-    edits: [edit('liveness', 'state !== undefined && !awaitGoodbye(peer, id, orders)', 'state !== undefined')],
+    edits: [edit('liveness', 'state !== undefined && !awaitGoodbye(peer, id, how, orders)', 'state !== undefined')],
   },
   {
     name: 'leaving-without-what-gathered',
@@ -240,6 +240,14 @@ export const LEAVING_MUTANTS: readonly Mutant[] = [
         "else if (!isVoter(config, id) || role.kind === 'looking' || ",
       ),
     ],
+  },
+  {
+    name: 'leaving-unheard-while-joining',
+    why: 'a joining page closes the link on which the only vote is on its way to it',
+    harness: 'scenario',
+    budget: 1,
+    shownBy: 'joiner-hears-the-goodbye',
+    edits: [edit('leaving', "role.phase === 'broadcast' && !isVoter(config, id)", '!isVoter(config, id)')],
   },
   {
     name: 'leaving-waits-without-a-word',
