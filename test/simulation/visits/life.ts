@@ -77,6 +77,7 @@ export class VisitsLife {
   )
   /** What each running page was told last. */
   readonly #told = new Map<Node, string>()
+  readonly #openedAt = new Map<Node, number>()
   /** When each page was first served since it was opened. */
   readonly #servedSince = new Map<Node, number>()
   readonly #marks = new Map<string, number>()
@@ -89,8 +90,8 @@ export class VisitsLife {
   /** Whether a page has crashed since all browsers were last open together. */
   #crashed = false
   #ends: End[] = []
-  /** When pages ended that had not been served. One of them may have got the vote all the same. */
-  #unservedEnds: number[] = []
+  /** Pages that ended before they were served. One may have got the vote all the same. */
+  #unservedEnds: { readonly openedAt: number; readonly at: number }[] = []
   #broken: unknown = null
   #requests = 0n
 
@@ -177,7 +178,8 @@ export class VisitsLife {
    */
   #wereClosedApart(): boolean {
     const ends = this.#ends.toSorted((a, b) => b.at - a.at)
-    if (this.#unservedEnds.some((at) => Math.abs((ends[0]?.at ?? 0) - at) <= LAST_BY)) return false
+    const last = ends[0]?.at ?? 0
+    if (this.#unservedEnds.some(({ openedAt, at }) => openedAt <= last + LAST_BY && at >= last - LAST_BY)) return false
     for (const [i, end] of ends.entries()) {
       const next = ends[i - 1]
       if (next === undefined || next.browser === end.browser) continue
@@ -270,6 +272,7 @@ export class VisitsLife {
     page.hidden = false
     this.#told.delete(page)
     this.#servedSince.delete(page)
+    this.#openedAt.set(page, this.#world.now)
     browser.pages.push(page)
     page.start()
     return page
@@ -342,7 +345,7 @@ export class VisitsLife {
     browser.pages.splice(browser.pages.indexOf(page), 1)
     const servedSince = this.#servedSince.get(page)
     if (servedSince !== undefined) this.#ends.push({ browser, servedSince, at: this.#world.now })
-    else this.#unservedEnds.push(this.#world.now)
+    else this.#unservedEnds.push({ openedAt: this.#openedAt.get(page) ?? 0, at: this.#world.now })
     // Its worker also runs the replicas that it has adopted.
     if (browser.pages.length > 0) return
     for (const node of browser.adopted.keys()) if (node.alive) this.#die(node, this.#world.chance('adopted'), () => 20)
