@@ -135,6 +135,27 @@ test('a quiet follower lacks the last writes of another one only until the pause
   expect(quiet.replica.peer.delivered).toBe(asking.disk.last)
 })
 
+test('a leader whose page is closed sends what has gathered, although its successor is not ready', async () => {
+  const { time, tabs } = await threeVoters({ browser: 'one' })
+  const [leader, quiet, asking] = tabs
+  const client = asking.client()
+  await during(time, client.create('/a'))
+  await time.advance(2000)
+  for (const data of ['1', '2', '3']) await client.setData('/a', data)
+  // Without this follower's Ack of the next write, the leader does not hand over.
+  const { write } = MemoryTxnLog.prototype
+  vi.spyOn(MemoryTxnLog.prototype, 'write').mockImplementation(function (this: MemoryTxnLog, ...given) {
+    return this.recover().replica === asking.id ? new Promise(() => undefined) : write.apply(this, given)
+  })
+  onTestFinished(() => void vi.restoreAllMocks())
+  void client.setData('/a', '4').catch(() => undefined)
+  await time.advance(0)
+  expect(quiet.disk.last).toBeLessThan(leader.disk.last)
+  leader.replica.leave()
+  await time.advance(0)
+  expect(quiet.disk.last).toBe(leader.disk.last)
+})
+
 test('a write through a follower reaches the third disk at once, although the two others hang', async () => {
   const { time, tabs } = await threeVoters()
   const [leader, other, asking] = tabs
