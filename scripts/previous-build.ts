@@ -1,6 +1,6 @@
-// Builds the library as it was at a commit into test/browser/fixtures/previous-build, for the old
-// tabs of upgrade.spec.ts and journal.spec.ts in test/browser:
-// `npx tsx scripts/previous-build.ts <commit>`.
+// Builds the library as it was at a commit into a folder in test/browser/fixtures, for the old tabs
+// of the browser tests: `npx tsx scripts/previous-build.ts <commit> [folder]`. The default folder
+// is previous-build.
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,11 +9,13 @@ import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'vite'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '..')
-const into = join(top, 'test/browser/fixtures/previous-build')
 const git = (...args: string[]) => execFileSync('git', args, { cwd: top, maxBuffer: 2 ** 30 })
 
-const [wanted] = process.argv.slice(2)
-if (wanted === undefined) throw new Error('Usage: tsx scripts/previous-build.ts <commit>')
+const [wanted, folder = 'previous-build'] = process.argv.slice(2)
+// The folder is emptied first, so it must be a plain name.
+if (wanted === undefined || !/^[\w-]+$/.test(folder))
+  throw new Error('Usage: tsx scripts/previous-build.ts <commit> [name of a folder in test/browser/fixtures]')
+const into = join(top, 'test/browser/fixtures', folder)
 const commit = git('rev-parse', `${wanted}^{commit}`).toString().trim()
 const source = mkdtempSync(join(tmpdir(), 'tabkeeper-previous-'))
 try {

@@ -66,23 +66,29 @@ test('the whole browser ends while acknowledged writes are in journals only: one
   expect(await childrenOf(alone, '/kept')).toEqual(TWENTY)
 })
 
-test('the whole browser ends while journals overwrite moved records: one tab reopened has the last write', async ({
-  profile,
-}) => {
-  test.setTimeout(90_000)
-  const pages = await journaled(profile, 'journal')
-  const last = await pages[1]?.evaluate(async () => {
-    // Two moves happen meanwhile. The values have many lengths, so new records end amid old ones.
-    for (let n = 0, end = performance.now() + 2500; ; n++) {
-      const { version } = await window.keeper.setData('/kept', 'x'.repeat(n % 97))
-      if (performance.now() > end) return version
-    }
+for (const [build, path] of [
+  ['this build', '/test/browser/pages/blank.html'],
+  ['the second release', '/test/browser/pages/second-release.html'],
+] as const) {
+  test(`the whole browser ends while journals overwrite moved records: one tab of ${build} has the last write`, async ({
+    profile,
+  }) => {
+    test.setTimeout(90_000)
+    const pages = await journaled(profile, 'journal')
+    const last = await pages[1]?.evaluate(async () => {
+      // Two moves happen meanwhile. The values have many lengths, so new records end amid old ones.
+      for (let n = 0, end = performance.now() + 2500; ; n++) {
+        const { version } = await window.keeper.setData('/kept', 'x'.repeat(n % 97))
+        if (performance.now() > end) return version
+      }
+    })
+    await profile.restart()
+    const alone = await profile.open(path)
+    await alone.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
+    await open(alone, 'journal')
+    expect(await alone.evaluate(async () => (await window.keeper.exists('/kept'))?.version)).toBe(last)
   })
-  await profile.restart()
-  const [alone] = (await profile.tabs(1)) as [Page]
-  await open(alone, 'journal')
-  expect(await alone.evaluate(async () => (await window.keeper.exists('/kept'))?.version)).toBe(last)
-})
+}
 
 test('a page of the previous build leaves logs with journals as they are, and nothing is lost @slow', async ({
   profile,
