@@ -56,7 +56,7 @@ export const RESTORED_MUTANTS: readonly Mutant[] = [
     name: 'restored-voter-never-leads',
     why: 'no replica without a vote leads, although the restored voter knows other voters than the rest',
     harness: 'restored',
-    budget: 60,
+    budget: 400,
     edits: [edit('election', '|| isLastResort(peer)', '')],
   },
   {
