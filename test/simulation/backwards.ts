@@ -1,8 +1,10 @@
 import { hasLess } from '../../src/zab/durable-progress.ts'
 import { configOf, type History, makeHistory } from '../../src/zab/history.ts'
+import { votesAlone } from '../../src/zab/leaving.ts'
 import { isVoter } from '../../src/zab/membership.ts'
 import { readOpenChange } from '../../src/zab/open-change.ts'
-import { hasQuorum, majority } from '../../src/zab/quorum.ts'
+import type { Peer } from '../../src/zab/peer.ts'
+import { hasQuorum, majority, quorumConfig } from '../../src/zab/quorum.ts'
 import type { Chance } from './chance.ts'
 import { copyOf, type DiskState, goBack } from './disk.ts'
 import type { Scene } from './fault-injector.ts'
@@ -42,6 +44,8 @@ export class Backwards {
     // While a leader closes, it is not known yet to which replica it leaves the only vote, so the
     // same could happen to any of them.
     if (nodes.some(({ replica }) => replica?.peer.closing === true)) return
+    // A leader that votes alone may be about to name this replica its heir, with the same result.
+    if (nodes.some(({ replica }) => replica !== null && mayNameHeir(replica.peer, node))) return
     if (!this.#oneMayGo() || !this.#quorumWithout(node)) return
     this.#copies.delete(node)
     network.crashed(node.id, noticed)
@@ -146,6 +150,13 @@ export class Backwards {
         (replica?.peer === undefined || decides(replica.peer.history)),
     )
   }
+}
+
+function mayNameHeir(peer: Readonly<Peer>, { id }: Node): boolean {
+  const { role, options } = peer
+  const config = quorumConfig(peer)
+  if (role.kind !== 'leading' || config === null) return false
+  return votesAlone(config, options.id) && role.learners.get(id)?.mode === 'follower'
 }
 
 /**

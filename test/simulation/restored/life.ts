@@ -303,6 +303,9 @@ export class RestoredLife {
     await this.#world.run(this.#world.now + WITHIN, converged)
     if (!converged()) {
       if (this.#majorityForgot()) return this.#count('majority-forgot')
+      // One replica has set its log aside for another one's, and that one was then restored to an
+      // empty disk. R2 has checked that there is a copy.
+      if (this.#nodes.every(({ history }) => history.configs.length === 0)) return this.#count('no-log-left')
       throw new Violation('R3', `no common history:\n  ${this.#nodes.map(stateOf).join('\n  ')}`)
     }
     const first = listOf(this.#nodes[0] as Node)
