@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises'
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { dirname, extname, join } from 'node:path'
@@ -18,6 +19,12 @@ const PAGES = [
   'bench/pages/ensemble.html',
   'bench/pages/tasks.html',
 ]
+
+/**
+ * Released builds and their pages are served as they are. Vite would add its client, which connects
+ * to a fixed port and complains if another run of tests had that port and has ended.
+ */
+const RELEASED = /^\/test\/browser\/(fixtures\/[\w-]+\/[\w-]+\.js|pages\/(previous-build|second-release)\.html)$/
 
 const TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html',
@@ -69,7 +76,7 @@ export async function serve(): Promise<Serving> {
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { pathname } = new URL(request.url ?? '/', 'http://here')
     const path = pathname === '/' ? '/index.html' : pathname
-    const body = site.get(path)
+    const body = RELEASED.test(path) ? await readFile(join(top, path)) : site.get(path)
     if (body === undefined) {
       sources ??= serveSources()
       return (await sources).middlewares(request, response)
