@@ -94,7 +94,8 @@ for (const [release, path] of Object.entries(RELEASES)) {
         return found.filter((stat) => stat !== null).length
       })
 
-    // The page gets it once its handler has shown to be quick, and keeps it when the other tab comes.
+    // The page gets it once its handler has shown to be quick, and keeps it when the other tab
+    // comes.
     await expect.poll(async () => ((await add(today, 20)) === 40 ? rights() : -1), { timeout: 20_000 }).toBe(1)
     const before = await previousPage(openPage(path))
     await work(before, 'before')

@@ -24,7 +24,7 @@ const PAGES = [
  * Released builds and their pages are served as they are. Vite would add its client, which connects
  * to a fixed port and complains if another run of tests had that port and has ended.
  */
-const RELEASED = /^\/test\/browser\/(fixtures\/[\w-]+\/[\w-]+\.js|pages\/(previous-build|second-release)\.html)$/
+const RELEASED = /^\/test\/browser\/(fixtures\/[\w-]+\/[\w-]+\.js|pages\/(previous-build|\w+-release)\.html)$/
 
 const TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html',
