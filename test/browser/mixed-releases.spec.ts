@@ -53,7 +53,8 @@ for (const [release, path] of Object.entries(RELEASES)) {
     const expected = ['before 1', 'now 1', 2, 8, 10, 12]
     for (const page of [first, today]) expect(await results(page, names)).toEqual(expected)
 
-    // This page's wait goes on while the tab that dispatches is closed, and one of today takes over.
+    // This page's wait goes on while the tab that dispatches is closed, and one of today takes
+    // over.
     await today.evaluate(async () => {
       const task = await window.keeper.queue('q').add('later', 3)
       window.kept = task.result({ timeout: 60_000 })
@@ -76,8 +77,8 @@ for (const [release, path] of Object.entries(RELEASES)) {
     await work(today, 'now')
 
     /**
-     * Adds `count` tasks, one after the other, by the queue object that has the page's worker. Gives
-     * the sum of their results.
+     * Adds `count` tasks, one after the other, by the queue object that has the page's worker.
+     * Gives the sum of their results.
      */
     const add = (page: Page, count: number) =>
       page.evaluate(async (tasks) => {
