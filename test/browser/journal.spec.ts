@@ -1,10 +1,11 @@
 import { databaseName } from '../../src/storage/names.ts'
+import { pageOf } from '../releases/releases.ts'
 import { expect, type Page, type Profile, test } from './fixtures.ts'
 import { childrenOf, inspectAll, open, settled } from './in-page.ts'
 
 /** A journal without records has at most so many bytes. */
 const EMPTY_BYTES = 2
-const PREVIOUS = '/test/browser/pages/previous-build.html'
+const PREVIOUS = pageOf('6f141cc')
 
 /** Three tabs that vote, whose logs have journals. */
 async function journaled(profile: Profile, ensemble: string): Promise<readonly Page[]> {
@@ -68,7 +69,7 @@ test('the whole browser ends while acknowledged writes are in journals only: one
 
 for (const [build, path] of [
   ['this build', '/test/browser/pages/blank.html'],
-  ['the second release', '/test/browser/pages/second-release.html'],
+  ['the second release', pageOf('4eae6bf4')],
 ] as const) {
   test(`the whole browser ends while journals overwrite moved records: one tab of ${build} has the last write`, async ({
     profile,

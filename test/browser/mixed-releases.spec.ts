@@ -1,11 +1,13 @@
 import type { Keeper } from '../../src/index.ts'
+import { pageOf } from '../releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { inspect, inspectAll, open, settled } from './in-page.ts'
 
 /** The page of each released build. */
 const RELEASES = {
-  'the first release': '/test/browser/pages/previous-build.html',
-  'the second release': '/test/browser/pages/second-release.html',
+  'the first release': pageOf('6f141cc'),
+  'the second release': pageOf('4eae6bf4'),
+  'the previous release': pageOf('8b3d6aa2'),
 }
 
 /** Offers to double numbers, and to do what only this page can. */

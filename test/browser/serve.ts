@@ -21,10 +21,17 @@ const PAGES = [
 ]
 
 /**
- * Released builds and their pages are served as they are. Vite would add its client, which connects
- * to a fixed port and complains if another run of tests had that port and has ended.
+ * Released builds are served as they are. Vite would add its client, which connects to a fixed port
+ * and complains if another run of tests had that port and has ended.
  */
-const RELEASED = /^\/test\/browser\/(fixtures\/[\w-]+\/[\w-]+\.js|pages\/(previous-build|\w+-release)\.html)$/
+const RELEASED = /^\/test\/releases\/\w+\/page\/([\w-]+\.js)?$/
+/** The page in the folder of each released build. */
+const RELEASED_PAGE = `<!doctype html>
+<meta charset="utf-8" />
+<link rel="icon" href="data:," />
+<title>Tabkeeper test page of a release</title>
+<script type="module">window.tabkeeper = await import('./tabkeeper.js')</script>
+`
 
 const TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html',
@@ -76,6 +83,8 @@ export async function serve(): Promise<Serving> {
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { pathname } = new URL(request.url ?? '/', 'http://here')
     const path = pathname === '/' ? '/index.html' : pathname
+    if (RELEASED.test(path) && path.endsWith('/'))
+      return void response.writeHead(200, { 'content-type': 'text/html' }).end(RELEASED_PAGE)
     const body = RELEASED.test(path) ? await readFile(join(top, path)) : site.get(path)
     if (body === undefined) {
       sources ??= serveSources()

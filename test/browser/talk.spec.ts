@@ -1,4 +1,5 @@
 import { SignalServer } from '../../src/node/signal-server.ts'
+import { pageOf } from '../releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { open, settled } from './in-page.ts'
 
@@ -108,7 +109,7 @@ test('a tab of the previous build goes on as before, and a new one says that it 
   openPage,
   tabs,
 }) => {
-  const old = await openPage('/test/browser/pages/previous-build.html')
+  const old = await openPage(pageOf('6f141cc'))
   await old.waitForFunction(() => 'tabkeeper' in window)
   await open(old, 'mixed')
   const [a, b] = (await tabs(2)) as [Page, Page]

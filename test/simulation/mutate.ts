@@ -45,7 +45,7 @@ function copyWith(mutant: Mutant): string {
     .filter((name) => name.endsWith('.ts'))
     .map((name) => `test/${name}`)
   const forTests = mutant.harness === 'test' ? ['test/unit', 'test/conformance', 'tsconfig.base.json'] : []
-  for (const part of ['src', 'test/scenarios', 'test/simulation', ...helpers, ...forTests])
+  for (const part of ['src', 'test/releases', 'test/scenarios', 'test/simulation', ...helpers, ...forTests])
     cpSync(join(top, part), join(dir, part), { recursive: true })
   writeFileSync(join(dir, 'package.json'), '{ "type": "module" }\n')
   applyEdits(mutant, dir)

@@ -42,10 +42,9 @@ export const changesOf = (body: LogBody): readonly Change[] => {
  * Reads the whole log in order. Throws a Violation if a task has two leases, an ended task gets a
  * lease, a task ends twice or without its lease being deleted, a scheduled task is added while the
  * last one has not ended, an attempt begins after a newer task of its key was added, or a worker
- * gets a task again that it cannot do. The last two need the code of today: for `newestWins` in the
- * page that adds the tasks, for `heedsUnfit` in all dispatchers.
+ * gets a task again that it cannot do.
  */
-export function audit(log: readonly LogEntry[], { newestWins = true, heedsUnfit = true } = {}): Audit {
+export function audit(log: readonly LogEntry[]): Audit {
   const leases = new Map<string, string>()
   const firstLeases = new Map<string, number>()
   const winners = new Map<string, number>()
@@ -84,10 +83,10 @@ export function audit(log: readonly LogEntry[], { newestWins = true, heedsUnfit 
           leases.set(id, path)
           if (!firstLeases.has(id)) firstLeases.set(id, at)
           const key = records.get(id)?.dedup ?? ''
-          if (newestWins && key !== '' && newest.get(key) !== id) {
+          if (key !== '' && newest.get(key) !== id) {
             throw new Violation('T16', `${id} gets a lease at ${zxid}, after ${newest.get(key)} was added with its key`)
           }
-          if (heedsUnfit && isUnfit(records.get(id)?.unfit ?? [], place.wid, workers.get(place.wid) ?? {})) {
+          if (isUnfit(records.get(id)?.unfit ?? [], place.wid, workers.get(place.wid) ?? {})) {
             throw new Violation('T17', `${id} gets a lease at ${zxid} of ${place.wid}, which cannot do it`)
           }
         } else if (change.kind === 'delete') {

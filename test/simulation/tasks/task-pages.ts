@@ -1,7 +1,6 @@
 import type { PreparedListener } from '../../../src/base/prepared-change.ts'
 import type { Dispatcher } from '../../../src/tasks/dispatcher/dispatcher.ts'
 import type { AddOptions, TaskContext, TaskHandle, TaskType } from '../../../src/tasks/task-types.ts'
-import { UnfitError } from '../../../src/tasks/worker/unfit-error.ts'
 import type { Chance } from '../chance.ts'
 import type { Scene } from '../fault-injector.ts'
 import type { Node } from '../node.ts'
@@ -10,7 +9,7 @@ import type { World } from '../world.ts'
 import { audit, QUEUE, SCHEDULE, WON } from './audit.ts'
 import { Ledger } from './ledger.ts'
 import { OwnPages } from './own-pages.ts'
-import { EARLIER, type Release, TODAY } from './releases.ts'
+import { PREVIOUS, type Release, TODAY } from './releases.ts'
 import { openPage, type SimulatedPage } from './simulated-page.ts'
 import { WrongClocks } from './wrong-clocks.ts'
 
@@ -50,7 +49,7 @@ export class TaskPages {
   readonly #world: World
   readonly #chance: Chance
   readonly #clocks: WrongClocks
-  /** In some lives, tabs of an earlier release add tasks, run them, or lead. */
+  /** In some lives, tabs of the previous release add tasks, run them, or lead. */
   readonly #releases: Chance
   readonly #isMixed: boolean
   readonly #addsWith: Release
@@ -127,8 +126,8 @@ export class TaskPages {
   }
 
   #release(earlier: number): Release {
-    const release = this.#isMixed && this.#releases.is(earlier) ? EARLIER : TODAY
-    if (release === EARLIER) this.#seen.earlier++
+    const release = this.#isMixed && this.#releases.is(earlier) ? PREVIOUS : TODAY
+    if (release === PREVIOUS) this.#seen.earlier++
     return release
   }
 
@@ -252,8 +251,7 @@ export class TaskPages {
 
   #unfit(release: Release, why: string, isForNow: boolean): never {
     this.#seen.unfit++
-    // An earlier release takes that for a fault of the task.
-    throw release === TODAY ? new UnfitError(why, isForNow) : new Error(why)
+    throw new release.UnfitError(why, isForNow)
   }
 
   #causeFaults(): void {
@@ -301,17 +299,10 @@ export class TaskPages {
       const ahead = (): number => this.#clocks.ahead(node.id)
       const release = this.#release(0.5)
       const page = this.#open(() => (node.boot === boot ? [node] : []), 6000, ahead, release)
-      // The earlier release lacks this. Without it, a task may get two leases in one of some
-      // hundred lives: see `endWithConnection` in src/tasks/dispatcher/fencing.ts.
-      if (release === EARLIER) {
-        page.client.onState(({ state }) => {
-          if (state === 'suspended') void page.client.close()
-        })
-      }
       // Now and then as with a ZooKeeper server, which does not report what it prepares.
       const replica = this.#chance.is(0.8) ? node.replica : null
       const followPrepared = (below: string, listener: PreparedListener): void =>
-        replica?.followPrepared(below, (changes) => listener(changes === null ? null : release.told(changes)))
+        replica?.followPrepared(below, listener)
       const place = replica === null ? release.watchQueues(page) : { ...page, followPrepared, nodeAt: replica.nodeAt }
       const dispatcher = new release.Dispatcher(place, { depose: true, onProblem: (problem) => this.#broken(problem) })
       dispatcher.start().catch((error: unknown) => this.#broken(error))
@@ -347,10 +338,7 @@ export class TaskPages {
 
   async check(): Promise<void> {
     if (this.violation !== null) throw this.violation
-    const audited = audit(this.#scene.recordedLog.log, {
-      newestWins: this.#addsWith === TODAY,
-      heedsUnfit: !this.#isMixed,
-    })
+    const audited = audit(this.#scene.recordedLog.log)
     const { winners, records } = audited
     this.#seen.own = this.#own?.check(audited) ?? 0
     for (const { task, end } of this.#added) {

@@ -1,0 +1,1 @@
+import{n as e}from"./errors.js";var t=t=>t.reason instanceof e?t.reason:new e(`Aborted`,`the wait was aborted`,{cause:t.reason});function n(e,n,r=t){return n===void 0?e:new Promise((t,i)=>{let a=()=>i(r(n));n.aborted&&a(),n.addEventListener(`abort`,a),e.then(t,i).finally(()=>n.removeEventListener(`abort`,a))})}export{n,t};

@@ -1,0 +1,1 @@
+var e=0n,t=e=>typeof e==`number`&&Number.isSafeInteger(e)&&e>0,n=e=>typeof e==`string`&&/^[0-9a-f]{32}$/.test(e),r=e=>BigInt.asUintN(64,e).toString(16).padStart(16,`0`),i=e=>/^[0-9a-f]{16}$/.test(e)?BigInt.asIntN(64,BigInt(`0x${e}`)):null;export{r as a,i,n,t as r,e as t};

@@ -1,0 +1,1 @@
+import{a as e}from"./ids.js";function t(){return Object.fromEntries(Object.entries(this).map(([t,n])=>[t,typeof n==`bigint`?`0x${e(n)}`:n]))}var n={value:t,configurable:!0,writable:!0,enumerable:!1},r=e=>Object.defineProperty(e,"toJSON",n);export{r as t};

@@ -1,0 +1,1 @@
+var e=class{#e=new Set;#t=null;get isOver(){return this.#t!==null}end(e){this.#t??={why:e};for(let t of this.#e)t(e);this.#e.clear()}within(e){return new Promise((t,n)=>{this.#t===null?this.#e.add(n):n(this.#t.why),e.then(t,n).finally(()=>this.#e.delete(n))})}};export{e as t};

@@ -1,0 +1,1 @@
+var e=queueMicrotask;export{e as t};

@@ -1,0 +1,1 @@
+import{a as e,n as t}from"./parse-signal.js";var n=class{onreach=null;#e;constructor(e){this.#e=e}join(t,n,r){let i=t=>{let r=e(t);r!==null&&n(r)};return this.#e.onreach=()=>this.onreach?.(),this.#e.join(t,i,r)}send(e,n){this.#e.send(t(e),n)}async prepare(){}leave(){this.#e.leave()}};export{n as t};

@@ -1,0 +1,1 @@
+var e=1048575,t=16384,n=8388608,r=67108864,i=262144,a=65536,o=524288,s=1024**3,c=524288;export{r as a,a as c,i,c as l,o as n,n as o,t as r,e as s,s as t};

@@ -1,0 +1,1 @@
+const e=/* @__PURE__ */ new Map;addEventListener(`message`,({data:{id:t,ms:n}})=>{clearTimeout(e.get(t)),e.delete(t),n!==null&&e.set(t,setTimeout(()=>{e.delete(t),postMessage(t)},n))});

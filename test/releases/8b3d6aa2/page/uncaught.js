@@ -1,0 +1,1 @@
+var e=e=>queueMicrotask(()=>{throw e});function t(t){try{t()}catch(t){e(t)}}export{e as n,t};

@@ -1,0 +1,1 @@
+var e=2**21,t=t=>Number.parseInt(t.slice(0,8),16)*e;function n(n,r){let i=t(n);return r>i&&r<i+e}export{n as t};

@@ -1,0 +1,1 @@
+var e=2**32;e-1;var t=t=>Math.floor(t/e),n=t=>t%e,r=e=>`${t(e).toString(16)}:${n(e).toString(16)}`;export{r as n,t};
