@@ -1,5 +1,5 @@
 import { Client } from '../src/client/client.ts'
-import { nodeClock } from '../src/node/node-platform.ts'
+import { nodeClock } from '../src/node/gateway/node-platform.ts'
 import { openThreeReplicas } from '../test/three-replicas.ts'
 import type { Contender } from './contest.ts'
 import { measure, prepare } from './workload.ts'

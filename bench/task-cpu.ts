@@ -1,6 +1,6 @@
 import { Client } from '../src/client/client.ts'
 import type { Connector } from '../src/client/frame-pipe.ts'
-import { nodeClock } from '../src/node/node-platform.ts'
+import { nodeClock } from '../src/node/gateway/node-platform.ts'
 import { LeadersDispatcher } from '../src/tasks/dispatcher/leaders-dispatcher.ts'
 import { TaskQueue } from '../src/tasks/queue/task-queue.ts'
 import type { QueueContext } from '../src/tasks/queue-context.ts'

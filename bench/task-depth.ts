@@ -1,5 +1,5 @@
 import { Client } from '../src/client/client.ts'
-import { nodeClock } from '../src/node/node-platform.ts'
+import { nodeClock } from '../src/node/gateway/node-platform.ts'
 import { Dispatcher } from '../src/tasks/dispatcher/dispatcher.ts'
 import { watchQueues } from '../src/tasks/dispatcher/watch-queues.ts'
 import { TaskQueue } from '../src/tasks/queue/task-queue.ts'

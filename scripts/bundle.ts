@@ -178,7 +178,7 @@ const errorsOfPage: Plugin = {
 const SHARED_WITH_PAGE: Readonly<Record<string, string>> = {
   '../index.ts': './index.js',
   '../tasks/queue/queue-code.ts': './queue-code.js',
-  '../keeper/talk-code.ts': './talk-code.js',
+  '../keeper/channels/talk-code.ts': './talk-code.js',
 }
 const modulesOfPage: Plugin = {
   name: 'tabkeeper:modules-of-page',

@@ -33,7 +33,7 @@ export type {
   ChannelPresence,
   OtherPage,
   PostOptions,
-} from './keeper/channel.ts'
+} from './keeper/channels/channel.ts'
 export type { KeeperEvent } from './keeper/events.ts'
 export { Keeper, type KeeperBase } from './keeper/keeper.ts'
 export type { Attendance, Barrier, DoubleBarrier } from './recipes/barrier.ts'

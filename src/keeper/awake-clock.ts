@@ -1,6 +1,6 @@
 import text from 'virtual:worker/timers'
 import type { Clock, TimerOrder } from '../client/clock.ts'
-import { pageClock } from './page-clock.ts'
+import { pageClock } from './page/page-clock.ts'
 
 // One line, so that every bundler sees it.
 const fromFile = (): Worker => new Worker(new URL('../../workers/timers.js', import.meta.url), { type: 'module' })

@@ -7,8 +7,8 @@ import type { AskOffline } from '../client/offline-reads.ts'
 import type { FileKeeper } from '../files/api.ts'
 import type { Port } from '../transport/port-byte-channel.ts'
 import type { Inspection } from './api.ts'
-import type { Invitation } from './invitation.ts'
-import type { SetAsideCopies } from './set-aside.ts'
+import type { Invitation } from './joining/invitation.ts'
+import type { SetAsideCopies } from './admin/set-aside.ts'
 
 /** A link to the replica that serves this page, for what pages say. */
 export interface TalkPort {

@@ -1,5 +1,5 @@
 import { KeeperError } from '../base/errors.ts'
-import { pageClock } from './page-clock.ts'
+import { pageClock } from './page/page-clock.ts'
 
 /** How long code may take to load, in milliseconds. */
 const LOAD_MAX = 30_000

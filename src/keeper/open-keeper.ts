@@ -6,23 +6,23 @@ import { attempt } from '../signaling/uncaught.ts'
 import type { QueueContext } from '../tasks/queue-context.ts'
 import type { KeeperEvents, OwnCopy } from './api.ts'
 import type { Backend } from './backend.ts'
-import type { Start } from './ensemble-finder.ts'
-import { enter } from './enter.ts'
+import type { Start } from './joining/ensemble-finder.ts'
+import { enter } from './joining/enter.ts'
 import { keeperEvent } from './events.ts'
 import { lateCode } from './late-code.ts'
 import { laterCode } from './load-later-code.ts'
 import { Notices, type ToldNotice } from './notices.ts'
 import type { CheckedOptions } from './options.ts'
 import { withOwnWorker } from './own-worker.ts'
-import { pageClock } from './page-clock.ts'
-import { whileShown } from './page-leaving.ts'
-import { isPhone, pageLife } from './page-life.ts'
-import { mayHaveMembersElsewhere, setUpSignaling } from './page-signaling.ts'
-import { checkPlatform, checkWebSocket } from './platform.ts'
+import { pageClock } from './page/page-clock.ts'
+import { whileShown } from './page/page-leaving.ts'
+import { isPhone, pageLife } from './page/page-life.ts'
+import { mayHaveMembersElsewhere, setUpSignaling } from './joining/page-signaling.ts'
+import { checkPlatform, checkWebSocket } from './page/platform.ts'
 import { attendSessions, connectorOf, endRenewed, LATE_MS } from './renewal.ts'
-import { ReopeningTab } from './reopening-tab.ts'
-import { Tab, type TabListener } from './tab.ts'
-import { WorkerHost } from './worker-host.ts'
+import { ReopeningTab } from './tab/reopening-tab.ts'
+import { Tab, type TabListener } from './tab/tab.ts'
+import { WorkerHost } from './tab/worker-host.ts'
 
 /** What a Keeper is made of. */
 export interface KeeperParts {
@@ -155,7 +155,7 @@ function partsOf(options: CheckedOptions, backend: Backend): Omit<KeeperParts, '
 
 async function startBackend(options: CheckedOptions, listener: TabListener): Promise<Backend> {
   if (options.server !== undefined || options.role === 'client') {
-    const { startClient } = await lateCode('clients', import('./without-replica.ts'))
+    const { startClient } = await lateCode('clients', import('./clients/without-replica.ts'))
     return startClient(options, (message) => listener.notice({ code: 'LinkFailed', message }))
   }
   return startMember(options, listener)
@@ -196,7 +196,7 @@ async function startTab(
     const startIn = (make: () => Worker) =>
       startOnce(make).catch(async (error: unknown) => {
         if (!SERVER_LOST.test(String(error))) throw error
-        const { inNewDocument } = await lateCode('storage', import('./closed-storage.ts'))
+        const { inNewDocument } = await lateCode('storage', import('./tab/closed-storage.ts'))
         return startOnce(() => inNewDocument(make))
       })
     return worker === undefined ? withOwnWorker(startIn) : startIn(worker)

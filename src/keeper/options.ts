@@ -5,7 +5,7 @@ import { checkOptions, type WrongNames, warn } from '../client/known-options.ts'
 import { BroadcastChannelSignaling } from '../signaling/broadcast-channel.ts'
 import type { Signaling } from '../signaling/signaling.ts'
 import type { KeeperOpenOptions } from './api.ts'
-import { urlOf } from './url.ts'
+import { urlOf } from './page/url.ts'
 
 const NAME_LENGTH_MAX = 128
 /** Of the name of a device, in UTF-16 units. */

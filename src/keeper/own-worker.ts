@@ -1,5 +1,5 @@
 import { lateCode } from './late-code.ts'
-import { WorkerUnreachable } from './worker-host.ts'
+import { WorkerUnreachable } from './tab/worker-host.ts'
 
 type MakeWorker = () => Worker
 

@@ -4,10 +4,10 @@ import type { OpenConnection } from '../mesh/connection.ts'
 import { Mesh } from '../mesh/mesh.ts'
 import type { LinkedReplica, MeshOptions } from '../mesh/mesh-api.ts'
 import { statusOf } from '../mesh/partners.ts'
-import type { WorkerEvent } from '../replica/service-api.ts'
+import type { WorkerEvent } from '../replica/service/service-api.ts'
 import type { SecretMismatchDetector } from '../signaling/secret-mismatch.ts'
-import type { LogKeeping, RecordedReplica } from './log-keeping.ts'
-import type { MemberConnections } from './member-connections.ts'
+import type { LogKeeping, RecordedReplica } from './server-log/log-keeping.ts'
+import type { MemberConnections } from './links/member-connections.ts'
 import { detectMismatch, foundingMark, type SignalingSetup } from './signaling-setup.ts'
 
 /** A member's replica: of a page its worker, see ReplicaService. */

@@ -6,9 +6,9 @@ import type { ConnectionParts } from '../signaling/server-connection.ts'
 import { SeveralSignalings } from '../signaling/several.ts'
 import { SignalServers } from '../signaling/signal-servers.ts'
 import type { MemberSignaling, Signaling } from '../signaling/signaling.ts'
-import { LogKeeping } from './log-keeping.ts'
-import { MemberConnections } from './member-connections.ts'
-import { PageVote } from './page-vote.ts'
+import { LogKeeping } from './server-log/log-keeping.ts'
+import { MemberConnections } from './links/member-connections.ts'
+import { PageVote } from './server-log/page-vote.ts'
 import { mismatchTopic, type SignalingSetup } from './signaling-setup.ts'
 
 /** The ways to all processes that know an ensemble's name. */
@@ -80,7 +80,7 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
           keptEnsemble: async () => {
             const [url] = servers.keepers
             if (url === undefined) return null
-            const { keptEnsemble } = await import('./kept-log.ts')
+            const { keptEnsemble } = await import('./server-log/kept-log.ts')
             const over = AbortSignal.timeout(ANSWER_WITHIN)
             return keptEnsemble({ socket: servers.socket(url), key: key.log, topic: key.topic, ensemble: null, over })
           },

@@ -6,9 +6,9 @@ import type { SecretKeys } from '../signaling/secret-keys.ts'
 import { SecretMismatchDetector } from '../signaling/secret-mismatch.ts'
 import type { SignalServers } from '../signaling/signal-servers.ts'
 import type { MemberSignaling, Signaling } from '../signaling/signaling.ts'
-import type { LogKeeping, RecordedReplica } from './log-keeping.ts'
-import type { MemberConnections } from './member-connections.ts'
-import type { PageVote } from './page-vote.ts'
+import type { LogKeeping, RecordedReplica } from './server-log/log-keeping.ts'
+import type { MemberConnections } from './links/member-connections.ts'
+import type { PageVote } from './server-log/page-vote.ts'
 
 type Rest<All extends readonly unknown[]> = All extends readonly [unknown, ...infer R] ? R : never
 

@@ -2,7 +2,7 @@ import { TIMES } from '../base/limits.ts'
 import { configOf, configZxid } from '../zab/history.ts'
 import { amVoter, type Peer, speaksVersion } from '../zab/peer.ts'
 import type { Platform } from './api.ts'
-import { after } from './worker-platform.ts'
+import { after } from './service/worker-platform.ts'
 
 /**
  * How long a replica that closes waits, in milliseconds: a leader until another replica has the

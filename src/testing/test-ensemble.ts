@@ -3,9 +3,9 @@ import type { ReplicaId } from '../base/ids.ts'
 import { Sessions } from '../client/sessions.ts'
 import { Keeper } from '../index.ts'
 import type { KeeperParts } from '../keeper/open-keeper.ts'
-import { pageLife } from '../keeper/page-life.ts'
+import { pageLife } from '../keeper/page/page-life.ts'
 import type { Random } from '../recipes/context.ts'
-import { TalkHost } from '../replica/talk-host.ts'
+import { TalkHost } from '../replica/channels/talk-host.ts'
 import { LeadersDispatcher } from '../tasks/dispatcher/leaders-dispatcher.ts'
 import type { QueueContext } from '../tasks/queue-context.ts'
 import { MemoryFiles } from './memory-files.ts'
@@ -73,7 +73,7 @@ export class TestEnsemble {
     this.#pages.set(keeper, { page, sessions })
     // Queues and channels load this code on first use. Here it is loaded before, because a test
     // with fake timers may not wait for modules.
-    await Promise.all([sessions.connected(), import('../tasks/queue/queue-code.ts'), import('../keeper/talk-code.ts')])
+    await Promise.all([sessions.connected(), import('../tasks/queue/queue-code.ts'), import('../keeper/channels/talk-code.ts')])
     return keeper
   }
 

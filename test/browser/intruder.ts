@@ -1,6 +1,6 @@
 import type { EnsembleId, LinkId, ReplicaId } from '../../src/base/ids.ts'
 import type { LinkBinding } from '../../src/base/link.ts'
-import { setUpSignaling } from '../../src/keeper/page-signaling.ts'
+import { setUpSignaling } from '../../src/keeper/joining/page-signaling.ts'
 import { Mesh } from '../../src/mesh/mesh.ts'
 import { openRtcConnection } from '../../src/mesh/rtc-connection.ts'
 import { PEER_VERSION, PEER_VERSION_MAX } from '../../src/transport/codec.ts'

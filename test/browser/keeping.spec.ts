@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { SignalServer } from '../../src/node/signal-server.ts'
+import { SignalServer } from '../../src/node/signal/signal-server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, open } from './in-page.ts'
 

@@ -1,4 +1,4 @@
-import { SignalServer } from '../../src/node/signal-server.ts'
+import { SignalServer } from '../../src/node/signal/signal-server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { open, settled } from './in-page.ts'
 import { inspectPuppet, NO_GIVING_WAY, openKeeper, type Puppet, Puppets } from './puppets.ts'

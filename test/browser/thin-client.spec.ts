@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { Gateway } from '../../src/node/gateway.ts'
-import { WebSocketProxy } from '../../src/node/proxy.ts'
-import { SignalServer } from '../../src/node/signal-server.ts'
+import { Gateway } from '../../src/node/gateway/gateway.ts'
+import { WebSocketProxy } from '../../src/node/proxy/proxy.ts'
+import { SignalServer } from '../../src/node/signal/signal-server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, open, settled, whenGone } from './in-page.ts'
 
@@ -248,9 +248,9 @@ test('the last message of a member reaches the client, which so learns that its 
     const load = (path: string) => import(/* @vite-ignore */ path)
     const { Client } = (await load('/src/client/client.ts')) as typeof import('../../src/client/client.ts')
     const { setUpClientSignaling } = (await load(
-      '/src/keeper/page-signaling.ts',
-    )) as typeof import('../../src/keeper/page-signaling.ts')
-    const { pageClock } = (await load('/src/keeper/page-clock.ts')) as typeof import('../../src/keeper/page-clock.ts')
+      '/src/keeper/joining/page-signaling.ts',
+    )) as typeof import('../../src/keeper/joining/page-signaling.ts')
+    const { pageClock } = (await load('/src/keeper/page/page-clock.ts')) as typeof import('../../src/keeper/page/page-clock.ts')
     const { ThinClientConnector } = (await load(
       '/src/mesh/thin-client-connector.ts',
     )) as typeof import('../../src/mesh/thin-client-connector.ts')

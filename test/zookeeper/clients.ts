@@ -2,8 +2,8 @@ import WebSocket from 'ws'
 import { Client, type ClientOptions } from '../../src/client/client.ts'
 import type { Connector, FramePipe } from '../../src/client/frame-pipe.ts'
 import { type PipeSocket, webSocketPipe } from '../../src/client/web-socket-pipe.ts'
-import { nodeClock } from '../../src/node/node-platform.ts'
-import { connectTcp } from '../../src/node/tcp-pipe.ts'
+import { nodeClock } from '../../src/node/gateway/node-platform.ts'
+import { connectTcp } from '../../src/node/net/tcp-pipe.ts'
 import { HOST } from './servers.ts'
 
 export const overTcp =

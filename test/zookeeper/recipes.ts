@@ -1,5 +1,5 @@
 import type { Connector } from '../../src/client/frame-pipe.ts'
-import { nodeClock } from '../../src/node/node-platform.ts'
+import { nodeClock } from '../../src/node/gateway/node-platform.ts'
 import { CONTRACTS } from '../recipe-contracts/contracts.ts'
 import { OURS } from '../recipe-contracts/implementations.ts'
 import { forgetful, type Stage } from '../recipe-contracts/stage.ts'

@@ -1,5 +1,5 @@
 import type { Client } from '../../src/client/client.ts'
-import { nodeClock } from '../../src/node/node-platform.ts'
+import { nodeClock } from '../../src/node/gateway/node-platform.ts'
 import type { QueueContext } from '../../src/tasks/queue-context.ts'
 
 export interface Jobs {

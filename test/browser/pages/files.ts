@@ -2,7 +2,7 @@ import { type Remote, transfer, wrap } from 'comlink'
 import type { FileKeeper, FileRef } from '../../../src/files/api.ts'
 import { filesBehind } from '../../../src/files/port.ts'
 import { Keeper, type KeeperOpenOptions } from '../../../src/index.ts'
-import type { ReplicaService } from '../../../src/replica/service-api.ts'
+import type { ReplicaService } from '../../../src/replica/service/service-api.ts'
 import { PART, partAt } from './known-bytes.ts'
 
 /** What a test does with the files of a page's worker, below tasks. */

@@ -16,7 +16,7 @@ export const isServed = ({ replica }: Node): boolean => {
 /**
  * One browser with its replicas. Each page runs one, which it chooses as src/storage/choose.ts
  * does. A page that is not served also runs those of dead pages, for their votes: the rules are
- * those of src/replica/adoption.ts.
+ * those of src/replica/service/adoption.ts.
  */
 export class Browser {
   readonly name: string

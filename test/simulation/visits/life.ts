@@ -31,7 +31,7 @@ export interface VisitsReport {
 const DAYS = 3
 /**
  * For so many milliseconds a page that is closed keeps its worker, if another browser needs its
- * vote (see src/keeper/tab.ts).
+ * vote (see src/keeper/tab/tab.ts).
  */
 const GOODBYE_MS = 100
 /**

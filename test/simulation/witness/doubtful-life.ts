@@ -1,5 +1,5 @@
 import { formatZxid } from '../../../src/base/zxid.ts'
-import { readEnd, readRecords } from '../../../src/replica/kept-records.ts'
+import { readEnd, readRecords } from '../../../src/replica/server-log/kept-records.ts'
 import { committedOf } from '../../../src/storage/txn-log.ts'
 import { configOf, lastZxid } from '../../../src/zab/history.ts'
 import { witnessOf } from '../../../src/zab/witness.ts'

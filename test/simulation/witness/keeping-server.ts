@@ -1,4 +1,4 @@
-import type { KeptRecord } from '../../../src/replica/kept-records.ts'
+import type { KeptRecord } from '../../../src/replica/server-log/kept-records.ts'
 import type { Wire } from './server-path.ts'
 
 /** The log belongs to the page that votes with it until it was silent for so many milliseconds. */
@@ -23,7 +23,7 @@ export class Names {
 }
 
 /**
- * One process of a signaling server that keeps one log: the rules of src/node/kept-logs.ts and
+ * One process of a signaling server that keeps one log: the rules of src/node/server-log/kept-logs.ts and
  * kept-holds.ts, without seals. It takes a record only if that names the last one.
  */
 export class KeepingServer {

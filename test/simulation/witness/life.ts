@@ -1,6 +1,6 @@
 import type { EnsembleId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { formatZxid, type Zxid } from '../../../src/base/zxid.ts'
-import { type KeptRecord, readEnd, readRecords } from '../../../src/replica/kept-records.ts'
+import { type KeptRecord, readEnd, readRecords } from '../../../src/replica/server-log/kept-records.ts'
 import type { ServerOrder } from '../../../src/sessions/orders.ts'
 import { decodeEntries } from '../../../src/zab/entry-codec.ts'
 import type { Chance } from '../chance.ts'

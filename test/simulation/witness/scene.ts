@@ -1,6 +1,6 @@
 import type { EnsembleId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
-import { readEnd } from '../../../src/replica/kept-records.ts'
+import { readEnd } from '../../../src/replica/server-log/kept-records.ts'
 import { foundingEntries } from '../../../src/zab/membership.ts'
 import type { Chance } from '../chance.ts'
 import type { Checkers } from '../checkers.ts'

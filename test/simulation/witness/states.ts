@@ -1,4 +1,4 @@
-import { configOfWitness, readEnd } from '../../../src/replica/kept-records.ts'
+import { configOfWitness, readEnd } from '../../../src/replica/server-log/kept-records.ts'
 import { configOf, configZxid } from '../../../src/zab/history.ts'
 import { decodeConfig, votersOf } from '../../../src/zab/membership.ts'
 import { votesAtServer } from '../../../src/zab/witness.ts'

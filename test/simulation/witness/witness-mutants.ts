@@ -11,7 +11,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     why: 'a leader takes the witness for its own, although another page runs it by now',
     harness: 'witness',
     budget: 200,
-    edits: [replica('witness', "message.kind === 'pong' ? log.confirm() : null", 'null')],
+    edits: [replica('server-log/witness', "message.kind === 'pong' ? log.confirm() : null", 'null')],
   },
   {
     name: 'witness-refused-write-counts',
@@ -20,12 +20,12 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     budget: 100,
     edits: [
       replica(
-        'witness-log',
+        'server-log/witness-log',
         'for (const { failed } of [...this.#sent, this.#batch].flatMap(({ waiting }) => waiting)) failed(why)',
         'for (const { done } of [...this.#sent, this.#batch].flatMap(({ waiting }) => waiting)) done()',
       ),
-      replica('witness-log', 'this.onlost?.(why)', ''),
-      replica('witness', 'void run.replica.endWith([], 0 as Zxid)', ''),
+      replica('server-log/witness-log', 'this.onlost?.(why)', ''),
+      replica('server-log/witness', 'void run.replica.endWith([], 0 as Zxid)', ''),
     ],
   },
   {
@@ -35,7 +35,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     budget: 100,
     edits: [
       replica(
-        'witness-log',
+        'server-log/witness-log',
         'this.#sent.push(batch)',
         'this.#sent.push(batch)\n for (const { done } of batch.waiting) done()',
       ),
@@ -53,14 +53,14 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     why: 'the witness promises one epoch to two pages',
     harness: 'witness',
     budget: 400,
-    edits: [replica('witness', 'accepted: Math.max(epoch, witness?.accepted ?? 0)', 'accepted: epoch')],
+    edits: [replica('server-log/witness', 'accepted: Math.max(epoch, witness?.accepted ?? 0)', 'accepted: epoch')],
   },
   {
     name: 'witness-snapshot-without-the-rest',
     why: 'a new snapshot at the server replaces entries that it does not contain',
     harness: 'witness',
     budget: 100,
-    edits: [replica('witness', 'entries: entriesBetween(history, delivered, log.last)', 'entries: []')],
+    edits: [replica('server-log/witness', 'entries: entriesBetween(history, delivered, log.last)', 'entries: []')],
   },
   {
     name: 'witness-log-shown-early',
@@ -68,7 +68,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'replica/witness',
-    edits: [replica('kept-log', 'committed: shownBy(kept), aside: common', 'committed: last, aside: common')],
+    edits: [replica('server-log/kept-log', 'committed: shownBy(kept), aside: common', 'committed: last, aside: common')],
   },
   {
     name: 'witness-epoch-without-its-history',
@@ -76,7 +76,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'replica/kept-records',
-    edits: [replica('kept-records', 'Math.max(committedIn(end), begun)', 'Math.max(committedIn(end), 0 * begun)')],
+    edits: [replica('server-log/kept-records', 'Math.max(committedIn(end), begun)', 'Math.max(committedIn(end), 0 * begun)')],
   },
   {
     name: 'witness-writes-to-another-server',
@@ -84,7 +84,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'member/two-servers',
-    edits: [member('log-keeping', 'if (this.#hasWitness) return false', '')],
+    edits: [member('server-log/log-keeping', 'if (this.#hasWitness) return false', '')],
   },
   {
     name: 'only-vote-given-slowly',
@@ -121,8 +121,8 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'witness',
     budget: 200,
     edits: [
-      replica('witness', 'if (!isPart(peer, kept)) return null', ''),
-      replica('kept-log', 'isNeeded(witness)) return !isPart(peer, kept)', 'isNeeded(witness)) return false'),
+      replica('server-log/witness', 'if (!isPart(peer, kept)) return null', ''),
+      replica('server-log/kept-log', 'isNeeded(witness)) return !isPart(peer, kept)', 'isNeeded(witness)) return false'),
     ],
   },
   {
@@ -133,7 +133,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     shownBy: 'replica/witness',
     edits: [
       replica(
-        'witness',
+        'server-log/witness',
         "if (voter !== null && role.kind === 'looking' && !wouldWinWith(peer, voter)) return null",
         '',
       ),
@@ -145,8 +145,8 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'witness',
     budget: 200,
     edits: [
-      replica('kept-log', 'if (taken.aside) {', 'if (taken.aside && peer.halted) {'),
-      replica('kept-log', 'taken.aside ? copy : undefined', 'undefined'),
+      replica('server-log/kept-log', 'if (taken.aside) {', 'if (taken.aside && peer.halted) {'),
+      replica('server-log/kept-log', 'taken.aside ? copy : undefined', 'undefined'),
     ],
   },
   {
@@ -155,14 +155,14 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'member/kept-log',
-    edits: [member('kept-log', 'if (waited) await replica.setRecordsAside(await log.read())', 'if (waited) void 0')],
+    edits: [member('server-log/kept-log', 'if (waited) await replica.setRecordsAside(await log.read())', 'if (waited) void 0')],
   },
   {
     name: 'witness-vote-lost-in-silence',
     why: 'the server has lost the only vote, and no page says so',
     harness: 'witness',
     budget: 200,
-    edits: [member('kept-log', 'voter !== needed) vote?.lost()', 'voter !== needed) return')],
+    edits: [member('server-log/kept-log', 'voter !== needed) vote?.lost()', 'voter !== needed) return')],
   },
   {
     name: 'kept-epochs-left-out',
@@ -170,7 +170,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'replica/kept-log',
-    edits: [replica('kept-log', '{ ...end, begun }', '{ ...end, begun: begun.slice(-1) }')],
+    edits: [replica('server-log/kept-log', '{ ...end, begun }', '{ ...end, begun: begun.slice(-1) }')],
   },
   {
     name: 'kept-log-too-old-to-compare',
@@ -180,7 +180,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     shownBy: 'replica/kept-log',
     edits: [
       replica(
-        'kept-log',
+        'server-log/kept-log',
         'isUnknown && (isHeld || end.last <= history.base)',
         '(isUnknown && isHeld) || end.last <= history.base',
       ),

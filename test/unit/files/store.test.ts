@@ -10,7 +10,7 @@ import { LIMITS } from '../../../src/base/limits.ts'
 import { FolderStore } from '../../../src/files/folder-store.ts'
 import { databaseStore } from '../../../src/files/indexeddb-store.ts'
 import { noRoom } from '../../../src/files/store.ts'
-import { serverFolder } from '../../../src/node/file-folder.ts'
+import { serverFolder } from '../../../src/node/gateway/file-folder.ts'
 import { contentOf, digestsOf } from './content.ts'
 import { fileStoreContract } from './store.contract.ts'
 

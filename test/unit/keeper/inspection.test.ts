@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { SessionId } from '../../../src/base/ids.ts'
 import { jsonable } from '../../../src/base/jsonable.ts'
 import type { Zxid } from '../../../src/base/zxid.ts'
-import { inspection } from '../../../src/keeper/inspection.ts'
+import { inspection } from '../../../src/keeper/admin/inspection.ts'
 
 test('inspect() writes the id of a session as JSON writes the owner of its nodes, also if it begins with zeros', () => {
   const id = 0xabcn as SessionId

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { lateWebRtc } from '../../../src/keeper/late-webrtc.ts'
+import { lateWebRtc } from '../../../src/keeper/joining/late-webrtc.ts'
 
 afterEach(() => {
   vi.doUnmock('../../../src/keeper/later-code.ts')
@@ -27,6 +27,6 @@ test('a connection begins when its code is here, unless it was closed before', a
 test('where the code does not arrive, the connection ends with the advice to reload the page', async () => {
   vi.resetModules()
   vi.doMock('../../../src/keeper/later-code.ts', () => Promise.reject(new Error('404')))
-  const { ended } = connect((await import('../../../src/keeper/late-webrtc.ts')).lateWebRtc(false))
+  const { ended } = connect((await import('../../../src/keeper/joining/late-webrtc.ts')).lateWebRtc(false))
   await expect.poll(() => ended).toEqual([expect.stringMatching(/reload the page/)])
 })

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { isPhone } from '../../../src/keeper/page-life.ts'
+import { isPhone } from '../../../src/keeper/page/page-life.ts'
 
 test.each([
   [

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { keepStorage } from '../../../src/keeper/persistence.ts'
+import { keepStorage } from '../../../src/keeper/tab/persistence.ts'
 
 afterEach(() => vi.unstubAllGlobals())
 

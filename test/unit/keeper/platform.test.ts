@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { checkPlatform } from '../../../src/keeper/platform.ts'
+import { checkPlatform } from '../../../src/keeper/page/platform.ts'
 
 beforeEach(() => {
   for (const name of ['Worker', 'SharedWorker', 'BroadcastChannel', 'MessageChannel']) vi.stubGlobal(name, class {})

@@ -2,8 +2,8 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
 import type { FramePipe } from '../../../src/client/frame-pipe.ts'
 import { Sessions } from '../../../src/client/sessions.ts'
-import { ReopeningTab } from '../../../src/keeper/reopening-tab.ts'
-import type { Tab } from '../../../src/keeper/tab.ts'
+import { ReopeningTab } from '../../../src/keeper/tab/reopening-tab.ts'
+import type { Tab } from '../../../src/keeper/tab/tab.ts'
 import { ManualClock, ScriptedServer, STAT, settled } from '../client/scripted-server.ts'
 
 afterEach(() => {

@@ -4,8 +4,8 @@ import type { Clock } from '../../../src/client/clock.ts'
 import type { FileProgress, FileRef, KeepOptions, OpenOptions } from '../../../src/files/api.ts'
 import type { FileHost } from '../../../src/files/host.ts'
 import { serveFiles } from '../../../src/files/port.ts'
-import { serveThinClientFiles } from '../../../src/keeper/serve-thin-client-files.ts'
-import { ThinClientFiles } from '../../../src/keeper/thin-client-files.ts'
+import { serveThinClientFiles } from '../../../src/keeper/clients/serve-thin-client-files.ts'
+import { ThinClientFiles } from '../../../src/keeper/clients/thin-client-files.ts'
 
 /** One end of a data channel in memory. */
 class End extends EventTarget {

@@ -1,8 +1,8 @@
 import { expose } from 'comlink'
 import { expect, test } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
-import { WorkerHost } from '../../../src/keeper/worker-host.ts'
-import { answering } from '../../../src/replica/reply.ts'
+import { WorkerHost } from '../../../src/keeper/tab/worker-host.ts'
+import { answering } from '../../../src/replica/service/reply.ts'
 import { stillHeld } from '../replica/garbage.ts'
 
 test('a page that gives up before its worker is made does not wait for it', async () => {

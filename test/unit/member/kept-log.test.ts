@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { EnsembleId } from '../../../src/base/ids.ts'
-import { openLog, writeLog } from '../../../src/member/kept-log.ts'
-import type { RecordedReplica } from '../../../src/member/log-keeping.ts'
-import { SignalServer } from '../../../src/node/signal-server.ts'
+import { openLog, writeLog } from '../../../src/member/server-log/kept-log.ts'
+import type { RecordedReplica } from '../../../src/member/server-log/log-keeping.ts'
+import { SignalServer } from '../../../src/node/signal/signal-server.ts'
 import { deriveSecretKeys } from '../../../src/signaling/secret-keys.ts'
 
 /** A leader whose whole log is one snapshot, which ends so. `replaces`: it lacks what is there. */

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { EnsembleId } from '../../../src/base/ids.ts'
-import { LogKeeping, type RecordedReplica } from '../../../src/member/log-keeping.ts'
-import { SignalServer } from '../../../src/node/signal-server.ts'
-import type { KeptRecord } from '../../../src/replica/kept-records.ts'
+import { LogKeeping, type RecordedReplica } from '../../../src/member/server-log/log-keeping.ts'
+import { SignalServer } from '../../../src/node/signal/signal-server.ts'
+import type { KeptRecord } from '../../../src/replica/server-log/kept-records.ts'
 import { deriveSecretKeys, type SecretKeys } from '../../../src/signaling/secret-keys.ts'
 
 const ensemble = 'e'.repeat(32) as EnsembleId

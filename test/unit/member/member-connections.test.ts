@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import type { ReplicaId } from '../../../src/base/ids.ts'
-import { MemberConnections } from '../../../src/member/member-connections.ts'
+import { MemberConnections } from '../../../src/member/links/member-connections.ts'
 import type { ConnectionEvents, OpenConnection } from '../../../src/mesh/connection.ts'
 import type { WorkerEnds } from '../../../src/mesh/transfer-channels.ts'
 import type { Negotiation } from '../../../src/signaling/signal.ts'

@@ -1,7 +1,7 @@
 import * as library from 'node-datachannel'
 import * as polyfill from 'node-datachannel/polyfill'
 import { expect, test } from 'vitest'
-import { checkIceServers, type NativeWebRtc, nativeConnectionsBy } from '../../../src/member/native-connection.ts'
+import { checkIceServers, type NativeWebRtc, nativeConnectionsBy } from '../../../src/member/links/native-connection.ts'
 import type { Connection } from '../../../src/mesh/connection.ts'
 import type { Channels } from '../../../src/mesh/transfer-channels.ts'
 import type { Negotiation } from '../../../src/signaling/signal.ts'

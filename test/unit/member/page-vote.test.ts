@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { witnessId } from '../../../src/base/witness-id.ts'
-import { PageVote } from '../../../src/member/page-vote.ts'
-import type { VotingReplica } from '../../../src/member/server-vote.ts'
+import { PageVote } from '../../../src/member/server-log/page-vote.ts'
+import type { VotingReplica } from '../../../src/member/server-log/server-vote.ts'
 
 const ensemble = 'e'.repeat(32) as EnsembleId
 const witness = witnessId(ensemble, 1)

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { concat, utf8 } from '../../../src/base/bytes.ts'
-import { SealedLog } from '../../../src/member/sealed-log.ts'
-import { SignalServer } from '../../../src/node/signal-server.ts'
-import type { KeptRecord } from '../../../src/replica/kept-records.ts'
+import { SealedLog } from '../../../src/member/server-log/sealed-log.ts'
+import { SignalServer } from '../../../src/node/signal/signal-server.ts'
+import type { KeptRecord } from '../../../src/replica/server-log/kept-records.ts'
 import { deriveSecretKeys, type SecretKeys } from '../../../src/signaling/secret-keys.ts'
 
 const ensemble = 'e'.repeat(32)

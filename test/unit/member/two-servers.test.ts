@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { EnsembleId } from '../../../src/base/ids.ts'
-import { LogKeeping, type LogKeepingParts, type PageVoter } from '../../../src/member/log-keeping.ts'
+import { LogKeeping, type LogKeepingParts, type PageVoter } from '../../../src/member/server-log/log-keeping.ts'
 
 test('a page votes at a second server only when it has ended its vote at the first one', async () => {
   // The worker's witness may have ended by itself, and then it would begin another one.

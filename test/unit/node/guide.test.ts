@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import WebSocket from 'ws'
-import { Gateway } from '../../../src/node/gateway.ts'
+import { Gateway } from '../../../src/node/gateway/gateway.ts'
 import { blocksOf } from '../../documents.ts'
 
 const TEST = 'test/unit/node/guide.test.ts'

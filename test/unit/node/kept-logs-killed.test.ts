@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
-import { SealedLog } from '../../../src/member/sealed-log.ts'
+import { SealedLog } from '../../../src/member/server-log/sealed-log.ts'
 import { deriveSecretKeys } from '../../../src/signaling/secret-keys.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-killed-'))

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { concat } from '../../../src/base/bytes.ts'
-import { type KeptBlock, KeptLogs, type KeptUser } from '../../../src/node/kept-logs.ts'
-import { LevelStore } from '../../../src/node/level-store.ts'
+import { type KeptBlock, KeptLogs, type KeptUser } from '../../../src/node/server-log/kept-logs.ts'
+import { LevelStore } from '../../../src/node/leveldb/level-store.ts'
 
 const [topic, ensemble] = ['a'.repeat(32), 'b'.repeat(32)]
 const id = `${topic}/${ensemble}`

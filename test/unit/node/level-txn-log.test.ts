@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { makeZxid, type Zxid } from '../../../src/base/zxid.ts'
-import { createLog } from '../../../src/node/level-recover.ts'
-import { LevelStore, logKey } from '../../../src/node/level-store.ts'
-import { claimLevelLog, openLevelLog } from '../../../src/node/level-txn-log.ts'
-import { SignalMemory } from '../../../src/node/signal-memory.ts'
+import { createLog } from '../../../src/node/leveldb/level-recover.ts'
+import { LevelStore, logKey } from '../../../src/node/leveldb/level-store.ts'
+import { claimLevelLog, openLevelLog } from '../../../src/node/leveldb/level-txn-log.ts'
+import { SignalMemory } from '../../../src/node/signal/signal-memory.ts'
 import { encodeConfig } from '../../../src/zab/membership.ts'
 import { run, txnLogContract } from '../../conformance/txn-log.contract.ts'
 
@@ -28,7 +28,7 @@ afterAll(async () => {
 /** Opens the log in another process. Returns its incarnation there, or the error code. */
 function openElsewhere(at: string): string {
   const program = `
-    import { openLevelLog } from './src/node/level-txn-log.ts'
+    import { openLevelLog } from './src/node/leveldb/level-txn-log.ts'
     const refuse = () => { throw new Error('it is founded already') }
     const result = await openLevelLog(${JSON.stringify(at)}, { newIdentity: refuse }).then(
       async ({ log, recovered }) => { await log.close(); return recovered.incarnation },

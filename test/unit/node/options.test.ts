@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { Gateway } from '../../../src/node/gateway.ts'
-import { WebSocketProxy } from '../../../src/node/proxy.ts'
-import { SignalServer } from '../../../src/node/signal-server.ts'
+import { Gateway } from '../../../src/node/gateway/gateway.ts'
+import { WebSocketProxy } from '../../../src/node/proxy/proxy.ts'
+import { SignalServer } from '../../../src/node/signal/signal-server.ts'
 
 const HERE = { host: '127.0.0.1', port: 0 }
 /** This directory is never created, because all of these options are refused first. */

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import WebSocket from 'ws'
 import { Client } from '../../../src/client/client.ts'
 import { type PipeSocket, webSocketPipe } from '../../../src/client/web-socket-pipe.ts'
-import { type ProxyOptions, WebSocketProxy } from '../../../src/node/proxy.ts'
+import { type ProxyOptions, WebSocketProxy } from '../../../src/node/proxy/proxy.ts'
 import { refusedForGood } from './refused-for-good.ts'
 
 const HOST = '127.0.0.1'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { QuorumNotice } from '../../../src/node/quorum-notice.ts'
+import { QuorumNotice } from '../../../src/node/gateway/quorum-notice.ts'
 import { ManualClock } from '../client/scripted-server.ts'
 
 test('reports once that there is no quorum, and once that it is over, but does not report an election', async () => {

@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough, Readable } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
-import { parseAddress, parseAddresses } from '../../../src/node/address.ts'
+import { parseAddress, parseAddresses } from '../../../src/node/net/address.ts'
 import { runCommand } from '../../../src/node/commands.ts'
-import { Gateway } from '../../../src/node/gateway.ts'
-import { runShell } from '../../../src/node/shell.ts'
-import { wordsOf } from '../../../src/node/shell-words.ts'
+import { Gateway } from '../../../src/node/gateway/gateway.ts'
+import { runShell } from '../../../src/node/shell/shell.ts'
+import { wordsOf } from '../../../src/node/shell/shell-words.ts'
 
 const data = mkdtempSync(join(tmpdir(), 'tabkeeper-shell-'))
 let gateway: Gateway

@@ -2,9 +2,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { openLevelLog } from '../../../src/node/level-txn-log.ts'
-import { Founding } from '../../../src/node/signal-founding.ts'
-import { SignalMemory } from '../../../src/node/signal-memory.ts'
+import { openLevelLog } from '../../../src/node/leveldb/level-txn-log.ts'
+import { Founding } from '../../../src/node/signal/signal-founding.ts'
+import { SignalMemory } from '../../../src/node/signal/signal-memory.ts'
 
 const DAY = 24 * 3_600_000
 const [one, two] = ['a'.repeat(32), 'b'.repeat(32)]

@@ -3,8 +3,8 @@ import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { Gateway } from '../../../src/node/gateway.ts'
-import { TcpListener } from '../../../src/node/tcp-listener.ts'
+import { Gateway } from '../../../src/node/gateway/gateway.ts'
+import { TcpListener } from '../../../src/node/gateway/tcp-listener.ts'
 
 const HERE = { host: '127.0.0.1', port: 0 }
 

@@ -1,6 +1,6 @@
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { connectTcp } from '../../../src/node/tcp-pipe.ts'
+import { connectTcp } from '../../../src/node/net/tcp-pipe.ts'
 
 let server: Server
 let port: number

@@ -1,4 +1,4 @@
-import { Channel, type PostOptions } from '../../../src/keeper/channel.ts'
+import { Channel, type PostOptions } from '../../../src/keeper/channels/channel.ts'
 import { about, testOptions } from './table.ts'
 
 testOptions<Channel>(

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import type { EnsembleId } from '../../../src/base/ids.ts'
 import type { KeeperOpenOptions } from '../../../src/keeper/api.ts'
-import { writeInvitation } from '../../../src/keeper/invitation.ts'
+import { writeInvitation } from '../../../src/keeper/joining/invitation.ts'
 import { Keeper } from '../../../src/keeper/keeper.ts'
 import { about, testOptions } from './table.ts'
 

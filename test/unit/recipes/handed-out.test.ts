@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { ZnodeClient } from '../../../src/client/api.ts'
-import { Channel } from '../../../src/keeper/channel.ts'
+import { Channel } from '../../../src/keeper/channels/channel.ts'
 import { Keeper } from '../../../src/keeper/keeper.ts'
 import { Election } from '../../../src/recipes/election.ts'
 import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import type { SessionId } from '../../../src/base/ids.ts'
 import type { ReplicaState } from '../../../src/replica/api.ts'
-import { DeadSessionCloser } from '../../../src/replica/dead-session-closer.ts'
+import { DeadSessionCloser } from '../../../src/replica/service/dead-session-closer.ts'
 
 const session = 7n as SessionId
 const settled = () => new Promise((resolve) => setTimeout(resolve, 0))

@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { wakesPage } from '../../../src/replica/ticker.ts'
-import { workerPlatform } from '../../../src/replica/worker-platform.ts'
+import { workerPlatform } from '../../../src/replica/service/worker-platform.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { MemoryTxnLog } from '../../memory-txn-log.ts'
 import { link, Tab, threeVoters } from './tabs.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { LinkId, ReplicaId } from '../../../src/base/ids.ts'
-import { Introducer } from '../../../src/replica/introducer.ts'
+import { Introducer } from '../../../src/replica/links/introducer.ts'
 import { decodeIntroduction, encodeIntroduction, isIntroduction } from '../../../src/transport/introduction.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { IntroducingLink } from '../../../src/transport/peer-link.ts'

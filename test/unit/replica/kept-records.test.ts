@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { ReplicaId } from '../../../src/base/ids.ts'
 import { formatZxid, makeZxid } from '../../../src/base/zxid.ts'
-import { type KeptEnd, readRecords, snapshotRecord } from '../../../src/replica/kept-records.ts'
+import { type KeptEnd, readRecords, snapshotRecord } from '../../../src/replica/server-log/kept-records.ts'
 import type { Entry } from '../../../src/zab/entry.ts'
 import { ENSEMBLE } from './tabs.ts'
 

@@ -2,9 +2,9 @@ import { MessageChannel, type MessagePort as NodePort } from 'node:worker_thread
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import type { LinkBinding } from '../../../src/base/link.ts'
-import { nodePlatform } from '../../../src/node/node-platform.ts'
-import { LinkAcceptor, type LinkChannels } from '../../../src/replica/link-acceptor.ts'
-import type { WorkerEvent } from '../../../src/replica/service-api.ts'
+import { nodePlatform } from '../../../src/node/gateway/node-platform.ts'
+import { LinkAcceptor, type LinkChannels } from '../../../src/replica/links/link-acceptor.ts'
+import type { WorkerEvent } from '../../../src/replica/service/service-api.ts'
 import type { Hello, PeerLink } from '../../../src/transport/peer-link.ts'
 import { helloOf } from './tabs.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { LinkId, ReplicaId } from '../../../src/base/ids.ts'
-import { localLink } from '../../../src/replica/local-link.ts'
+import { localLink } from '../../../src/replica/links/local-link.ts'
 
 const end = (id: number) => ({ id: id as ReplicaId, about: { incarnation: 1, browser: 'one', format: 2 } })
 

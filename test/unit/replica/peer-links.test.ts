@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
-import { localLink } from '../../../src/replica/local-link.ts'
+import { localLink } from '../../../src/replica/links/local-link.ts'
 import { PeerLinks } from '../../../src/replica/peer-links.ts'
 import { aboutOf } from '../../../src/transport/hello.ts'
 import type { Message } from '../../../src/zab/messages.ts'

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { sessionLock } from '../../../src/base/life-locks.ts'
-import { isOnlyReplica, SiblingWatcher } from '../../../src/replica/sibling-watcher.ts'
+import { isOnlyReplica, SiblingWatcher } from '../../../src/replica/service/sibling-watcher.ts'
 import { type HeldLock, tryLock } from '../../../src/storage/locks.ts'
 import { MemoryLocks } from '../storage/locks.ts'
 import { ENSEMBLE } from './tabs.ts'

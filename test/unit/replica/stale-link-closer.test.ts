@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { StaleLinkCloser } from '../../../src/replica/stale-link-closer.ts'
+import { StaleLinkCloser } from '../../../src/replica/links/stale-link-closer.ts'
 
 /**
  * The links of a worker with a timer every 250 ms. `pass` lets time pass; moving `clock` alone is a

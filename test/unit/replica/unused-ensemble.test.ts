@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import type { EnsembleId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import { encodeTxn, type TxnBody } from '../../../src/jute/txns.ts'
-import { isUnused } from '../../../src/replica/unused-ensemble.ts'
+import { isUnused } from '../../../src/replica/service/unused-ensemble.ts'
 import { encodeConfig, foundingEntries } from '../../../src/zab/membership.ts'
 
 const ensemble = 'a'.repeat(32) as EnsembleId

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { Client } from '../../../src/client/client.ts'
-import { nodeClock } from '../../../src/node/node-platform.ts'
+import { nodeClock } from '../../../src/node/gateway/node-platform.ts'
 import { LeadersDispatcher } from '../../../src/tasks/dispatcher/leaders-dispatcher.ts'
 import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import { QUEUES_ROOT, QueuePaths } from '../../../src/tasks/queue-paths.ts'

@@ -1,0 +1,136 @@
+import { KeeperError } from '../../base/errors.ts'
+import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
+import { replicaLock } from '../../base/life-locks.ts'
+import { isWitness } from '../../base/witness-id.ts'
+import { deleteAll, ensemblesHere, storedReplicas } from '../../member/held-here.ts'
+import type { KeeperOpenOptions } from '../api.ts'
+import { devicesElsewhere } from './device-names.ts'
+import type { Keeper } from '../keeper.ts'
+import { type CheckedOptions, checkOpenOptions } from '../options.ts'
+import { wait } from '../page/page-clock.ts'
+import { runsElsewhere } from '../tab/page-locks.ts'
+import { checkPlatform } from '../page/platform.ts'
+import { askOthersToEnd, openedWith } from './signed-out.ts'
+
+/** How long this page may take to find its ensemble, and then a page to take over. Milliseconds. */
+const SEARCH_MAX = 10_000
+/** How long the vote may take to leave this browser, in milliseconds. */
+const GIVE_MAX = 10_000
+/** How long other pages may take to end, in milliseconds. */
+const END_MAX = 5000
+const RETRY = 250
+const VOTERS_MAX = 5
+
+type Open = (options: CheckedOptions) => Promise<Keeper>
+
+/** See `Keeper.forget`. `open`: opens a keeper with these options. */
+export async function forget(given: KeeperOpenOptions & { readonly force?: boolean }, open: Open): Promise<void> {
+  const { ensemble: name, signal } = given
+  const { signal: _, onNotice: __, fork: ___, ...before } = openedWith(name) ?? checkOpenOptions({ ensemble: name })
+  const options = { ...before, ...given }
+  if (options.server !== undefined || options.role === 'client')
+    throw new KeeperError('Unsupported', 'A page without a replica holds nothing of its ensemble.')
+  checkPlatform('member', false)
+  if ((await ensemblesHere(name)).size === 0) return
+  const keeper = given.force === true ? null : await openHere(options, open)
+  try {
+    const needsHeirs = keeper !== null && !(await votesAtServer(keeper))
+    if (needsHeirs && (await untilHeirs(keeper, signal)).length === 0) throw await theEnd(keeper)
+    await endOthers(name, keeper)
+    if (needsHeirs) await giveVotes(keeper, signal)
+  } finally {
+    await keeper?.close()
+  }
+  await deleteAll(name)
+}
+
+/** This page's own keeper of what the browser holds. Rejects if it gets no session. */
+async function openHere(options: CheckedOptions, open: Open): Promise<Keeper> {
+  let why = ''
+  const late = AbortSignal.timeout(SEARCH_MAX)
+  const signal = options.signal === undefined ? late : AbortSignal.any([options.signal, late])
+  const onNotice: CheckedOptions['onNotice'] = (notice) => {
+    why = notice.message
+    options.onNotice?.(notice)
+  }
+  try {
+    return await open({ ...options, create: 'never', heldHere: true, signal, onNotice })
+  } catch (error) {
+    if (!late.aborted || options.signal?.aborted) throw error
+    throw refuse(`No page that could take over is here. ${why}`)
+  }
+}
+
+/**
+ * Has a signaling server the only vote? Then it has all that was saved, and other devices go on
+ * with that. While the voters change, it may still lack something.
+ */
+async function votesAtServer(keeper: Keeper): Promise<boolean> {
+  const { ensembleId, voters, joint } = await keeper.inspect()
+  return !joint && voters.length > 0 && voters.every((id) => isWitness(ensembleId as EnsembleId, id))
+}
+
+/** The members in other browsers that have a link to this page. */
+async function heirsOf(keeper: Keeper): Promise<{ readonly linked: ReplicaId[]; readonly voting: ReplicaId[] }> {
+  const { ensembleId, links, voters } = await keeper.inspect()
+  const here = await storedReplicas(keeper.ensemble, ensembleId as EnsembleId)
+  const linked = links.filter(({ peer, state }) => state === 'open' && !here.includes(peer)).map(({ peer }) => peer)
+  return { linked, voting: voters.filter((id) => !here.includes(id)) }
+}
+
+async function untilHeirs(keeper: Keeper, signal: AbortSignal | undefined): Promise<readonly ReplicaId[]> {
+  for (const until = performance.now() + SEARCH_MAX; ; await wait(RETRY)) {
+    const { linked } = await heirsOf(keeper)
+    if (linked.length > 0 || performance.now() >= until) return linked
+    signal?.throwIfAborted()
+  }
+}
+
+async function theEnd(keeper: Keeper): Promise<KeeperError> {
+  const devices = await devicesElsewhere(keeper)
+  const whose =
+    devices.length > 0
+      ? `${devices.join(', ')} could not go on without it`
+      : 'it may have the only copy, and other devices could not go on without it'
+  return refuse(
+    `No other browser is here that could take over from this one: ${whose}. Open "${keeper.ensemble}" there.`,
+  )
+}
+
+const refuse = (why: string): KeeperError =>
+  new KeeperError('BadArguments', `${why} With force: true, all of it is deleted here all the same.`, { path: 'force' })
+
+/**
+ * Ends all other pages of this browser that have the ensemble open. A frozen one is not waited for.
+ */
+async function endOthers(name: string, keeper: Keeper | null): Promise<void> {
+  askOthersToEnd(name, keeper)
+  const replica = keeper === null ? null : (await keeper.inspect()).replica
+  const until = performance.now() + END_MAX
+  for (const ensemble of await ensemblesHere(name)) {
+    const own = replica === null ? '' : replicaLock({ ensemble, replica })
+    while ((await runsElsewhere(ensemble, own)) && performance.now() < until);
+  }
+}
+
+/**
+ * All votes go to members in other browsers, and with them whatever those lack of the log. If one
+ * of them leads, it has everything, and takes the vote of this page when that closes.
+ */
+async function giveVotes(keeper: Keeper, signal: AbortSignal | undefined): Promise<void> {
+  for (const until = performance.now() + GIVE_MAX; ; await wait(RETRY)) {
+    signal?.throwIfAborted()
+    const { linked, voting } = await heirsOf(keeper)
+    const { role, leader } = await keeper.inspect()
+    if (leader !== null && (voting.includes(leader) || linked.includes(leader))) return
+    const present = voting.filter((id) => linked.includes(id))
+    const heirs = (present.length > 0 ? present : linked).slice(0, VOTERS_MAX)
+    try {
+      // An even number of voters is refused.
+      if (role === 'leading') return await keeper.reconfig(heirs.slice(0, heirs.length - ((heirs.length + 1) % 2)))
+    } catch (error) {
+      if (performance.now() >= until) throw error
+    }
+    if (performance.now() >= until) throw refuse('No page in another browser has taken over in time.')
+  }
+}

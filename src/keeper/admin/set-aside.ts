@@ -1,0 +1,96 @@
+import { ERROR_CODES, KeeperError } from '../../base/errors.ts'
+import { ZXID_NONE } from '../../base/zxid.ts'
+import { checkPath } from '../../client/arguments.ts'
+import type { PendingCall } from '../../client/call.ts'
+import { OfflineReads } from '../../client/offline-reads.ts'
+import { failure, Requests } from '../../client/requests.ts'
+import type { ReplicaService } from '../../replica/service/service-api.ts'
+import type { OwnCopy } from '../api.ts'
+
+/** Rejects as `WorkerHost.replica` does. */
+export type SetAsideCopies = Pick<ReplicaService, 'copies' | 'answerFromCopy' | 'removeCopy'>
+
+/**
+ * Calls `offer` for each copy that this browser has set aside (see KeptCopies), the newest first.
+ * `offered`: the ids of copies that the page had before; they are left out, and new ones are added.
+ */
+export async function offerCopies(
+  held: SetAsideCopies,
+  offered: Set<string>,
+  offer: (copy: OwnCopy) => void,
+): Promise<void> {
+  for (const { id, at } of await held.copies()) {
+    if (offered.has(id)) continue
+    offered.add(id)
+    offer({ ...readsOf(id, held), setAside: { at, remove: () => held.removeCopy(id) } })
+  }
+}
+
+/** Reads as a client does, only that the worker answers from the copy. */
+function readsOf(id: string, held: SetAsideCopies): Omit<OwnCopy, 'setAside'> {
+  const read = <T>(path: string, send: (requests: Requests) => Promise<T>): Promise<T> =>
+    new Promise((resolve, reject) => {
+      checkPath(path)
+      let why: unknown = null
+      const answer = async (packets: readonly Uint8Array[]): Promise<readonly (Uint8Array | null)[]> => {
+        try {
+          const answers = await held.answerFromCopy(id, packets)
+          if (answers.includes(null)) throw await refusal(path, id, held)
+          return answers
+        } catch (error) {
+          why = error
+          throw error
+        }
+      }
+      const submit = (call: PendingCall): void => {
+        const answered = (): void => {
+          if (!call.done) reject(why)
+        }
+        new OfflineReads(
+          answer,
+          () => true,
+          () => ZXID_NONE,
+          answered,
+        ).add(call)
+      }
+      send(new Requests(submit)).then(resolve, reject)
+    })
+  return {
+    exists: (path) =>
+      read(path, (requests) =>
+        requests.ask(
+          { kind: 'exists', path, watch: false },
+          {
+            path,
+            read: ({ stat }) => stat,
+            refused: (err) => {
+              if (err !== ERROR_CODES.NoNode) throw failure(err, path)
+              return null
+            },
+          },
+        ),
+      ),
+    getData: (path) =>
+      read(path, (requests) =>
+        requests.ask(
+          { kind: 'getData', path, watch: false },
+          { path, read: ({ data, stat }) => ({ data: data?.slice() ?? null, stat }) },
+        ),
+      ),
+    getChildren: (path) =>
+      read(path, (requests) =>
+        requests.ask(
+          { kind: 'getChildren2', path, watch: false },
+          { path, read: ({ children, stat }) => ({ children: [...children].sort(), stat }) },
+        ),
+      ),
+  }
+}
+
+/** Why the worker has no answer to a read. */
+async function refusal(path: string, id: string, held: SetAsideCopies): Promise<KeeperError> {
+  const isThere = (await held.copies()).some((copy) => copy.id === id)
+  return isThere
+    ? new KeeperError('NoAuth', `${path}: of a copy only nodes that all may read can be read.`, { path })
+    : new KeeperError('Closed', `${path}: this copy was removed.`, { path })
+}

@@ -1,0 +1,129 @@
+import { concat, fromUtf8, utf8 } from '../../base/bytes.ts'
+import { KeeperError } from '../../base/errors.ts'
+import { Reader } from '../../jute/reader.ts'
+import { Writer } from '../../jute/writer.ts'
+import { binaryOf, isBlob, tagOf } from '../../tasks/values/binary.ts'
+import { type Binary, SentFile } from '../../tasks/values/copier.ts'
+import { fromText, toText } from '../../tasks/values/value-text.ts'
+
+/*
+ * How pages write what they say to each other. The first byte says what follows: JSON, what
+ * value-text.ts writes of other values, or a list of parts with their bytes, and then one of these.
+ */
+const JSON_TEXT = 0
+const OTHER_TEXT = 1
+const WITH_PARTS = 2
+
+/** Bytes or a Blob in a value. */
+interface PartHead {
+  readonly as: string
+  readonly size: number
+  readonly type?: string
+  readonly name?: string
+  readonly modified?: number
+}
+
+/**
+ * The value as bytes; a promise if it has Blobs, whose content must be read first. Bytes are copied
+ * at once. Throws BadArguments, which says what cannot be sent, and TooLarge.
+ */
+export function encodeValue(argument: string, value: unknown, limit: number): Uint8Array | Promise<Uint8Array> {
+  const parts: Binary[] = []
+  const take = (content: Binary): SentFile => new SentFile(parts.push(content))
+  const { text, isJson } = toText(argument, value, 'whole', take)
+  const last = textBytes(isJson ? JSON_TEXT : OTHER_TEXT, text)
+  if (parts.length === 0) return checked(argument, last, limit)
+  const head = new Writer()
+    .byte(WITH_PARTS)
+    .string(JSON.stringify(parts.map(headOf)))
+    .finish()
+  const size = parts.reduce((sum, part) => sum + sizeOf(part), head.length + last.length)
+  checkSize(argument, size, limit)
+  const contents = parts.map((part) => (isBlob(part) ? part : bytesOf(part).slice()))
+  if (!contents.some(isBlob)) return concat([head, ...(contents as Uint8Array[]), last])
+  return Promise.all(
+    contents.map(async (part) => (isBlob(part) ? new Uint8Array(await part.arrayBuffer()) : (part as Uint8Array))),
+  ).then((read) => concat([head, ...read, last]))
+}
+
+/** Throws if a later build has written it. */
+export function decodeValue(content: Uint8Array): unknown {
+  const reader = new Reader(content)
+  const kind = reader.byte()
+  if (kind !== WITH_PARTS) return readText(kind, reader, [])
+  const heads = JSON.parse(reader.text()) as readonly PartHead[]
+  const parts = heads.map((head) => restored(head, reader.raw(head.size)))
+  return readText(reader.byte(), reader, parts)
+}
+
+/**
+ * Texts up to this length are read and written here if they are ASCII, as most messages are: in a
+ * thread that has just woken up, the browser's own encoder takes ten times as long for them.
+ */
+const SHORT = 256
+
+/** The byte `kind`, and the text. */
+function textBytes(kind: number, text: string): Uint8Array {
+  if (text.length > SHORT) return concat([Uint8Array.of(kind), utf8(text)])
+  const bytes = new Uint8Array(text.length + 1)
+  bytes[0] = kind
+  for (let at = 0; at < text.length; at++) {
+    const unit = text.charCodeAt(at)
+    if (unit > 0x7f) return concat([Uint8Array.of(kind), utf8(text)])
+    bytes[at + 1] = unit
+  }
+  return bytes
+}
+
+function textOf(bytes: Uint8Array): string {
+  if (bytes.length > SHORT) return fromUtf8(bytes)
+  let text = ''
+  for (let at = 0; at < bytes.length; at++) {
+    const unit = bytes[at] as number
+    if (unit > 0x7f) return fromUtf8(bytes)
+    text += String.fromCharCode(unit)
+  }
+  return text
+}
+
+function readText(kind: number, reader: Reader, parts: readonly unknown[]): unknown {
+  const text = textOf(reader.raw(reader.remaining))
+  if (kind === JSON_TEXT) return JSON.parse(text)
+  if (kind === OTHER_TEXT) return fromText(text, parts)
+  throw new Error(`a value of kind ${kind}`)
+}
+
+const sizeOf = (part: Binary): number => (isBlob(part) ? part.size : part.byteLength)
+
+const bytesOf = (part: Exclude<Binary, Blob>): Uint8Array =>
+  ArrayBuffer.isView(part) ? new Uint8Array(part.buffer, part.byteOffset, part.byteLength) : new Uint8Array(part)
+
+function headOf(part: Binary): PartHead {
+  const [as, size] = [tagOf(part), sizeOf(part)]
+  if (!isBlob(part)) return { as, size }
+  const { name, lastModified: modified } = part as Partial<File>
+  return { as, size, type: part.type, ...(name === undefined ? {} : { name, modified: modified ?? 0 }) }
+}
+
+function restored({ as, type = '', name = '', modified = 0 }: PartHead, bytes: Uint8Array): unknown {
+  // A copy, because the bytes are a view into a frame.
+  const copy = new Uint8Array(bytes)
+  if (as === 'File') return new File([copy], name, { type, lastModified: modified })
+  if (as === 'Blob') return new Blob([copy], { type })
+  const binary = binaryOf(as, copy.buffer)
+  if (binary === null) throw new Error(`this browser has no ${as}`)
+  return binary
+}
+
+function checked(argument: string, bytes: Uint8Array, limit: number): Uint8Array {
+  checkSize(argument, bytes.length, limit)
+  return bytes
+}
+
+function checkSize(argument: string, size: number, limit: number): void {
+  if (size <= limit) return
+  const remedy = limit < 2 ** 20 ? 'share less of it' : 'send it in pieces, or as the input of a task'
+  throw new KeeperError('TooLarge', `${argument} takes ${size} bytes, over the limit of ${limit}: ${remedy}`, {
+    path: argument,
+  })
+}

@@ -1,0 +1,228 @@
+import type { ErrorCode } from '../../base/errors.ts'
+import { LIMITS } from '../../base/limits.ts'
+
+/** A message between a page and the worker that keeps its files: see files/port.ts. */
+export interface FileMessage {
+  /** The number of the call that it belongs to. */
+  readonly tag: number
+}
+
+export interface BlobChannelEvents {
+  /** A message has come, with all of its Blobs. */
+  readonly received: (message: FileMessage) => void
+  /** Its Blobs arrive: `done` bytes of `total` are here. */
+  readonly arriving: (message: FileMessage, done: number, total: number) => void
+  /** The other side cannot read one of its Blobs any more. */
+  readonly lost: (message: FileMessage) => void
+  readonly closed: () => void
+}
+
+interface BlobNote {
+  /** The other side asks for its bytes by this. */
+  readonly id: number
+  readonly size: number
+  readonly type: string
+  readonly name: string | null
+}
+
+/**
+ * Messages that are sent as text. Binary messages are bytes of the piece that was asked for last.
+ */
+type BlobMessage =
+  | { readonly kind: 'message'; readonly text: string; readonly blobs: readonly BlobNote[] }
+  | { readonly kind: 'read'; readonly id: number; readonly at: number }
+  /** These Blobs are not needed any more. */
+  | { readonly kind: 'done'; readonly ids: readonly number[] }
+  /** The file was changed or removed, so that the piece cannot be read. */
+  | { readonly kind: 'unreadable'; readonly id: number }
+
+/** Keys of objects that replace bytes and Blobs in JSON. */
+const BYTES = 'tabkeeper:bytes'
+const BLOB = 'tabkeeper:blob'
+
+const parse = (text: string, blobs: readonly unknown[]): FileMessage =>
+  JSON.parse(text, (_, part: { readonly [BYTES]?: number[]; readonly [BLOB]?: number } | null) => {
+    if (typeof part !== 'object' || part === null) return part
+    if (part[BYTES] !== undefined) return new Uint8Array(part[BYTES])
+    return part[BLOB] === undefined ? part : blobs[part[BLOB]]
+  }) as FileMessage
+
+/** The size of a piece in bytes. A page has no more of a file in memory at once. */
+const PIECE = LIMITS.filePieceBytes
+const LOW_WATER = LIMITS.linkBufferedBytesMax / 4
+/** Characters of a text message, which describes files and does not hold them. */
+const TEXT_MAX = 64 * 1024
+
+/**
+ * Passes messages with Blobs over a data channel, as a MessagePort does within a browser. But a
+ * message without Blobs does not wait for earlier ones that have some, so that a call can be given
+ * up while its Blobs arrive. The receiver asks for the bytes piece by piece, one piece at a time,
+ * so that this channel never holds up the packets of the thin client, which use another one.
+ */
+export class BlobChannel {
+  readonly #channel: RTCDataChannel
+  readonly #events: BlobChannelEvents
+  /** Blobs that the other side may read, by id. */
+  readonly #offered = new Map<number, Blob>()
+  #count = 0
+  /** Messages wait here for their Blobs, which are read one after the other. */
+  #reading: Promise<void> = Promise.resolve()
+  /** The calls of these messages, without those that were given up. */
+  readonly #wanted = new Set<number>()
+  #piece: Piece | null = null
+  #sending: Promise<void> = Promise.resolve()
+  #drained = (): void => undefined
+
+  constructor(channel: RTCDataChannel, events: BlobChannelEvents) {
+    this.#channel = channel
+    this.#events = events
+    channel.binaryType = 'arraybuffer'
+    channel.bufferedAmountLowThreshold = LOW_WATER
+    channel.onbufferedamountlow = () => this.#drained()
+    channel.onmessage = ({ data }: MessageEvent<unknown>) => this.#receive(data)
+    channel.onclose = () => this.close()
+  }
+
+  post(message: FileMessage): void {
+    const blobs: BlobNote[] = []
+    const text = JSON.stringify(message, (_, part: unknown) => {
+      if (part instanceof Uint8Array) return { [BYTES]: [...part] }
+      if (!(part instanceof Blob)) return part
+      const { size, type } = part
+      const id = ++this.#count
+      this.#offered.set(id, part)
+      return { [BLOB]: blobs.push({ id, size, type, name: (part as Partial<File>).name ?? null }) - 1 }
+    })
+    this.#say({ kind: 'message', text, blobs })
+  }
+
+  /** The caller has given up: the Blobs of this call are not read any more. */
+  forget(tag: number): void {
+    this.#wanted.delete(tag)
+  }
+
+  /** Idempotent. */
+  close(): void {
+    if (this.#channel.onmessage === null) return
+    this.#channel.onmessage = null
+    this.#channel.close()
+    this.#offered.clear()
+    this.#piece?.reject(new Error('the channel closed'))
+    this.#drained()
+    this.#events.closed()
+  }
+
+  #say(message: BlobMessage): void {
+    if (this.#channel.readyState === 'open') this.#channel.send(JSON.stringify(message))
+  }
+
+  /** A message that cannot be read closes the channel. */
+  #receive(data: unknown): void {
+    try {
+      if (data instanceof ArrayBuffer) this.#piece?.add(data)
+      else if (typeof data === 'string' && data.length <= TEXT_MAX) this.#handle(JSON.parse(data) as BlobMessage)
+      else throw new Error('an unknown message')
+    } catch {
+      this.close()
+    }
+  }
+
+  #handle(message: BlobMessage): void {
+    switch (message.kind) {
+      case 'message':
+        return this.#take(message.text, message.blobs)
+      case 'read':
+        this.#sending = this.#sending.then(() => this.#send(message.id, message.at))
+        return
+      case 'done':
+        for (const id of message.ids) this.#offered.delete(id)
+        return
+      case 'unreadable':
+        return this.#piece?.reject(new Unreadable())
+    }
+  }
+
+  async #send(id: number, at: number): Promise<void> {
+    const content = this.#offered.get(id)
+    if (content === undefined || !(at >= 0 && at < content.size)) return this.close()
+    try {
+      const bytes = await content.slice(at, at + PIECE).arrayBuffer()
+      for (let from = 0; from < bytes.byteLength; from += LIMITS.frameBytesMax) {
+        if (this.#channel.bufferedAmount > LIMITS.linkBufferedBytesMax) {
+          await new Promise<void>((resolve) => {
+            this.#drained = resolve
+          })
+        }
+        if (this.#channel.readyState !== 'open') return
+        this.#channel.send(bytes.slice(from, from + LIMITS.frameBytesMax))
+      }
+    } catch {
+      this.#say({ kind: 'unreadable', id })
+    }
+  }
+
+  #take(text: string, blobs: readonly BlobNote[]): void {
+    const message = parse(text, blobs)
+    if (blobs.length === 0) return this.#events.received(message)
+    const total = blobs.reduce((sum, { size }) => sum + size, 0)
+    if (!(total <= LIMITS.fileBytesMax)) throw new Error('more than a file may have')
+    this.#wanted.add(message.tag)
+    const read = async (): Promise<void> => {
+      const here: Blob[] = []
+      for (const blob of blobs) here.push(await this.#read(blob, message, total))
+      this.#say({ kind: 'done', ids: blobs.map(({ id }) => id) })
+      if (this.#wanted.delete(message.tag)) this.#events.received(parse(text, here))
+    }
+    this.#reading = this.#reading.then(read).catch((error: unknown) => {
+      if (!(error instanceof Unreadable)) return this.close()
+      if (this.#wanted.delete(message.tag)) this.#events.lost(message)
+    })
+  }
+
+  /** Reads a Blob piece by piece. If the caller gives up, it ends early. */
+  async #read({ id, size, type, name }: BlobNote, message: FileMessage, total: number): Promise<Blob> {
+    const pieces: Blob[] = []
+    for (let at = 0; at < size && this.#wanted.has(message.tag); at += PIECE) {
+      const length = Math.min(PIECE, size - at)
+      const piece = new Piece(length)
+      this.#piece = piece
+      this.#say({ kind: 'read', id, at })
+      pieces.push(await piece.whole)
+      this.#events.arriving(message, at + length, total)
+    }
+    return name === null ? new Blob(pieces, { type }) : new File(pieces, name, { type })
+  }
+}
+
+class Unreadable extends Error {}
+
+/** The answer to a call whose file cannot be read. */
+export const unreadable = (tag: number): FileMessage & { readonly kind: 'failed'; readonly code: ErrorCode } =>
+  Object.assign({ kind: 'failed', tag, code: 'BadArguments' } as const, {
+    message: 'The file cannot be read any more: it was changed, moved or removed.',
+    path: 'content',
+  })
+
+/** Collects the bytes of one piece. */
+class Piece {
+  readonly whole: Promise<Blob>
+  reject: (error: Error) => void = () => undefined
+  #resolve: (piece: Blob) => void = () => undefined
+  #missing: number
+  readonly #frames: ArrayBuffer[] = []
+
+  constructor(length: number) {
+    this.#missing = length
+    this.whole = new Promise((resolve, reject) => {
+      this.#resolve = resolve
+      this.reject = reject
+    })
+  }
+
+  add(frame: ArrayBuffer): void {
+    this.#missing -= frame.byteLength
+    if (this.#missing < 0) throw new Error('more than was asked for')
+    this.#frames.push(frame)
+    if (this.#missing === 0) this.#resolve(new Blob(this.#frames))
+  }
+}

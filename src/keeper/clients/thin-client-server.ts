@@ -1,0 +1,70 @@
+import { portPipe } from '../../client/port-pipe.ts'
+import { statusOf } from '../../mesh/partners.ts'
+import { type AcceptorParts, ThinClientAcceptor } from '../../mesh/thin-client-acceptor.ts'
+import { relayed } from '../../mesh/transfer-channels.ts'
+import type { Started, WorkerEvent } from '../../replica/service/service-api.ts'
+import { lateCode } from '../late-code.ts'
+import type { WorkerHost } from '../tab/worker-host.ts'
+
+type State = Extract<WorkerEvent, { kind: 'changed' }>['state']
+
+/**
+ * Connects thin clients to this page's replica. Their packets go to the worker as those of clients
+ * that keep their sessions alive by their own pings.
+ */
+export class ThinClientServer {
+  readonly #acceptor: ThinClientAcceptor
+  readonly #started: Started
+
+  constructor(
+    host: WorkerHost,
+    started: Started,
+    parts: Omit<AcceptorParts, 'ensemble' | 'self' | 'incarnation' | 'now' | 'files'>,
+  ) {
+    const { ensemble, replica: self, incarnation } = started
+    this.#started = started
+    const files = (channel: RTCDataChannel): (() => void) => {
+      let end = (): void => channel.close()
+      // The first message. The client waits for an answer before it sends more.
+      channel.onmessage = async () => {
+        channel.onmessage = null
+        try {
+          const { serveFilesTo } = await lateCode('files', import('./thin-client-code.ts'))
+          if (channel.readyState === 'open') end = serveFilesTo(channel, host.replica.connectFiles)
+        } catch {
+          channel.close()
+        }
+      }
+      return () => end()
+    }
+    const about = { ensemble, self, incarnation, now: () => performance.now(), files }
+    this.#acceptor = new ThinClientAcceptor({ ...parts, ...about }, (client, talk) => {
+      const { port1, port2 } = new MessageChannel()
+      const pipe = portPipe(port1)
+      pipe.onframe = (frame) => client.send(new Uint8Array(frame))
+      pipe.onclose = () => client.close()
+      client.onframe = (frame) => pipe.send(new Uint8Array(frame))
+      client.onclose = () => pipe.close()
+      const talkPort = relayed(talk)
+      // If the replica serves no clients now, the client tries another member.
+      host.replica.connectClient(port2, 'peer', talkPort).catch(() => client.close())
+    })
+  }
+
+  join(): Promise<void> {
+    return this.#acceptor.join()
+  }
+
+  ticked(): void {
+    this.#acceptor.ticked()
+  }
+
+  changed(state: State): void {
+    this.#acceptor.roleChanged(state.serving ? statusOf(this.#started.replica, state).stands : null)
+  }
+
+  /** Closes all connections before it returns, as `pagehide` needs it. */
+  close(): void {
+    this.#acceptor.close()
+  }
+}

@@ -1,0 +1,91 @@
+import { randomReplica } from '../../base/random-replica.ts'
+import type { Connector } from '../../client/frame-pipe.ts'
+import { openRelayedConnection, openRtcConnection } from '../../mesh/rtc-connection.ts'
+import { ThinClientConnector } from '../../mesh/thin-client-connector.ts'
+import { relayed } from '../../mesh/transfer-channels.ts'
+import type { Inspection } from '../api.ts'
+import type { AwakeClock } from '../awake-clock.ts'
+import type { Backend, TalkPort } from '../backend.ts'
+import { ClientBackend } from './client-backend.ts'
+import type { CheckedOptions } from '../options.ts'
+import type { ClientSignaling } from '../joining/page-signaling.ts'
+import type { ThinClientFiles } from './thin-client-files.ts'
+
+/**
+ * A page without a replica: a member of the ensemble, whichever answers, serves it over a data
+ * channel. It has no storage; a worker keeps time for it.
+ */
+export class ThinClient extends ClientBackend {
+  readonly lateNotice: Backend['lateNotice']
+  readonly files: ThinClientFiles
+  readonly #name: string
+  readonly #signaling: ClientSignaling
+  readonly #connector: ThinClientConnector
+  /** Of the connection that was opened last, until it is in use. */
+  #talk: MessagePort | null = null
+  readonly #waiting: (() => void)[] = []
+
+  constructor(
+    options: CheckedOptions,
+    signaling: ClientSignaling,
+    { clock, files }: { readonly clock: AwakeClock; readonly files: ThinClientFiles },
+  ) {
+    super(clock)
+    this.files = files
+    this.#name = options.ensemble
+    this.#signaling = signaling
+    this.lateNotice = {
+      code: 'LinkFailed',
+      message: `No session with the ensemble "${options.ensemble}" yet: none of its members serves this page.`,
+    }
+    this.#connector = new ThinClientConnector({
+      ...signaling.clients,
+      ensemble: options.join ?? null,
+      self: randomReplica(crypto),
+      iceServers: signaling.iceServers,
+      openConnection: options.iceTransportPolicy === 'relay' ? openRelayedConnection : openRtcConnection,
+      after: (ms, then) => clock.after(ms, then),
+      chance: () => Math.random(),
+      files: (channel) => files.connected(channel),
+      talk: (channel) => {
+        this.#talk = relayed(channel)
+        for (const give of this.#waiting.splice(0)) give()
+      },
+    })
+  }
+
+  readonly connect: Connector = () => this.#connector.connect()
+
+  /** Each connection to a member has one such port. */
+  readonly connectTalk = async (): Promise<TalkPort> => {
+    while (this.#talk === null) await new Promise<void>((resolve) => void this.#waiting.push(resolve))
+    const port = this.#talk
+    this.#talk = null
+    return { port: port as unknown as TalkPort['port'], signal: this.over.signal }
+  }
+
+  override async join(): Promise<void> {
+    await this.#connector.join()
+    // The browser may show a `persisted` page again, and the client connects again then. Of another
+    // page the connection stays open, because it still sends that the session ends.
+    const left = ({ persisted }: PageTransitionEvent): void => {
+      if (persisted) this.#connector.hangUp()
+    }
+    addEventListener('pagehide', left, { signal: this.over.signal })
+  }
+
+  override async close(): Promise<void> {
+    this.#connector.close()
+    this.#signaling.end()
+    await super.close()
+  }
+
+  protected about(): Pick<Inspection, 'ensemble' | 'ensembleId' | 'server'> {
+    const { ensemble, member } = this.#connector
+    return {
+      ensemble: this.#name,
+      ensembleId: ensemble ?? '',
+      ...(member === null ? {} : { server: `replica ${member}` }),
+    }
+  }
+}

@@ -1,0 +1,198 @@
+import { toHex } from '../../base/bytes.ts'
+import { KeeperError } from '../../base/errors.ts'
+import type { EnsembleId } from '../../base/ids.ts'
+import { TIMES } from '../../base/limits.ts'
+import { findEnsemble, findOrCreate } from '../../member/find-ensemble.ts'
+import { foundingMark, type SignalingSetup } from '../../member/signaling-setup.ts'
+import type { Started, StartOptions } from '../../replica/service/service-api.ts'
+import type { KeeperEvents } from '../api.ts'
+import type { CheckedOptions } from '../options.ts'
+import { wait } from '../page/page-clock.ts'
+import type { WorkerHost } from '../tab/worker-host.ts'
+
+/** A worker, and the identity that its replica has. */
+export type Entered = readonly [WorkerHost, Started]
+/** Starts this page's worker. */
+export type Start = (options: Pick<StartOptions, 'create' | 'join' | 'fork'>) => Promise<Entered>
+
+// All times are in milliseconds.
+
+/** How long to ask members again after a founding that came to nothing. */
+const RETRY_MIN = 250
+const CONFIRM_EVERY = 1000
+/**
+ * How long members have to answer, once the server that grants foundings is connected. A short time
+ * is enough, because that server refuses if it knows of an ensemble.
+ */
+const ANSWER_WAIT = 800
+/** How long a page looks for another ensemble if nothing was written in its own yet. */
+const GIVE_WAY_WAIT = 1500
+
+/** What the notice says where a server refuses. See signal-grants. */
+const DENIED: ReadonlyMap<string, string> = new Map([
+  [
+    'young',
+    'the signaling server has just started, and listens for half a minute whether members tell of one (with --data it remembers)',
+  ],
+  ['leased', 'another page founds it now'],
+  ['founded', 'it exists, and its members are away'],
+  ['full', 'the signaling server cannot remember another ensemble, because its memory is full or its disk fails'],
+])
+
+interface Status {
+  readonly url: string
+  readonly open: boolean
+  readonly refused: string | null
+}
+
+const silenceOf = (server: Status | undefined): string =>
+  server?.open === true
+    ? `the server ${server.url} does not say whether this page may found`
+    : server?.refused
+      ? `the server ${server.url} refuses this page: ${server.refused}`
+      : `the server ${server?.url} cannot be reached`
+
+/** Finds the ensemble for a page that may have members in other browsers, or founds it. */
+export class EnsembleFinder {
+  readonly #setup: SignalingSetup
+  readonly #options: CheckedOptions
+  readonly #start: Start
+  readonly #notice: (notice: KeeperEvents['notice']) => void
+  /** Names this page's attempt to found. */
+  readonly #claim = toHex(crypto.getRandomValues(new Uint8Array(16)))
+  /** The reason in the last notice. */
+  #reported = ''
+
+  constructor(
+    setup: SignalingSetup,
+    options: CheckedOptions,
+    start: Start,
+    notice: (notice: KeeperEvents['notice']) => void,
+  ) {
+    this.#setup = setup
+    this.#options = options
+    this.#start = start
+    this.#notice = notice
+  }
+
+  /**
+   * Starts a replica of the ensemble that this browser has, unless nothing was written in it and
+   * there is another one; else of the one whose members answer; else, with `auto`, of a new one,
+   * once the first signaling server grants it. Waits for as long as there is none of these. Rejects
+   * as `Keeper.open` does.
+   */
+  async enter(): Promise<Entered> {
+    const here = await this.#startHere()
+    if (here === null) return this.#joinOrFound()
+    const [, { ensemble: own, unused }] = here
+    const chosen = unused ? await this.#ownOrOther(here) : own
+    if (chosen === own) return here
+    await this.#discard(here)
+    return chosen === null ? this.#joinOrFound() : this.#join(chosen)
+  }
+
+  /**
+   * Starts the replica that this browser has. If that has another secret than this page, joins the
+   * ensemble of the members that have this page's secret. Null: this browser has no replica.
+   */
+  async #startHere(): Promise<Entered | null> {
+    try {
+      return await this.#start({ create: 'never' })
+    } catch (error) {
+      const code = error instanceof KeeperError ? error.code : null
+      if (code === 'NoNode') return null
+      if (code !== 'WrongSecret') throw error
+      // The ensemble that this browser holds may have been founded with a mistyped secret.
+      const ensemble = await findEnsemble(this.#setup, { ms: TIMES.foundWait, signal: this.#options.signal })
+      if (ensemble === null || ensemble === 'otherSecret') throw error
+      return this.#join(ensemble)
+    }
+  }
+
+  #join(ensemble: EnsembleId): Promise<Entered> {
+    return this.#start({ create: 'never', join: ensemble })
+  }
+
+  async #joinOrFound(): Promise<Entered> {
+    const enough = this.#setup.servers?.firstOpen.then(() => wait(ANSWER_WAIT))
+    const found = await findOrCreate(this.#setup, () => this.#tryToFound(), { signal: this.#options.signal, enough })
+    return typeof found === 'string' ? this.#join(found) : found
+  }
+
+  /**
+   * Joins the ensemble whose data a signaling server keeps: its members are all away. If there is
+   * none, founds it if this page may. Otherwise returns for how many milliseconds to ask
+   * members before this is called again.
+   */
+  async #tryToFound(): Promise<Entered | number> {
+    const { servers, topic } = this.#setup
+    const kept = await this.#setup.keptEnsemble?.().catch(() => null)
+    if (kept) return this.#join(kept)
+    if (this.#options.create === 'never') return this.#reportWaiting('`create` is "never"')
+    if (servers === null) return this.#reportWaiting('no signaling server says who may found')
+    const answer = await servers.mayFound(topic, this.#claim)
+    if (answer.kind === 'denied') {
+      this.#reportWaiting(DENIED.get(answer.reason) ?? 'the signaling server lets no page found now')
+      return Math.max(RETRY_MIN, Math.min(answer.retryAfter, TIMES.foundWait))
+    }
+    if (answer.kind !== 'granted') return this.#reportWaiting(silenceOf(servers.status[0]))
+    const grantedUntil = performance.now() + answer.lease
+    const entered = await this.#start({ create: 'auto' })
+    // Another page of this browser may have been faster: then this one has joined.
+    if (!entered[1].founded || (await this.#confirm(entered[1].ensemble, grantedUntil))) return entered
+    await this.#discard(entered)
+    return RETRY_MIN
+  }
+
+  /**
+   * Chooses between the page's own ensemble, in which nothing was written yet, and another one. The
+   * other one is chosen if only its members answer. Null: it is chosen, but its members are all
+   * away. (This page was closed while it founded its own, and another page has founded one since.)
+   */
+  async #ownOrOther([host, { ensemble: own }]: Entered): Promise<EnsembleId | null> {
+    const { servers, topic } = this.#setup
+    const terms = { ms: GIVE_WAY_WAIT, signal: this.#options.signal, own }
+    const found = await findEnsemble(this.#setup, terms).catch((error: unknown) => {
+      // Otherwise the worker would run on, and later calls of `open` would wait for its locks.
+      host.terminate()
+      throw error
+    })
+    if (found !== null && found !== 'otherSecret') return found
+    const answer = await servers?.confirm(topic, null, await foundingMark(topic, own))
+    return answer?.kind === 'refused' && answer.founded ? null : own
+  }
+
+  async #discard([host]: Entered): Promise<void> {
+    await host.replica.discard().catch(() => undefined)
+    host.terminate()
+  }
+
+  /**
+   * Makes the grant final. The page waits for it before it writes anything, so that nothing is lost
+   * where another page's founding counts.
+   */
+  async #confirm(ensemble: EnsembleId, until: number): Promise<boolean> {
+    const { servers, topic } = this.#setup
+    const mark = await foundingMark(topic, ensemble)
+    while (performance.now() < until && this.#options.signal?.aborted !== true) {
+      const answer = await servers?.confirm(topic, this.#claim, mark)
+      if (answer?.kind === 'confirmed') return true
+      if (answer?.kind === 'refused') return false
+      await wait(CONFIRM_EVERY)
+    }
+    return false
+  }
+
+  /**
+   * Reports why the page waits, unless the last notice gave the same reason. Returns for how many
+   * milliseconds to ask members again.
+   */
+  #reportWaiting(why: string): number {
+    if (this.#reported !== why) {
+      this.#reported = why
+      const message = `No member of "${this.#options.ensemble}" answers, and this page goes on asking: ${why}. Open it with create: 'always' to found one here, or use an invitation.`
+      this.#notice({ code: 'FounderNeeded', message })
+    }
+    return TIMES.foundWait
+  }
+}

@@ -1,0 +1,100 @@
+import { mismatchTopic, type SignalingSetup } from '../../member/signaling-setup.ts'
+import type { MeshOptions } from '../../mesh/mesh-api.ts'
+import { type Exchange, PortExchange } from '../../mesh/port-exchange.ts'
+import { BroadcastChannelSignaling } from '../../signaling/broadcast-channel.ts'
+import { PlainSignaling } from '../../signaling/plain-signaling.ts'
+import { lateCode } from '../late-code.ts'
+import { laterCode } from '../load-later-code.ts'
+import type { ClientTopic } from './network-code.ts'
+import type { CheckedOptions } from '../options.ts'
+
+/** All by which a page with a replica finds other members, and thin clients find it. */
+export interface PageSignaling extends SignalingSetup {
+  readonly clients: ClientTopic
+  /** Links to other pages of this browser, without a network. */
+  readonly exchange: Exchange
+  readonly iceServers: MeshOptions['iceServers']
+}
+
+/** The same for a page without a replica. */
+export type ClientSignaling = Pick<PageSignaling, 'clients' | 'iceServers' | 'end'>
+
+type SignalingOptions = Pick<CheckedOptions, 'ensemble' | 'secret' | 'signaling' | 'iceServers'>
+
+/** Rejects with `UpdateNeeded` if code that is loaded on first use does not arrive. */
+export async function setUpSignaling(
+  options: SignalingOptions,
+  notice: (code: 'BadPeer' | 'LinkFailed', message: string) => void,
+): Promise<PageSignaling> {
+  // First, so that its SharedWorker starts at the same time as the replica's worker.
+  const exchange = new PortExchange(() => performance.now())
+  // Links to other browsers need WebRTC, and so do all where there is no such worker. Its code is
+  // loaded meanwhile. If it does not arrive, each attempt to connect asks for it again.
+  if (mayHaveMembersElsewhere(options) || typeof SharedWorker === 'undefined') laterCode().catch(() => undefined)
+  const iceServers = await iceServersOf(options, (message) => notice('LinkFailed', message))
+  const setup = isLocal(options)
+    ? await setUpLocalSignaling(options.ensemble)
+    : await (await networkCode()).setUpPageSignaling(options, notice)
+  const end = (): void => {
+    exchange.close()
+    setup.end()
+  }
+  return { ...setup, exchange, iceServers, end }
+}
+
+/**
+ * `failed`: called with the reason if the function `iceServers` fails, or if the browser keeps the
+ * page from a signaling server.
+ */
+export async function setUpClientSignaling(
+  options: SignalingOptions & Pick<CheckedOptions, 'clientKey'>,
+  failed: (message: string) => void = () => undefined,
+): Promise<ClientSignaling> {
+  const iceServers = await iceServersOf(options, failed)
+  const isOpen = isLocal(options) && options.clientKey === undefined
+  const setup = isOpen
+    ? await setUpLocalSignaling(options.ensemble)
+    : await (await networkCode()).setUpNetworkClient(options, failed)
+  return { ...setup, iceServers }
+}
+
+/**
+ * Code for ensembles that have a secret or may have members in other browsers, and for the option
+ * `iceServers` as a function.
+ */
+export const networkCode = (): Promise<typeof import('./network-code.ts')> =>
+  lateCode('signaling', import('./network-code.ts'))
+
+/** Does the option `signaling` lead to pages of other browsers? */
+export const mayHaveMembersElsewhere = ({ signaling }: Pick<SignalingOptions, 'signaling'>): boolean =>
+  signaling !== undefined && !(signaling instanceof BroadcastChannelSignaling)
+
+/** Are all members in this browser, and is there no secret? */
+const isLocal = (options: SignalingOptions): boolean => !options.secret && !mayHaveMembersElsewhere(options)
+
+async function setUpLocalSignaling(name: string): Promise<Omit<PageSignaling, 'exchange' | 'iceServers'>> {
+  const openMedium = (): BroadcastChannelSignaling => new BroadcastChannelSignaling()
+  return {
+    name,
+    topic: name,
+    key: null,
+    servers: null,
+    urls: [],
+    acrossBrowsers: false,
+    introductions: null,
+    signaling: new PlainSignaling(openMedium()),
+    clients: { topic: `clients of ${name}`, signaling: new PlainSignaling(openMedium()) },
+    mismatchTopic: await mismatchTopic(name),
+    openMedium,
+    end: () => undefined,
+  }
+}
+
+async function iceServersOf(
+  { iceServers = [] }: SignalingOptions,
+  failed: (message: string) => void,
+): Promise<MeshOptions['iceServers']> {
+  if (typeof iceServers !== 'function') return () => iceServers
+  const source = (await networkCode()).iceSource(iceServers, failed)
+  return () => source.servers()
+}

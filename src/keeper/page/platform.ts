@@ -1,0 +1,47 @@
+import { KeeperError } from '../../base/errors.ts'
+import { hasWebRtc } from '../../mesh/connection.ts'
+
+const NEEDED = {
+  client: ['BroadcastChannel', 'RTCPeerConnection'],
+  // Members in one browser need no WebRTC, and WebKitGTK has none by default.
+  member: ['Worker', 'BroadcastChannel', 'MessageChannel', 'indexedDB'],
+} as const
+
+/**
+ * Throws `Unsupported`, naming all that this page lacks and what can be done. `acrossBrowsers`: the
+ * page is to reach members in other browsers.
+ */
+export function checkPlatform(role: keyof typeof NEEDED, acrossBrowsers: boolean): void {
+  if ('WorkerGlobalScope' in globalThis)
+    throw new KeeperError(
+      'Unsupported',
+      'Keeper.open works in a page, not in a worker: workers have no WebRTC. Open the keeper in the page, and pass on to the worker what it needs; or open it here with `server`, as a client of ZooKeeper servers.',
+    )
+  if (globalThis.isSecureContext === false)
+    throw new KeeperError(
+      'Unsupported',
+      'Tabkeeper needs a secure context: serve the page over https, or from localhost while you develop.',
+    )
+  // Where a policy forbids an interface, its name may be there and undefined.
+  const missing: string[] = NEEDED[role].filter((name) => Reflect.get(globalThis, name) === undefined)
+  if (role === 'member' && globalThis.navigator?.locks === undefined) missing.push('Web Locks (navigator.locks)')
+  if (role === 'member' && globalThis.indexedDB && !('databases' in indexedDB)) missing.push('indexedDB.databases')
+  if (role === 'member' && !('SharedWorker' in globalThis) && !hasWebRtc()) missing.push('SharedWorker or WebRTC')
+  if (!('any' in AbortSignal)) missing.push('AbortSignal.any')
+  if (missing.length > 0)
+    throw new KeeperError(
+      'Unsupported',
+      `Tabkeeper runs in a page of a browser that has ${missing.join(', ')}: Chrome or Edge 116, Firefox 126 or Safari 17.4, or later.`,
+    )
+  if (acrossBrowsers && !hasWebRtc())
+    throw new KeeperError(
+      'Unsupported',
+      'This browser has no WebRTC, or forbids it, so the page cannot reach other browsers. Without `signaling` it shares with the tabs of this one.',
+      { path: 'signaling' },
+    )
+}
+
+/** Throws `Unsupported` if this page cannot be a client of ZooKeeper servers. */
+export function checkWebSocket(): void {
+  if (!('WebSocket' in globalThis)) throw new KeeperError('Unsupported', 'Tabkeeper needs WebSocket here.')
+}

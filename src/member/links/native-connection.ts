@@ -1,0 +1,144 @@
+import { KeeperError } from '../../base/errors.ts'
+import { channelsBy, FAILED, type OpenConnection, STEPS_MAX } from '../../mesh/connection.ts'
+import type { Candidate, Negotiation } from '../../signaling/signal.ts'
+
+/** The part of node-datachannel that is used: WebRTC's data channels without a browser. */
+export interface NativeWebRtc {
+  readonly PeerConnection: new (
+    name: string,
+    config: { readonly iceServers: string[]; readonly disableAutoNegotiation: true },
+  ) => NativeConnection
+  /** The browser's interface to one of its channels. */
+  readonly RTCDataChannel: new (
+    channel: object,
+    options: RTCDataChannelInit,
+  ) => RTCDataChannel
+}
+
+interface NativeConnection {
+  close(): void
+  setLocalDescription(type: 'offer' | 'answer'): void
+  setRemoteDescription(sdp: string, type: 'offer' | 'answer'): void
+  addRemoteCandidate(candidate: string, mid: string): void
+  createDataChannel(label: string, options: { readonly negotiated: true; readonly id: number }): object
+  onDataChannel(listener: (channel: object) => void): void
+  onLocalDescription(listener: (sdp: string, type: string) => void): void
+  onLocalCandidate(listener: (candidate: string, mid: string) => void): void
+  onStateChange(listener: (state: string) => void): void
+}
+
+/** States that are final. In a browser a `disconnected` connection may recover, here none does. */
+const OVER: ReadonlySet<string> = new Set(['disconnected', 'failed', 'closed'])
+
+/**
+ * Makes connections without a browser. The other side may be a page, which uses simple-peer, or
+ * another process that uses this.
+ */
+export const nativeConnectionsBy =
+  ({ PeerConnection, RTCDataChannel }: NativeWebRtc): OpenConnection =>
+  (initiator, iceServers, { onchannels, onsignal, onclose }) => {
+    let connection: NativeConnection
+    try {
+      connection = new PeerConnection('tabkeeper', {
+        iceServers: iceServers.flatMap(urlsOf),
+        disableAutoNegotiation: true,
+      })
+    } catch (error) {
+      // Reported when the caller has the connection. The application's function may have given an
+      // invalid address.
+      queueMicrotask(() => onclose(`WebRTC refused it: ${String(error)}`))
+      return { signal: () => undefined, close: () => undefined }
+    }
+    /**
+     * The data channels that simple-peer makes for itself. They are unused, but an unreferenced
+     * channel is closed, and then simple-peer takes the connection for lost.
+     */
+    const held: object[] = []
+    /** The candidates that came before the description. Null once that has come. */
+    let early: Candidate[] | null = []
+    let open = true
+    let steps = 0
+    const end = (reason: string): void => {
+      if (!open) return
+      open = false
+      connection.close()
+      onclose(reason)
+    }
+    const add = ({ candidate, sdpMid }: Candidate): void => {
+      // An empty candidate tells that there are no more.
+      if (candidate !== '') connection.addRemoteCandidate(candidate, sdpMid ?? '0')
+    }
+    const take = (step: Negotiation): void => {
+      if (step.type === 'candidate') return void (early === null ? add(step.candidate) : early.push(step.candidate))
+      if (step.type === 'socket') throw new Error('no step of WebRTC')
+      connection.setRemoteDescription(step.sdp, step.type)
+      if (step.type === 'offer') connection.setLocalDescription('answer')
+      for (const candidate of early ?? []) add(candidate)
+      early = null
+    }
+    const channelOf = ({ label, id }: { readonly label: string; readonly id: number }): RTCDataChannel => {
+      const options = { negotiated: true, id } as const
+      return new RTCDataChannel(connection.createDataChannel(label, options), options)
+    }
+
+    connection.onDataChannel((channel) => held.push(channel))
+    connection.onLocalDescription((sdp, type) => {
+      if (open && (type === 'offer' || type === 'answer')) onsignal({ type, sdp })
+    })
+    connection.onLocalCandidate((line, sdpMid) => {
+      const candidate = line.replace(/^a=/, '')
+      if (open) onsignal({ type: 'candidate', candidate: { candidate, sdpMid, sdpMLineIndex: 0 } })
+    })
+    connection.onStateChange((state) => {
+      if (OVER.has(state)) end(state === 'failed' ? FAILED : `the connection is ${state}`)
+    })
+    onchannels(channelsBy(channelOf))
+    if (initiator) connection.setLocalDescription('offer')
+    return {
+      signal: (step) => {
+        if (!open) return
+        steps += 1
+        if (steps > STEPS_MAX) return end('too many signals for one attempt')
+        try {
+          take(step)
+        } catch (error) {
+          end(`a signal that does not fit: ${String(error)}`)
+        }
+      },
+      close: () => {
+        open = false
+        connection.close()
+      },
+    }
+  }
+
+/**
+ * Throws BadArguments for an address that WebRTC refuses. Without this check, only the first
+ * connection would fail.
+ */
+export function checkIceServers({ PeerConnection }: NativeWebRtc, iceServers: readonly RTCIceServer[]): void {
+  for (const server of iceServers)
+    for (const url of [server.urls].flat()) {
+      try {
+        const connection = new PeerConnection('tabkeeper', {
+          iceServers: urlsOf({ ...server, urls: url }),
+          disableAutoNegotiation: true,
+        })
+        // Without a listener for its end, the connection keeps the process alive for some seconds.
+        connection.onStateChange(() => undefined)
+        connection.close()
+      } catch (cause) {
+        const message = `iceServers (--ice) must be like stun:HOST:PORT, and the host no IPv6 address: ${JSON.stringify(url)}`
+        throw new KeeperError('BadArguments', message, { path: 'iceServers', cause })
+      }
+    }
+}
+
+/** node-datachannel wants credentials in the address: `turn:name:password@host`. */
+function urlsOf({ urls, username, credential }: RTCIceServer): string[] {
+  return [urls].flat().map((url) => {
+    if (username === undefined || credential === undefined) return url
+    const [scheme, ...address] = url.split(':')
+    return `${scheme}:${encodeURIComponent(username)}:${encodeURIComponent(credential)}@${address.join(':')}`
+  })
+}

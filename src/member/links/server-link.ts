@@ -1,0 +1,256 @@
+import { concat, fromUtf8, toHex, utf8 } from '../../base/bytes.ts'
+import { LIMITS } from '../../base/limits.ts'
+import type { ServerSocket } from '../../signaling/server-connection.ts'
+import type { Negotiation } from '../../signaling/signal.ts'
+import { agreeOnKeys, newPair, readDescription, type Sealer, writeDescription } from './link-keys.ts'
+
+// Loaded only for a link that WebRTC cannot make.
+
+export interface ServerLinkParts {
+  /** New connections to all servers that carry links. */
+  readonly sockets: readonly ServerSocket[]
+  /** They lead to the replica's ends of the link; the first one is `control`. */
+  readonly ports: readonly MessagePort[]
+  readonly initiator: boolean
+  readonly onsignal: (step: Negotiation) => void
+  /** Called once when the link ends, but not after `close`. */
+  readonly onclose: (reason: string) => void
+}
+
+/**
+ * A message begins with the number of its port and its kind: a part of a frame, the last part of
+ * one, how many bytes the replica has taken, or the reason why it has closed its end. `arrived`
+ * belongs to no port: it tells how many of the bytes that WINDOW counts have arrived.
+ */
+const KIND = { part: 0, last: 1, taken: 2, end: 3, arrived: 4 } as const
+/** The bytes of a frame that one message takes, so that no heartbeat waits for more. */
+const PART_BYTES = LIMITS.frameBytesMax
+/**
+ * Bytes of streams and files that may be on their way. All ports share one connection, and
+ * heartbeats must not wait behind more than this.
+ */
+const WINDOW = 96 * 1024
+/** The state of a socket that is connected. */
+const OPEN = 1
+/** No replica makes longer frames. */
+const FRAME_BYTES_MAX = 1024 * 1024
+
+/**
+ * A link that a signaling server carries. Its ends agree on keys by signals, as those of a WebRTC
+ * connection do, and encrypt what they send. So the server learns only which connections talk, when
+ * and how much.
+ */
+export class ServerLink {
+  readonly #parts: ServerLinkParts
+  readonly #pair = newPair()
+  #id: string | null = null
+  /** Set when the other end has described itself. */
+  #sealer: Promise<Sealer> | null = null
+  /** The connection that both ends use. The initiator takes the first one that has joined them. */
+  #socket: ServerSocket | null = null
+  readonly #lost = new Set<ServerSocket>()
+  /** Messages that have not left yet, by port. */
+  readonly #waiting: readonly Uint8Array<ArrayBuffer>[][]
+  /** The parts of a frame that has not come whole, by port. */
+  readonly #frames: readonly Uint8Array[][]
+  /** Bytes that the replica was given and has not taken, by port. */
+  readonly #untaken: number[]
+  /** The port that sent last, of those that share the window. */
+  #turn = 0
+  #sent = 0
+  #arrivedThere = 0
+  #arrivedHere = 0
+  #reported = 0
+  #outgoing: Promise<void> = Promise.resolve()
+  #incoming: Promise<void> = Promise.resolve()
+  #open = true
+  #ticks = 0
+
+  constructor(parts: ServerLinkParts) {
+    this.#parts = parts
+    const { ports, initiator } = parts
+    this.#waiting = ports.map(() => [])
+    this.#frames = ports.map(() => [])
+    this.#untaken = ports.map(() => 0)
+    ports.forEach((port, i) => {
+      port.onmessage = ({ data }: MessageEvent<unknown>) => this.#fromReplica(i, data)
+    })
+    if (initiator) this.#begin(toHex(crypto.getRandomValues(new Uint8Array(16))))
+  }
+
+  /** Takes the other end's description. */
+  signal(step: Negotiation): void {
+    const theirs = step.type === 'socket' ? readDescription(step.sdp) : null
+    if (!this.#open || theirs === null) return
+    if (this.#sealer !== null) {
+      // The initiator repeats its description until it has this one.
+      if (!this.#parts.initiator) this.#describe()
+      return
+    }
+    if (this.#id === null) {
+      if (theirs.link === null) return
+      this.#begin(theirs.link)
+    }
+    this.#sealer = this.#pair.then((pair) => agreeOnKeys(pair, theirs.key, this.#parts.initiator))
+    this.#sealer.then(
+      () => this.#pump(),
+      () => this.#end('a description that does not fit'),
+    )
+  }
+
+  /**
+   * To be called every 250 ms until the link is open. While the other end is silent, this end
+   * describes itself again each second: signals get lost while a server restarts.
+   */
+  ticked(): void {
+    this.#ticks += 1
+    if (this.#parts.initiator && this.#sealer === null && this.#ticks % 4 === 0) this.#describe()
+  }
+
+  /** What was sent before still leaves. No event follows. */
+  close(reason: string): void {
+    if (!this.#open) return
+    this.#open = false
+    for (const port of this.#parts.ports) {
+      port.onmessage = null
+      port.postMessage(reason)
+      port.close()
+    }
+    void this.#outgoing.finally(() => {
+      for (const socket of this.#parts.sockets) socket.close()
+    })
+  }
+
+  #end(reason: string): void {
+    if (!this.#open) return
+    this.close(reason)
+    this.#parts.onclose(reason)
+  }
+
+  #begin(id: string): void {
+    this.#id = id
+    const { sockets } = this.#parts
+    this.#describe()
+    for (const socket of sockets) {
+      socket.binaryType = 'arraybuffer'
+      const join = (): void => socket.send(JSON.stringify({ type: 'link', id }))
+      if (socket.readyState === OPEN) join()
+      else socket.onopen = join
+      socket.onmessage = ({ data }: { readonly data: unknown }) => this.#fromServer(socket, data)
+      socket.onclose = () => this.#closed(socket)
+    }
+    if (sockets.length === 0) queueMicrotask(() => this.#end('no signaling server can be reached'))
+  }
+
+  #describe(): void {
+    const { initiator, onsignal } = this.#parts
+    this.#pair.then(
+      ({ key }) => {
+        const sdp = writeDescription({ key, link: initiator ? this.#id : null })
+        if (this.#open) onsignal({ type: 'socket', sdp })
+      },
+      (error: unknown) => this.#end(`no keys: ${String(error)}`),
+    )
+  }
+
+  #closed(socket: ServerSocket): void {
+    this.#lost.add(socket)
+    if (socket === this.#socket) this.#end('the connection through the signaling server closed')
+    else if (this.#socket === null && this.#lost.size === this.#parts.sockets.length)
+      this.#end('the signaling server closed the connection')
+  }
+
+  /** Both ends are connected with the same server: the others are not needed. */
+  #choose(chosen: ServerSocket): void {
+    this.#socket = chosen
+    for (const socket of this.#parts.sockets) if (socket !== chosen) socket.close()
+    this.#pump()
+  }
+
+  #fromServer(socket: ServerSocket, data: unknown): void {
+    if (!this.#open) return
+    // The only text of a server is that the other end has come.
+    const isText = typeof data === 'string'
+    if (this.#socket === null && isText === this.#parts.initiator) this.#choose(socket)
+    if (isText || socket !== this.#socket) return
+    this.#incoming = this.#incoming
+      .then(async () => {
+        const sealer = await this.#sealer
+        if (sealer !== null && this.#open) this.#fromPeer(new Uint8Array(await sealer.open(data as ArrayBuffer)))
+      })
+      .catch(() => this.#end('a message that is not from the other end'))
+  }
+
+  #fromReplica(i: number, data: unknown): void {
+    if (data instanceof ArrayBuffer) {
+      for (let at = 0; at < data.byteLength; at += PART_BYTES) {
+        const isLast = at + PART_BYTES >= data.byteLength
+        const part = new Uint8Array(data, at, Math.min(PART_BYTES, data.byteLength - at))
+        this.#waiting[i]?.push(concat([Uint8Array.of(i, isLast ? KIND.last : KIND.part), part]))
+      }
+    } else if (typeof data === 'number') {
+      this.#untaken[i] = (this.#untaken[i] ?? 0) - data
+      this.#waiting[0]?.push(textMessage(i, KIND.taken, String(data)))
+    } else this.#waiting[i]?.push(textMessage(i, KIND.end, String(data)))
+    this.#pump()
+  }
+
+  /** Sends what may leave: all of `control`, and of the other ports in turn what WINDOW allows. */
+  #pump(): void {
+    if (!this.#open || this.#socket === null || this.#sealer === null) return
+    for (const message of this.#waiting[0]?.splice(0) ?? []) this.#send(message)
+    const others = this.#waiting.length - 1
+    for (let idle = 0; idle < others && this.#sent - this.#arrivedThere < WINDOW; ) {
+      this.#turn = (this.#turn % others) + 1
+      const message = this.#waiting[this.#turn]?.shift()
+      idle = message === undefined ? idle + 1 : 0
+      if (message === undefined) continue
+      this.#sent += message.length
+      this.#send(message)
+    }
+  }
+
+  #send(message: Uint8Array<ArrayBuffer>): void {
+    this.#outgoing = this.#outgoing
+      .then(async () => {
+        const sealer = await this.#sealer
+        if (sealer !== null) this.#socket?.send(new Uint8Array(await sealer.seal(message)))
+      })
+      .catch((error: unknown) => this.#end(`it cannot send: ${String(error)}`))
+  }
+
+  #fromPeer(message: Uint8Array<ArrayBuffer>): void {
+    const [i = 0, kind] = message
+    const body = message.subarray(2)
+    if (kind === KIND.arrived) {
+      this.#arrivedThere = Number(fromUtf8(body))
+      return this.#pump()
+    }
+    // Reports about other ports come with `control`, and the window does not count them.
+    if (i > 0 && kind !== KIND.taken) this.#count(message.length)
+    const port = this.#parts.ports[i]
+    // A later release may have more ports.
+    if (port === undefined) return
+    if (kind === KIND.taken) return port.postMessage(Number(fromUtf8(body)))
+    if (kind === KIND.end) return port.postMessage(fromUtf8(body))
+    const frame = this.#frames[i] ?? []
+    frame.push(body)
+    if (frame.length * PART_BYTES > FRAME_BYTES_MAX) return this.#end('a frame that is too long')
+    if (kind !== KIND.last) return
+    const { buffer } = concat(frame.splice(0))
+    const untaken = (this.#untaken[i] ?? 0) + buffer.byteLength
+    this.#untaken[i] = untaken
+    if (untaken > LIMITS.linkQueueBytesMax) return this.#end('the replica does not take what comes')
+    port.postMessage(buffer, [buffer])
+  }
+
+  #count(bytes: number): void {
+    this.#arrivedHere += bytes
+    if (this.#arrivedHere - this.#reported < WINDOW / 4) return
+    this.#reported = this.#arrivedHere
+    this.#send(textMessage(0, KIND.arrived, String(this.#arrivedHere)))
+  }
+}
+
+const textMessage = (port: number, kind: number, text: string): Uint8Array<ArrayBuffer> =>
+  concat([Uint8Array.of(port, kind), utf8(text)])

@@ -1,0 +1,58 @@
+import type { ReplicaId } from '../../base/ids.ts'
+import { Lifetime } from '../../base/lifetime.ts'
+import type { WitnessWrite } from '../../replica/service/service-api.ts'
+import type { ServerLog } from './kept-log.ts'
+import { NotKept } from './sealed-log.ts'
+
+// Loaded only if a signaling server keeps logs.
+
+/** The replica's side of the vote that a signaling server keeps; see ReplicaService. */
+export interface VotingReplica {
+  runWitness(end: string | null): Promise<boolean>
+  nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null>
+  witnessHeard(asked: number, stored?: number): Promise<number>
+  endWitness(reason: string): Promise<unknown>
+}
+
+/**
+ * So many writes may be on their way to the server. If there was one at a time, each would wait for
+ * the round trip of the one before. With more, each would only be smaller.
+ */
+const ON_WAY_MAX = 4
+
+/**
+ * Votes with the log that a server keeps, as long as this page's replica needs that to lead. `end`:
+ * where the log ends. The page must hold it (see SealedLog.hold). Resolves with false if the
+ * replica has no use for the vote now. Rejects with NotKept if the server, or another page, takes
+ * it away.
+ */
+export async function voteWith(log: ServerLog, end: string, replica: VotingReplica): Promise<boolean> {
+  if (!(await replica.runWitness(end))) return false
+  let why = 'this page does not need it'
+  /** Ends with the first write that fails. */
+  const voting = new Lifetime()
+  const onWay: Promise<unknown>[] = []
+  try {
+    for (;;) {
+      const write = await voting.within(log.life.within(replica.nextWrite(0, log.room ?? undefined)))
+      if (write === null) return true
+      const { number, record } = write
+      const stored = record === null ? log.hold() : log.append(record, (asked) => replica.witnessHeard(asked))
+      const done = Promise.all([stored, onWay.at(-1)]).then(() => replica.witnessHeard(0, number))
+      done.catch((error: unknown) => voting.end(error))
+      onWay.push(done)
+      // The log is long until its new snapshot is stored.
+      if (record?.snapshot === true) await Promise.all(onWay.splice(0))
+      else if (onWay.length >= ON_WAY_MAX) await onWay.shift()
+    }
+  } catch (error) {
+    why = error instanceof NotKept ? error.reason : String(error)
+    throw error
+  } finally {
+    await replica.endWitness(why).catch(() => undefined)
+  }
+}
+
+/** The server's voter that has written to the log that ends so, if there is one. */
+export const voterOf = (end: string): ReplicaId | undefined =>
+  (JSON.parse(end) as { readonly witness?: { readonly replica: ReplicaId } } | null)?.witness?.replica

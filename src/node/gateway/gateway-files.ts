@@ -1,0 +1,52 @@
+import { join } from 'node:path'
+import { FolderStore } from '../../files/folder-store.ts'
+import type { Exclusive } from '../../files/host.ts'
+import { ReplicaFiles } from '../../files/replica-files.ts'
+import type { RunningReplica } from '../../replica/api.ts'
+import type { Recovered } from '../../storage/txn-log.ts'
+import { serverFolder } from './file-folder.ts'
+import { nodeClock } from './node-platform.ts'
+
+/**
+ * Runs one piece of work at a time under each name, in the order of the calls. This process need
+ * not lock out others: only one process can have a gateway's directory open.
+ */
+function exclusiveHere(): Exclusive {
+  const last = new Map<string, Promise<unknown>>()
+  return async (name, signal, act) => {
+    const before = last.get(name)
+    const turn = (async () => {
+      await before?.catch(() => undefined)
+      signal.throwIfAborted()
+      return act()
+    })()
+    last.set(name, turn)
+    try {
+      return await turn
+    } finally {
+      if (last.get(name) === turn) last.delete(name)
+    }
+  }
+}
+
+/**
+ * The files that a gateway keeps for the pages of its ensemble, in the folder `files` of its log's
+ * directory.
+ */
+export const gatewayFiles = (
+  data: string,
+  { replica: self }: Pick<Recovered, 'replica'>,
+  browser: string,
+  replica: RunningReplica,
+  post: ConstructorParameters<typeof ReplicaFiles>[0]['post'],
+): ReplicaFiles =>
+  new ReplicaFiles(
+    { self, browser, replica, post },
+    {
+      store: async () => new FolderStore(serverFolder(join(data, 'files'))),
+      exclusive: exclusiveHere(),
+      lasting: true,
+      clock: nodeClock,
+      random: (into) => crypto.getRandomValues(into),
+    },
+  )

@@ -1,0 +1,28 @@
+import { ElapsedTime } from '../../base/elapsed-time.ts'
+import type { Clock } from '../../client/clock.ts'
+import type { Platform } from '../../replica/api.ts'
+
+/** Clock, randomness and scheduling in a Node process. */
+export const nodePlatform: Platform = {
+  now: () => performance.now(),
+  wall: () => Date.now(),
+  entropy: (length) => crypto.getRandomValues(new Uint8Array(length)),
+  every: (ms, tick) => {
+    const timer = setInterval(tick, ms)
+    return () => clearInterval(timer)
+  },
+  // `setImmediate` runs after all sockets that are readable now, so that everything they hold is
+  // handled in one turn.
+  soon: (turn) => void setImmediate(turn),
+}
+
+const elapsed = new ElapsedTime(nodePlatform)
+
+/** A monotonic clock that also counts the time in which the machine sleeps. */
+export const nodeClock: Clock = {
+  now: () => elapsed.now(),
+  after: (ms, then) => {
+    const timer = setTimeout(then, ms)
+    return () => clearTimeout(timer)
+  },
+}

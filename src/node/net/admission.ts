@@ -1,0 +1,102 @@
+import { createHash, timingSafeEqual } from 'node:crypto'
+import type { IncomingMessage } from 'node:http'
+import type { Duplex } from 'node:stream'
+import type { WebSocket } from 'ws'
+import { refuse } from '../../client/arguments.ts'
+
+export type Refusal =
+  | '400 Bad Request'
+  | '401 Unauthorized'
+  | '403 Forbidden'
+  | '404 Not Found'
+  | '429 Too Many Requests'
+
+/**
+ * Answers an upgrade request with an HTTP error. The socket is destroyed as soon as the answer has
+ * left: the other side might never end it.
+ */
+export function refuseUpgrade(socket: Duplex, refusal: Refusal): void {
+  socket.end(`HTTP/1.1 ${refusal}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`, () => socket.destroy())
+}
+
+/**
+ * Closes a WebSocket with a code and a reason, which a page can read. One that does not answer is
+ * cut off after a second.
+ */
+export function dismiss(socket: WebSocket, code: number, reason: string): void {
+  socket.on('error', () => socket.terminate())
+  socket.close(code, reason)
+  const cut = setTimeout(() => socket.terminate(), 1000)
+  socket.on('close', () => clearTimeout(cut))
+}
+
+/**
+ * The most connections from one address. A school, an office or a proxy has one address for all
+ * of its visitors.
+ */
+export const CONNECTIONS_PER_ADDRESS = 1000
+
+/** What a server says, once, when an address has too many connections. */
+export const crowdedNotice = (address: string, most: number): string =>
+  `Connections are refused: ${most} are open from ${address}, the most for one address ` +
+  '(connectionsPerAddress, --connections-per-address). If that is a proxy before this server, name the header in ' +
+  "which it writes the visitor's address (addressOf, --address-header)."
+
+/** Counts the open connections from each address. */
+export class OpenByAddress {
+  readonly #open = new Map<string, number>()
+
+  count(address: string): number {
+    return this.#open.get(address) ?? 0
+  }
+
+  /** Counts a connection until its socket closes. */
+  add(address: string, socket: Duplex): void {
+    this.#open.set(address, this.count(address) + 1)
+    socket.once('close', () => {
+      const left = this.count(address) - 1
+      if (left > 0) this.#open.set(address, left)
+      else this.#open.delete(address)
+    })
+  }
+}
+
+const TOKEN_PROTOCOL = 'token.'
+
+/**
+ * Makes the check that decides, by origin and token, whether a request may connect. It returns null
+ * if so. Throws BadArguments.
+ */
+export function admission(terms: {
+  readonly origins?: readonly string[]
+  readonly token?: string
+}): (request: IncomingMessage) => Refusal | null {
+  if (terms.origins !== undefined && !isTexts(terms.origins))
+    throw refuse('origins', 'must be a list of origins, as https://example.org')
+  if (terms.token !== undefined && typeof terms.token !== 'string') throw refuse('token', 'must be a string')
+  const origins = terms.origins === undefined ? null : new Set(terms.origins.map((one) => one.replace(/\/$/, '')))
+  const wanted = terms.token === undefined ? null : digest(terms.token)
+  return ({ headers, url }) => {
+    // A browser always sends the origin, and scripts cannot change it. Other programs can send any
+    // origin, so leaving it out gains them nothing.
+    if (origins !== null && headers.origin !== undefined && !origins.has(headers.origin)) return '403 Forbidden'
+    if (wanted === null) return null
+    const given = tokens(url ?? '/', headers['sec-websocket-protocol'])
+    if (given === null) return '400 Bad Request'
+    return given.some((token) => timingSafeEqual(digest(token), wanted)) ? null : '401 Unauthorized'
+  }
+}
+
+const isTexts = (given: unknown): boolean => Array.isArray(given) && given.every((one) => typeof one === 'string')
+
+function tokens(url: string, protocols: string | undefined): string[] | null {
+  if (!URL.canParse(url, 'http://proxy')) return null
+  const inUrl = new URL(url, 'http://proxy').searchParams.getAll('token')
+  const offered = (protocols ?? '').split(',').map((one) => one.trim())
+  const asProtocols = offered
+    .filter((one) => one.startsWith(TOKEN_PROTOCOL))
+    .map((one) => one.slice(TOKEN_PROTOCOL.length))
+  return [...inUrl, ...asProtocols]
+}
+
+const digest = (token: string): Buffer => createHash('sha256').update(token).digest()

@@ -1,0 +1,193 @@
+import { createInterface, type Interface } from 'node:readline'
+import type { Readable, Writable } from 'node:stream'
+import { KeeperError } from '../../base/errors.ts'
+import { Client } from '../../client/client.ts'
+import { type Address, dialFailure, formatAddress } from '../net/address.ts'
+import { nodeClock } from '../gateway/node-platform.ts'
+import { COMMANDS, printHelp, runWords, type ShellContext } from './shell-commands.ts'
+import { wordsOf } from './shell-words.ts'
+import { connectTcp, type TcpPipe } from '../net/tcp-pipe.ts'
+
+export interface ShellOptions {
+  readonly server: Address
+  /** The session timeout, milliseconds; default 30 000. */
+  readonly timeout?: number
+  /** The command to run before the shell ends. If empty, the shell reads commands from `input`. */
+  readonly command: readonly string[]
+  readonly input: Readable & { readonly isTTY?: boolean }
+  readonly output: Writable
+  /**
+   * Gets the warnings of commands, and the reason when an attempt to connect fails before there is
+   * a session, but that only once. The shell goes on trying.
+   */
+  readonly notice?: (message: string) => void
+}
+
+/** The commands that the shell itself carries out. */
+const OWN = ['help', 'close', 'quit', 'history']
+/** How long the server may take to accept the connection, in milliseconds. */
+const DIAL_MS = 5000
+/** How long the first session may take, in milliseconds. */
+const FIRST_SESSION_MS = 15_000
+
+/**
+ * Resolves with the exit code: 1 if a line of the input failed, unless the input is a terminal.
+ * Rejects if there is no session within FIRST_SESSION_MS, or if `command` fails.
+ */
+export async function runShell(options: ShellOptions): Promise<number> {
+  const { server, output } = options
+  const print = (line: string): void => void output.write(`${line}\n`)
+  if (options.command[0] === 'help') {
+    printHelp(print)
+    return 0
+  }
+  const why = `no session at ${formatAddress(server)}`
+  let failure = ''
+  let { notice } = options
+  const dial = async (): Promise<TcpPipe> => {
+    try {
+      const pipe = await connectTcp(server.host, server.port, { timeout: DIAL_MS })
+      failure = ''
+      return pipe
+    } catch (error) {
+      failure = `: ${dialFailure(error)}`
+      notice?.(`${why} yet${failure}`)
+      notice = undefined
+      throw error
+    }
+  }
+  const client = Client.connect(dial, {
+    clock: nodeClock,
+    random: Math.random,
+    sessionTimeout: options.timeout ?? 30_000,
+  })
+  try {
+    await client.connected({ signal: AbortSignal.timeout(FIRST_SESSION_MS) })
+    notice = undefined
+  } catch (cause) {
+    await client.close()
+    throw new KeeperError('ConnectionLoss', `${why}${failure}`, { cause })
+  }
+  try {
+    if (options.command.length > 0) {
+      await runWords({ client, print, interactive: false, notice: options.notice }, options.command)
+      return 0
+    }
+    return await new Shell(client, options).run()
+  } finally {
+    await client.close()
+  }
+}
+
+/**
+ * Reads command lines and prints the answers. Events of watches are printed in between, and leave
+ * the line that the user is typing as it is.
+ */
+class Shell {
+  readonly #options: ShellOptions
+  readonly #lines: Interface
+  readonly #context: ShellContext
+  readonly #inTerminal: boolean
+  #failed = false
+  /** No more lines are read: the input or the session has ended, or the user has quit. */
+  #over = false
+  #history: string[] = []
+
+  constructor(client: Client, options: ShellOptions) {
+    this.#options = options
+    this.#inTerminal = options.input.isTTY === true
+    this.#lines = createInterface({
+      input: options.input,
+      output: options.output,
+      terminal: this.#inTerminal,
+      prompt: this.#inTerminal ? `${formatAddress(options.server)}> ` : '',
+      historySize: 1000,
+      removeHistoryDuplicates: true,
+      completer: (line: string, done: (error: null, found: [string[], string]) => void) => {
+        this.#complete(line).then(
+          (found) => done(null, found),
+          () => done(null, [[], line]),
+        )
+      },
+    })
+    this.#lines.once('close', () => {
+      this.#over = true
+    })
+    this.#context = { client, print: (line) => this.#print(line), interactive: true, notice: options.notice }
+    client.onState(({ state, reason }) => {
+      if (state === 'suspended' || state === 'lost') this.#print(`WATCHER the session is ${state}: ${reason}`)
+      if (state === 'connected') this.#print('WATCHER connected')
+      if (state === 'lost') this.#lines.close()
+    })
+  }
+
+  /** Runs until the end of the input, `quit`, or the end of the session. */
+  async run(): Promise<number> {
+    this.#prompt()
+    for await (const line of this.#lines) {
+      const words = this.#wordsOf(line)
+      if (words.length > 0) this.#history.push(line)
+      if (words[0] === 'quit' || words[0] === 'close') break
+      if (words.length > 0) await this.#do(words)
+      this.#prompt()
+    }
+    this.#lines.close()
+    return this.#failed && !this.#inTerminal ? 1 : 0
+  }
+
+  async #do(words: readonly string[]): Promise<void> {
+    try {
+      if (words[0] === 'help') {
+        printHelp((line) => this.#print(line))
+        this.#print('  history\n  close, quit')
+      } else if (words[0] === 'history') this.#history.forEach((line, i) => void this.#print(`${i} - ${line}`))
+      else await runWords(this.#context, words)
+    } catch (error) {
+      this.#fail(error)
+    }
+  }
+
+  #wordsOf(line: string): string[] {
+    try {
+      return wordsOf(line)
+    } catch (error) {
+      this.#fail(error)
+      return []
+    }
+  }
+
+  #fail(error: unknown): void {
+    if (!(error instanceof KeeperError)) throw error
+    this.#failed = true
+    this.#print(error.message)
+  }
+
+  #print(line: string): void {
+    const { output } = this.#options
+    if (!this.#inTerminal) {
+      output.write(`${line}\n`)
+      return
+    }
+    output.write(`\r\u001b[K${line}\n`)
+    this.#prompt(true)
+  }
+
+  /**
+   * Prompts for a line, unless the input has ended: then `prompt` would resume the input, which
+   * would keep the process alive, and Node would throw from 24.2 on.
+   */
+  #prompt(preserveCursor = false): void {
+    if (!this.#over) this.#lines.prompt(preserveCursor)
+  }
+
+  /** Completes the first word to a command, and a later one with a slash to a znode's path. */
+  async #complete(line: string): Promise<[string[], string]> {
+    const last = /\S*$/.exec(line)?.[0] ?? ''
+    if (last === line) return [[...Object.keys(COMMANDS), ...OWN].filter((name) => name.startsWith(last)), last]
+    if (!last.startsWith('/')) return [[], last]
+    const cut = last.lastIndexOf('/')
+    const { children } = await this.#context.client.getChildren(last.slice(0, cut) || '/')
+    const paths = children.map((name) => `${last.slice(0, cut)}/${name}`)
+    return [paths.filter((path) => path.startsWith(last)), last]
+  }
+}

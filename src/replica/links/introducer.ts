@@ -1,0 +1,114 @@
+import type { ReplicaId } from '../../base/ids.ts'
+import type { Introduction } from '../../transport/introduction.ts'
+import type { IntroducingLink } from '../../transport/peer-link.ts'
+
+/**
+ * How many members are asked to pass on a text for all members, or for one to which no route is
+ * known.
+ */
+const MEMBERS_ASKED_MAX = 2
+/** How many routes are remembered. */
+const ROUTES_MAX = 256
+/**
+ * How many texts this replica passes on for one member: BURST at once, and PER_SECOND more each
+ * second.
+ */
+const BURST = 400
+const PER_SECOND = 40
+
+interface LinkedMember {
+  readonly link: IntroducingLink
+  /** How many texts could be passed on for this member at `filledAt`. */
+  left: number
+  filledAt: number
+}
+
+/**
+ * Carries signals, as texts that it does not read, between pages that have no connection yet, so
+ * that they can make one. A text goes to at most MEMBERS_ASKED_MAX linked members, and one hop
+ * further. So a running ensemble needs no signaling server: a page with one link soon has the
+ * others.
+ */
+export class Introducer {
+  readonly #self: ReplicaId
+  readonly #now: () => number
+  readonly #deliver: (text: string) => void
+  readonly #members = new Map<ReplicaId, LinkedMember>()
+  /**
+   * Voters are asked first: they are linked to each other, but an observer may have a link to this
+   * replica only.
+   */
+  #voters: ReadonlySet<ReplicaId> = new Set()
+  /** For each member: the linked one, perhaps itself, over whose link its last text came. */
+  readonly #routes = new Map<ReplicaId, ReplicaId>()
+
+  /** `deliver`: gets the texts for this replica's page. */
+  constructor(self: ReplicaId, now: () => number, deliver: (text: string) => void) {
+    this.#self = self
+    this.#now = now
+    this.#deliver = deliver
+  }
+
+  /**
+   * To be called after `Replica.linkOpened`, because it wraps the `onclose` that the replica has
+   * set.
+   */
+  linkOpened(link: IntroducingLink): void {
+    const member = { link, left: BURST, filledAt: this.#now() }
+    // `say` reads this map from its end, so that the newest link comes first among equals: it may
+    // be the only one that is alive.
+    this.#members.delete(link.peer)
+    this.#members.set(link.peer, member)
+    link.onintroduction = (introduction) => this.#introduced(member, introduction)
+    const closed = link.onclose
+    link.onclose = (reason, bad) => {
+      if (this.#members.get(link.peer) === member) this.#members.delete(link.peer)
+      closed?.(reason, bad)
+    }
+  }
+
+  /** The voters of the newest configuration. */
+  set voters(voters: readonly ReplicaId[]) {
+    this.#voters = new Set(voters)
+  }
+
+  /**
+   * Sends a text of this replica's page to one member, or to all (null). Does nothing if there are
+   * no links.
+   */
+  say(to: ReplicaId | null, text: string): void {
+    const introduction = { from: this.#self, to, forward: true, text }
+    const route = to === null ? undefined : this.#members.get(this.#routes.get(to) ?? to)
+    if (route !== undefined) return route.link.introduce(introduction)
+    const latest = [...this.#members.values()].reverse()
+    const votes = ({ link }: LinkedMember): number => Number(this.#voters.has(link.peer))
+    for (const { link } of latest.sort((a, b) => votes(b) - votes(a)).slice(0, MEMBERS_ASKED_MAX))
+      link.introduce(introduction)
+  }
+
+  #introduced(by: LinkedMember, { from, to, forward, text }: Introduction): void {
+    if (from === this.#self) return
+    this.#remember(from, by.link.peer)
+    if (to === null || to === this.#self) this.#deliver(text)
+    if (!forward || to === this.#self || !this.#allows(by)) return
+    const forwarded = { from, to, forward: false, text }
+    if (to !== null) return this.#members.get(to)?.link.introduce(forwarded)
+    for (const [peer, { link }] of this.#members) if (peer !== from && link !== by.link) link.introduce(forwarded)
+  }
+
+  #remember(member: ReplicaId, over: ReplicaId): void {
+    this.#routes.delete(member)
+    this.#routes.set(member, over)
+    const oldest = this.#routes.keys().next()
+    if (this.#routes.size > ROUTES_MAX && !oldest.done) this.#routes.delete(oldest.value)
+  }
+
+  #allows(by: LinkedMember): boolean {
+    const now = this.#now()
+    by.left = Math.min(BURST, by.left + ((now - by.filledAt) / 1000) * PER_SECOND)
+    by.filledAt = now
+    if (by.left < 1) return false
+    by.left -= 1
+    return true
+  }
+}

@@ -1,0 +1,217 @@
+import { KeeperError } from '../../base/errors.ts'
+import type { LinkId, ReplicaId } from '../../base/ids.ts'
+import { type LinkBinding, type LinkEnds, mapFurther } from '../../base/link.ts'
+import type { ByteChannel } from '../../transport/byte-channel.ts'
+import { PROOF_BYTES } from '../../transport/link-proof.ts'
+import { openPeerLink, type PeerLinkOptions } from '../../transport/open-peer-link.ts'
+import type { Hello, IntroducingLink } from '../../transport/peer-link.ts'
+import { type Port, portByteChannel } from '../../transport/port-byte-channel.ts'
+import { rtcByteChannel } from '../../transport/rtc-byte-channel.ts'
+import type { Platform } from '../api.ts'
+import type { WorkerEvent } from '../service/service-api.ts'
+import { StaleLinkCloser } from './stale-link-closer.ts'
+
+/**
+ * The time from the arrival of the channels to the end of the handshake, in milliseconds. WebRTC
+ * connects in this time, too. A hidden page does that at one step a second, and must not fail for
+ * it. The page gives up an attempt a little later.
+ */
+const HANDSHAKE_MS = 18_000
+
+/** Refusals that will not soon change. The page makes the longest pause before it tries again. */
+const REFUSALS: ReadonlySet<string> = new Set(['UpdateNeeded', 'EnsembleMismatch', 'BadArguments', 'WrongSecret'])
+
+/** What this side needs to prove on each link that it knows the secret. */
+export interface LinkSecrets {
+  readonly key: Uint8Array
+  /** Returns `length` random bytes. */
+  readonly entropy: (length: number) => Uint8Array
+}
+
+/** This side's ends of one connection. */
+export type LinkChannels = LinkEnds<RTCDataChannel | MessagePort>
+
+/**
+ * Makes links of the channels that the page hands over, whichever side has dialled: does the
+ * handshake, and tells the page the result.
+ */
+export class LinkAcceptor {
+  readonly #hello: Hello
+  readonly #opened: (link: IntroducingLink) => void
+  readonly #post: (event: WorkerEvent) => void
+  /**
+   * The highest incarnation of each replica. A lower one is refused, because another worker has
+   * claimed that replica since.
+   */
+  readonly #incarnations = new Map<ReplicaId, number>()
+  readonly #secret: LinkSecrets | null
+  /** Links whose proofs wait for `bind`. */
+  readonly #unbound = new Map<ReplicaId, { readonly attempt: number; readonly bind: (binding: LinkBinding) => void }>()
+  #lastLinkId = 0
+  /** The control channel of the last attempt with each replica. */
+  readonly #controls = new Map<ReplicaId, { readonly attempt: number; readonly channel: ByteChannel }>()
+  readonly #staleLinks: StaleLinkCloser
+  /** How often handshakes have failed, by the error's code or what was wrong. */
+  readonly #marks = new Map<string, number>()
+
+  constructor(
+    hello: Hello,
+    time: Pick<Platform, 'now' | 'wall' | 'every'>,
+    opened: (link: IntroducingLink) => void,
+    post: (event: WorkerEvent) => void,
+    secret: LinkSecrets | null = null,
+  ) {
+    this.#staleLinks = new StaleLinkCloser(time)
+    this.#secret = secret
+    this.#hello = hello
+    this.#opened = opened
+    this.#post = post
+  }
+
+  /**
+   * Sets the handlers of the channels before it returns. Frames that arrive while there are none
+   * are lost.
+   */
+  add(peer: ReplicaId, attempt: number, { control, bulk, ...further }: LinkChannels): void {
+    let isHandshaking = true
+    let endReason: string | null = null
+    const closed = (reason: string, refused = false) =>
+      this.#post({ kind: 'linkClosed', peer, attempt, refused, reason })
+    const channel = byteChannelOf(control)
+    this.#controls.set(peer, { attempt, channel })
+    const liveness = this.#staleLinks.add((reason) => channel.close(reason))
+    const observed = observedChannel(channel, liveness.received, (reason) => {
+      liveness.closed()
+      if (this.#controls.get(peer)?.channel === channel) this.#controls.delete(peer)
+      endReason = reason
+      if (!isHandshaking) closed(reason)
+    })
+    this.#lastLinkId += 1
+    openPeerLink(observed, this.#hello, {
+      linkId: this.#lastLinkId as LinkId,
+      bulk: byteChannelOf(bulk),
+      further: mapFurther((name) => {
+        const end = further[name]
+        return end && this.#hello[name] === true ? byteChannelOf(end) : void end?.close()
+      }),
+      ...this.#proved(peer, attempt),
+      knownIncarnation: (replica) => this.#incarnations.get(replica),
+      signal: AbortSignal.timeout(HANDSHAKE_MS),
+    }).then(
+      (peerLink) => {
+        isHandshaking = false
+        if (endReason !== null) return closed(endReason)
+        if (peerLink.peer !== peer) return this.#refuseImpostor(peer, peerLink)
+        this.#incarnations.set(peer, peerLink.about.incarnation)
+        this.#post({ kind: 'linkOpened', peer, attempt })
+        this.#opened(peerLink)
+      },
+      (error: unknown) => {
+        const reason = error instanceof Error ? error.message : String(error)
+        const refused = error instanceof KeeperError && REFUSALS.has(error.code)
+        closed(reason, refused)
+        if (error instanceof KeeperError) this.#mark(`greeting-refused-${error.code}`)
+        if (!refused) return
+        const keepsCode = error.code === 'EnsembleMismatch' || error.code === 'WrongSecret'
+        this.#post({ kind: 'notice', code: keepsCode ? error.code : 'Incompatible', message: reason, peer })
+      },
+    )
+  }
+
+  /**
+   * Closes a link between tabs of one browser. Others end when the page closes their connection.
+   */
+  drop(peer: ReplicaId, attempt: number): void {
+    const control = this.#controls.get(peer)
+    if (control?.attempt === attempt) control.channel.close('the page closed it')
+  }
+
+  /** The incarnation in the last link to that replica; undefined if there was none. */
+  incarnationOf(peer: ReplicaId): number | undefined {
+    return this.#incarnations.get(peer)
+  }
+
+  /** For `inspect()`. */
+  get marks(): Readonly<Record<string, number>> {
+    return Object.fromEntries(this.#marks)
+  }
+
+  #mark(name: string): void {
+    this.#marks.set(name, (this.#marks.get(name) ?? 0) + 1)
+  }
+
+  /** The page connected to one replica, and another one answered. */
+  #refuseImpostor(peer: ReplicaId, link: IntroducingLink): void {
+    const reason = `it greeted as replica ${link.peer}`
+    this.#mark('greeted-as-another')
+    link.close(reason)
+    this.#post({ kind: 'notice', code: 'BadPeer', message: `the link to ${peer} was closed: ${reason}`, peer })
+  }
+
+  /**
+   * The page now knows what identifies the connection of this attempt. The proofs of the secret are
+   * made with it, and have waited for it since `add`. Without a secret, nothing waits.
+   */
+  bind(peer: ReplicaId, attempt: number, binding: LinkBinding): void {
+    const unbound = this.#unbound.get(peer)
+    if (unbound?.attempt !== attempt) return
+    this.#unbound.delete(peer)
+    unbound.bind(binding)
+  }
+
+  #proved(peer: ReplicaId, attempt: number): Pick<PeerLinkOptions, 'secret'> {
+    if (this.#secret === null) return {}
+    const { key, entropy } = this.#secret
+    const binding = new Promise<LinkBinding>((bind) => void this.#unbound.set(peer, { attempt, bind }))
+    return { secret: { key, nonce: entropy(PROOF_BYTES), binding } }
+  }
+}
+
+const byteChannelOf = (end: RTCDataChannel | MessagePort): ByteChannel =>
+  isChannel(end) ? rtcByteChannel(end) : portByteChannel(end as unknown as Port)
+
+// Tells them apart by a property, because not every worker has the class RTCDataChannel.
+const isChannel = (end: RTCDataChannel | MessagePort): end is RTCDataChannel => 'readyState' in end
+
+/**
+ * Wraps a link so that `received` is called for each frame that arrives, and `closed` at the end.
+ */
+function observedChannel(channel: ByteChannel, received: () => void, closed: (reason: string) => void): ByteChannel {
+  let onclose: ((reason: string) => void) | null = null
+  channel.onclose = (reason) => {
+    onclose?.(reason)
+    closed(reason)
+  }
+  return {
+    frameBytesMax: channel.frameBytesMax,
+    ...(channel.beginFlowControl === undefined ? {} : { beginFlowControl: () => channel.beginFlowControl?.() }),
+    get bufferedBytes() {
+      return channel.bufferedBytes
+    },
+    send: (frame) => channel.send(frame),
+    close: (reason) => channel.close(reason),
+    get onframe() {
+      return channel.onframe
+    },
+    set onframe(listener) {
+      channel.onframe =
+        listener &&
+        ((frame) => {
+          received()
+          listener(frame)
+        })
+    },
+    get onclose() {
+      return onclose
+    },
+    set onclose(listener) {
+      onclose = listener
+    },
+    get ondrain() {
+      return channel.ondrain
+    },
+    set ondrain(listener) {
+      channel.ondrain = listener
+    },
+  }
+}

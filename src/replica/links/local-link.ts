@@ -1,0 +1,84 @@
+import type { LinkId, ReplicaId } from '../../base/ids.ts'
+import type { PeerLink } from '../../transport/peer-link.ts'
+import type { PeerAbout } from '../../zab/facts.ts'
+import type { Message } from '../../zab/messages.ts'
+
+/** What one end of a local link says of itself, and when its messages may leave. */
+export interface LocalEnd {
+  readonly id: ReplicaId
+  readonly about: PeerAbout
+  /** Null: this message may leave at once. A rejected promise drops it. */
+  readonly mayLeave?: (message: Message) => Promise<void> | null
+}
+
+/**
+ * A link between two replicas of one worker: the end of `a`, and that of `b`. Messages pass as they
+ * are, without being encoded. What an end has sent before it closes arrives before the end.
+ */
+export function localLink(a: LocalEnd, b: LocalEnd, ids: readonly [LinkId, LinkId]): readonly [PeerLink, PeerLink] {
+  const ofA = new End(b, a, ids[0])
+  const ofB = new End(a, b, ids[1])
+  ofA.other = ofB
+  ofB.other = ofA
+  return [ofA, ofB]
+}
+
+class End implements PeerLink {
+  readonly id: LinkId
+  readonly peer: ReplicaId
+  readonly about: PeerAbout
+  readonly bufferedBytes = 0
+  readonly #mayLeave: LocalEnd['mayLeave']
+  other: End | null = null
+  sent = 0
+  received = 0
+  onmessages: ((messages: readonly Message[]) => void) | null = null
+  onclose: ((reason: string, bad: boolean) => void) | null = null
+
+  constructor(peer: LocalEnd, self: LocalEnd, id: LinkId) {
+    this.id = id
+    this.peer = peer.id
+    this.about = peer.about
+    this.#mayLeave = self.mayLeave
+  }
+
+  send(messages: readonly Message[]): void {
+    const now: Message[] = []
+    for (const message of messages) {
+      const wait = this.#mayLeave?.(message) ?? null
+      if (wait === null) now.push(message)
+      else
+        wait.then(
+          () => this.#pass([message]),
+          () => undefined,
+        )
+    }
+    if (now.length > 0) this.#pass(now)
+  }
+
+  sendStream(messages: Iterable<Message>): void {
+    this.#pass([...messages])
+  }
+
+  close(reason: string): void {
+    const { other } = this
+    this.end(reason)
+    queueMicrotask(() => other?.end(reason))
+  }
+
+  #pass(messages: readonly Message[]): void {
+    this.sent += messages.length
+    const { other } = this
+    queueMicrotask(() => {
+      if (other === null || other.other === null) return
+      other.received += messages.length
+      other.onmessages?.(messages)
+    })
+  }
+
+  end(reason: string): void {
+    if (this.other === null) return
+    this.other = null
+    this.onclose?.(reason, false)
+  }
+}

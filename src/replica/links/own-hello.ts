@@ -1,0 +1,20 @@
+import { BUILD } from '../../base/build.ts'
+import type { Recovered } from '../../storage/txn-log.ts'
+import { PEER_VERSION, PEER_VERSION_MAX } from '../../transport/codec.ts'
+import type { Hello } from '../../transport/peer-link.ts'
+import { HIGHEST_FORMAT } from '../../zab/membership.ts'
+
+/** What a replica of this build says of itself in the handshake of a link. */
+export const ownHello = (
+  { ensemble, replica, incarnation }: Pick<Recovered, 'ensemble' | 'replica' | 'incarnation'>,
+  browser: string,
+): Hello => ({
+  ensemble,
+  replica,
+  incarnation,
+  versionMin: PEER_VERSION,
+  versionMax: PEER_VERSION_MAX,
+  format: HIGHEST_FORMAT,
+  browser,
+  build: BUILD,
+})

@@ -1,0 +1,94 @@
+import { ElapsedTime } from '../../base/elapsed-time.ts'
+import type { Platform } from '../api.ts'
+
+/**
+ * If no tick came for this number of milliseconds, the worker slept, and its links are in doubt.
+ * Browsers give up a connection whose other side is silent for 15 s.
+ */
+const ASLEEP_MS = 5000
+/**
+ * Frames that arrived during the sleep are read within this number of milliseconds after it. They
+ * do not show that a link is alive now.
+ */
+const BACKLOG_MS = 500
+/**
+ * A link on which nothing arrives for this number of milliseconds counts as dead: a leader and its
+ * learners exchange four heartbeats a second.
+ */
+const SILENCE_MS = 750
+/** Time between two ticks, in milliseconds. */
+const TICK_MS = 250
+
+interface Link {
+  received: boolean
+  readonly close: (reason: string) => void
+}
+
+/**
+ * Closes the links that did not survive a sleep of this worker. The other side has given them up,
+ * but this side would take them for open for another 15 s, and its page would show old data for as
+ * long. Once closed, they are dialled again at once.
+ *
+ * A worker that was only busy looks the same at first, but heartbeats still arrive on the links to
+ * its leader or its learners, so these stay. Links without heartbeats, as between two followers,
+ * are closed even if they are alive; they are dialled again, too.
+ */
+export class StaleLinkCloser {
+  readonly #every: Platform['every']
+  readonly #time: ElapsedTime
+  readonly #links = new Set<Link>()
+  #stop: (() => void) | null = null
+  #tickedAt = 0
+  #wokeAt = 0
+  /** The links that were open when the worker woke, until it is clear which of them are alive. */
+  #doubted: readonly Link[] = []
+  /** The frames from the sleep are read: from now on each frame shows that its link is alive. */
+  #isListening = false
+
+  constructor(platform: Pick<Platform, 'now' | 'wall' | 'every'>) {
+    this.#every = platform.every
+    this.#time = new ElapsedTime(platform)
+  }
+
+  /**
+   * The caller calls `received` for each frame that arrives, and `closed` when the link has ended.
+   */
+  add(close: (reason: string) => void): { readonly received: () => void; readonly closed: () => void } {
+    const link: Link = { received: true, close }
+    this.#links.add(link)
+    if (this.#stop === null) {
+      this.#tickedAt = this.#time.now()
+      this.#stop = this.#every(TICK_MS, () => this.#tick())
+    }
+    return {
+      received: () => {
+        link.received = true
+      },
+      closed: () => {
+        this.#links.delete(link)
+        if (this.#links.size > 0) return
+        this.#stop?.()
+        this.#stop = null
+      },
+    }
+  }
+
+  #tick(): void {
+    const now = this.#time.now()
+    if (now - this.#tickedAt >= ASLEEP_MS) {
+      this.#wokeAt = now
+      this.#doubted = [...this.#links]
+      this.#isListening = false
+    }
+    this.#tickedAt = now
+    if (this.#doubted.length === 0) return
+    if (!this.#isListening && now - this.#wokeAt >= BACKLOG_MS) {
+      this.#isListening = true
+      for (const link of this.#doubted) link.received = false
+    } else if (now - this.#wokeAt >= BACKLOG_MS + SILENCE_MS) {
+      const silent = this.#doubted.filter((link) => !link.received && this.#links.has(link))
+      this.#doubted = []
+      for (const link of silent) link.close('silent since this replica woke')
+    }
+  }
+}

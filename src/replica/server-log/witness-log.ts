@@ -1,0 +1,302 @@
+import { owned } from '../../base/bytes.ts'
+import { KeeperError } from '../../base/errors.ts'
+import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
+import type { Zxid } from '../../base/zxid.ts'
+import type { Recovered, TxnLog } from '../../storage/txn-log.ts'
+import type { PeerProgress } from '../../zab/durable-progress.ts'
+import type { Entry } from '../../zab/entry.ts'
+import { encodeEntries } from '../../zab/entry-codec.ts'
+import type { DurableChange } from '../../zab/facts.ts'
+import { NOTHING } from '../../zab/known-progress.ts'
+import { isSame, type Lineage, readLineage, storedLineage } from '../../zab/lineage.ts'
+import { type KeptEnd, type KeptRecord, type KeptSnapshot, keptConfig, snapshotRecord } from './kept-records.ts'
+import type { WitnessWrite } from '../service/service-api.ts'
+
+/** The state in which a witness begins. */
+export interface WitnessStart {
+  readonly ensemble: EnsembleId
+  readonly replica: ReplicaId
+  readonly incarnation: number
+  readonly accepted: number
+  readonly epoch: number
+  readonly lineage: Lineage
+  readonly last: Zxid
+  /** The configuration record in force at `last`. */
+  readonly config: Entry | null
+  readonly demoted: boolean
+}
+
+interface Waiting {
+  readonly done: () => void
+  readonly failed: (why: KeeperError) => void
+}
+
+/** What waits for the server, or is on its way there. Its writes end together. */
+interface Batch {
+  number: number
+  /** All questions up to this one were asked before the batch left. */
+  asked: number
+  /** Has it anything to store? If not, it only confirms. */
+  changes: boolean
+  snapshot: KeptSnapshot | null
+  /** Where the record before ends. */
+  readonly from: Zxid
+  /** The entries follow this zxid. Null: they follow the record before. */
+  after: Zxid | null
+  entries: Entry[]
+  readonly waiting: Waiting[]
+}
+
+const emptyBatch = (from: Zxid): Batch => ({
+  number: 0,
+  asked: 0,
+  changes: false,
+  snapshot: null,
+  from,
+  after: null,
+  entries: [],
+  waiting: [],
+})
+
+const memoryOf = (lineage: Lineage): readonly PeerProgress[] =>
+  [...storedLineage(lineage)].map(([id, led]) => ({ id, ...NOTHING, led }))
+
+/**
+ * The log of a witness lies at a signaling server, and the page writes it there: `next` gives it
+ * one record after the other. All that was written while the last one was on its way becomes one
+ * record, so a crash keeps a prefix of the writes. The end of each record says all that the witness
+ * must not forget. Its lineage is not in there, because the page knows it.
+ */
+export class WitnessLog implements TxnLog {
+  readonly #start: WitnessStart
+  /** These are as the witness has issued them, and not yet at the server. */
+  #accepted: number
+  #epoch: number
+  #memory: readonly PeerProgress[]
+  /** The lineage of the log at the server, with what is on its way there. */
+  #known: Lineage
+  #last: Zxid
+  #demoted: boolean
+  #committed: Zxid
+  /** The configuration records of the log since it was opened, and the one before them. */
+  #configs: Entry[]
+  #batch: Batch
+  /** What is on its way to the server. */
+  readonly #sent: Batch[] = []
+  #number = 0
+  /** Questions whether this page still is the last writer: see `confirm`. */
+  #questions: (Waiting & { readonly number: number })[] = []
+  #asked = 0
+  #wake: () => void = () => undefined
+  /** Why nothing is written any more. */
+  #failure: KeeperError | null = null
+  onlost: ((why: KeeperError) => void) | null = null
+
+  constructor(start: WitnessStart) {
+    this.#start = start
+    this.#accepted = start.accepted
+    this.#epoch = start.epoch
+    this.#memory = memoryOf(start.lineage)
+    this.#known = start.lineage
+    this.#last = start.last
+    this.#committed = start.last
+    this.#demoted = start.demoted
+    this.#configs = start.config === null ? [] : [start.config]
+    this.#batch = emptyBatch(start.last)
+  }
+
+  /** What the witness finds when it starts. */
+  recover(): Recovered {
+    const { ensemble, replica, incarnation, accepted, epoch, last, config, demoted } = this.#start
+    return {
+      ensemble,
+      replica,
+      incarnation,
+      acceptedEpoch: accepted,
+      currentEpoch: epoch,
+      base: last,
+      baseConfig: config,
+      snapshot: [],
+      entries: [],
+      memory: this.#memory,
+      demoted,
+      committed: last,
+    }
+  }
+
+  /** The last entry that was written, or is about to be. */
+  get last(): Zxid {
+    return this.#last
+  }
+
+  write(changes: readonly DurableChange[], { committed }: { readonly committed: Zxid }): Promise<void> {
+    if (this.#failure !== null) return Promise.reject(this.#failure)
+    this.#committed = committed
+    // What is committed is written with the next change.
+    if (changes.length === 0) return Promise.resolve()
+    for (const change of changes) this.#change(change)
+    return this.#stored()
+  }
+
+  /**
+   * Resolves when the server has confirmed, after this call, that no other page has written to the
+   * log.
+   */
+  confirm(): Promise<void> {
+    if (this.#failure !== null) return Promise.reject(this.#failure)
+    return new Promise((done, failed) => {
+      this.#questions.push({ number: ++this.#asked, done, failed })
+      this.#wake()
+    })
+  }
+
+  /** See ReplicaService.witnessHeard. */
+  heard(asked: number, stored = 0): number {
+    let answered = asked
+    while ((this.#sent[0]?.number ?? Number.POSITIVE_INFINITY) <= stored) {
+      const batch = this.#sent.shift() as Batch
+      for (const { done } of batch.waiting) done()
+      answered = Math.max(answered, batch.asked)
+    }
+    while ((this.#questions[0]?.number ?? Number.POSITIVE_INFINITY) <= answered) this.#questions.shift()?.done()
+    return this.#asked
+  }
+
+  /** See ReplicaService.nextWrite. */
+  async next(stored: number): Promise<WitnessWrite | null> {
+    this.heard(0, stored)
+    while (this.#failure === null) {
+      const batch = this.#batch
+      const last = this.#sent.at(-1)?.asked ?? 0
+      if (batch.changes || (this.#questions.at(-1)?.number ?? 0) > last) {
+        batch.number = ++this.#number
+        batch.asked = this.#asked
+        this.#batch = emptyBatch(this.#last)
+        this.#sent.push(batch)
+        return { number: batch.number, record: batch.changes ? this.#recordOf(batch) : null }
+      }
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve
+      })
+    }
+    return null
+  }
+
+  /**
+   * Replaces all that is at the server: with the next record, or at once if none waits. `snapshot`
+   * is of the same log as this one, and ends where it ends now.
+   */
+  replace(snapshot: KeptSnapshot): void {
+    this.#batch = { ...this.#batch, snapshot, after: null, entries: [] }
+    this.#stored().catch(() => undefined)
+  }
+
+  /** Ends all writes: the connection is over, or another page has written to the log. */
+  fail(reason: string): void {
+    if (this.#failure !== null) return
+    const why = new KeeperError('StorageFailed', reason)
+    this.#failure = why
+    for (const { failed } of [...this.#sent, this.#batch].flatMap(({ waiting }) => waiting)) failed(why)
+    for (const { failed } of this.#questions) failed(why)
+    this.#wake()
+    this.onlost?.(why)
+  }
+
+  /** The page's replica has the only tree. */
+  saveSnapshot(): Promise<number> {
+    return Promise.resolve(0)
+  }
+
+  keepCopy(): Promise<void> {
+    return Promise.resolve()
+  }
+
+  usage(): Promise<{ readonly entries: number; readonly bytes: null }> {
+    return Promise.resolve({ entries: 0, bytes: null })
+  }
+
+  close(): Promise<void> {
+    this.fail('closed')
+    return Promise.resolve()
+  }
+
+  #stored(): Promise<void> {
+    this.#batch.changes = true
+    return new Promise((done, failed) => {
+      this.#batch.waiting.push({ done, failed })
+      this.#wake()
+    })
+  }
+
+  #change(change: DurableChange): void {
+    const batch = this.#batch
+    switch (change.kind) {
+      case 'append':
+        for (const entry of change.entries) {
+          batch.entries.push(entry)
+          if (entry.kind === 'config') this.#configs.push(entry)
+          this.#last = entry.zxid
+        }
+        return
+      case 'truncate':
+        batch.entries = batch.entries.filter(({ zxid }) => zxid <= change.zxid)
+        if (batch.snapshot === null && change.zxid < (batch.after ?? batch.from)) batch.after = change.zxid
+        this.#configs = this.#configs.filter(({ zxid }) => zxid <= change.zxid)
+        this.#last = change.zxid
+        return
+      case 'install': {
+        const { zxid: base, config, chunks } = change
+        this.#batch = {
+          ...batch,
+          snapshot: { lineage: [], base, config, chunks, entries: [] },
+          after: null,
+          entries: [],
+        }
+        this.#configs = config === null ? [] : [config]
+        this.#last = base
+        return
+      }
+      case 'acceptedEpoch':
+        this.#accepted = change.epoch
+        return
+      case 'currentEpoch':
+        this.#epoch = change.epoch
+        return
+      case 'remember':
+        this.#memory = change.of
+        return
+      case 'demoted':
+        this.#demoted = change.demoted
+        return
+      case 'setAside':
+        // The page compares the logs before it runs the witness, so this is the end of that.
+        throw new KeeperError('StorageFailed', 'another history')
+    }
+  }
+
+  #recordOf({ snapshot, after, entries }: Batch): KeptRecord {
+    const lineage = readLineage(this.#memory, this.#epoch)
+    const common = lineage.findLastIndex((one) => this.#known.some((other) => isSame(one, other)))
+    this.#known = lineage
+    const config = this.#configs.at(-1) ?? null
+    const end: KeptEnd = {
+      ensemble: this.#start.ensemble,
+      epoch: this.#epoch,
+      led: lineage.at(-1) ?? null,
+      begun: lineage.slice(common + 1),
+      last: this.#last,
+      ...(after === null ? {} : { after }),
+      witness: {
+        replica: this.#start.replica,
+        accepted: this.#accepted,
+        committed: Math.min(this.#committed, this.#last) as Zxid,
+        config: keptConfig(config),
+        demoted: this.#demoted,
+      },
+    }
+    if (snapshot === null)
+      return { snapshot: false, end: JSON.stringify(end), content: [owned(encodeEntries(entries))] }
+    const whole = { ...snapshot, lineage, entries: [...snapshot.entries, ...entries] }
+    return snapshotRecord(end, whole, false)
+  }
+}

@@ -1,0 +1,277 @@
+import { KeeperError } from '../../base/errors.ts'
+import type { LinkId, ReplicaId } from '../../base/ids.ts'
+import { TIMES } from '../../base/limits.ts'
+import type { Recovered, TxnLog } from '../../storage/txn-log.ts'
+import { aboutOf } from '../../transport/hello.ts'
+import type { Hello } from '../../transport/peer-link.ts'
+import type { ReplicaListener, StateChange } from '../api.ts'
+import { localLink } from '../links/local-link.ts'
+import type { Replica } from '../replica.ts'
+
+/** The log of a dead tab's replica, which this worker has taken over. */
+export interface AdoptedLog {
+  readonly log: TxnLog
+  readonly recovered: Recovered
+  /** Closes the log, then releases the lock of the identity, which this worker holds until then. */
+  release(): Promise<void>
+}
+
+export interface AdoptionParts {
+  readonly hello: Hello
+  /** The replica of this worker's own page. */
+  readonly main: Replica
+  now(): number
+  /**
+   * The right to run the replicas of dead tabs, which one tab of this browser has at a time. Null:
+   * another tab has it.
+   */
+  acquireRight(): Promise<{ release(): void } | null>
+  /**
+   * Null if the identity is not of this browser, or if a worker holds it: a frozen tab is not dead.
+   */
+  claim(replica: ReplicaId): Promise<AdoptedLog | null>
+  /** All replicas of the ensemble that have a log in this browser. */
+  storedReplicas(): Promise<readonly ReplicaId[]>
+  /**
+   * No other tab of this browser runs a replica of the ensemble, or is about to. False if that is
+   * not known.
+   */
+  isAlone(): Promise<boolean>
+  make(adoptedLog: AdoptedLog, listener: ReplicaListener): Replica
+}
+
+interface Adopted {
+  readonly replica: Replica
+  readonly hello: Hello
+  /** The other ends of its links, without the replicas that were adopted after it. */
+  readonly linked: Set<ReplicaId>
+  /** Since when its vote is not needed any more, in milliseconds. */
+  unneededSince: number | null
+}
+
+/** Links within this worker are numbered from here; those of the LinkAcceptor count from 1. */
+const FIRST_LINK_ID = 2 ** 40
+/**
+ * An adopted replica ends when the configuration without it has been in force for this number of
+ * milliseconds.
+ */
+const UNNEEDED_MS = 1000
+/**
+ * An adopted replica has links within this worker only. So its vote may be of no use here, while
+ * another page of this browser could get a quorum with it. A page that could serve no request for
+ * this number of milliseconds therefore gives its adopted votes back, and adopts none for as long.
+ * Both take up to 7 s longer, depending on the replica's id, so that the pages take turns.
+ */
+const UNSERVED_MS = 10_000
+/**
+ * A log that could not be read is tried again after this number of milliseconds. The disk may only
+ * have been busy; but if the log is damaged, each attempt reads all of it in vain.
+ */
+const UNREADABLE_MS = 5000
+
+/**
+ * Runs the replicas of dead tabs. If a whole browser died with all its voters, and one tab is
+ * opened again, that tab alone has no quorum. So it also runs the other voters, with their own
+ * logs, until the leader has voted them out.
+ *
+ * That is safe: a claim needs the identity's lock, so the worker that held it is dead, and the
+ * replica goes on from its own log. To the ensemble it is the same replica after a restart. It
+ * serves no sessions, and hands over if it leads.
+ */
+export class Adoption {
+  readonly #parts: AdoptionParts
+  readonly #adopted = new Map<ReplicaId, Adopted>()
+  /** Logs that could not be read, and when to try them again. */
+  readonly #unreadable = new Map<ReplicaId, number>()
+  #state: Pick<StateChange, 'serving' | 'electorate' | 'joint'> | null = null
+  #unservedSince: number | null
+  #adoptedAt = 0
+  /** Until then other pages may adopt the votes. */
+  #pausedUntil = 0
+  #nextLinkId = FIRST_LINK_ID
+  #right: { release(): void } | null = null
+  #busy = false
+  #closed = false
+
+  constructor(parts: AdoptionParts) {
+    this.#parts = parts
+    this.#unservedSince = parts.now()
+  }
+
+  /** The replica of this worker's own page has a new state. */
+  changed(state: Pick<StateChange, 'serving' | 'electorate' | 'joint'>): void {
+    this.#state = state
+    if (state.serving) this.#unservedSince = null
+    else this.#unservedSince ??= this.#parts.now()
+  }
+
+  /** Adopts, links and ends replicas as far as that is due. To be called regularly. */
+  async look(): Promise<void> {
+    if (this.#busy || this.#closed || this.#state === null) return
+    this.#busy = true
+    try {
+      const now = this.#parts.now()
+      if (this.#unservedSince !== null && now >= this.#pausedUntil) {
+        const unserved = now - this.#unservedSince
+        if (unserved >= this.#waitingTime() || (unserved >= TIMES.adoptAloneAfter && (await this.#areOthersDead())))
+          await this.#adoptAll()
+      }
+      this.#linkAll()
+      await this.#endUnneeded(now)
+      await this.#giveBack(now)
+    } finally {
+      this.#busy = false
+      this.#releaseRight()
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true
+    for (const { replica } of [...this.#adopted.values()]) await replica.close()
+    this.#releaseRight()
+  }
+
+  /**
+   * How long requests must have failed before votes are adopted, in milliseconds. A page whose own
+   * replica is a voter goes first, because with that vote it may have a quorum, and other members
+   * have links to it.
+   */
+  #waitingTime(): number {
+    const { hello, main } = this.#parts
+    const electorate = this.#state?.electorate ?? []
+    const { links } = main.peer
+    // If the voters are not known, any linked member may be one.
+    const isAfterVoters =
+      electorate.length === 0
+        ? links.size > 0
+        : !electorate.includes(hello.replica) && electorate.some((id) => links.has(id))
+    return isAfterVoters ? 2 * TIMES.adoptAfter : TIMES.adoptAfter
+  }
+
+  /**
+   * Are all voters of this browser, and are all their tabs dead? Then there is no member to wait
+   * for.
+   */
+  async #areOthersDead(): Promise<boolean> {
+    const { main, storedReplicas, isAlone } = this.#parts
+    const electorate = this.#state?.electorate ?? []
+    if (electorate.length === 0 || main.peer.links.size > 0 || !(await isAlone())) return false
+    const stored = await storedReplicas()
+    return electorate.every((id) => stored.includes(id))
+  }
+
+  #releaseRight(): void {
+    if (this.#adopted.size > 0 || this.#busy) return
+    this.#right?.release()
+    this.#right = null
+  }
+
+  async #adoptAll(): Promise<void> {
+    const { hello, main } = this.#parts
+    this.#right ??= await this.#parts.acquireRight()
+    if (this.#right === null) return
+    const linked = main.peer.links
+    const electorate = this.#state?.electorate ?? []
+    // A tab with an empty log does not know the voters. The logs of the dead tabs do, so all of
+    // them are adopted.
+    for (const id of electorate.length > 0 ? electorate : await this.#parts.storedReplicas()) {
+      if (id === hello.replica || this.#adopted.has(id) || linked.has(id)) continue
+      if (this.#parts.now() < (this.#unreadable.get(id) ?? 0)) continue
+      // If one replica cannot be claimed, the others still can.
+      const adoptedLog = await this.#parts.claim(id).catch((error: unknown) => this.#noteFailure(id, error))
+      if (!adoptedLog) continue
+      if (this.#closed) return adoptedLog.release()
+      try {
+        this.#adopt(id, adoptedLog)
+      } catch (error) {
+        this.#noteFailure(id, error)
+        await adoptedLog.release()
+      }
+    }
+  }
+
+  /**
+   * Notes when to try a log again. A log of a later build is never tried again, because this page
+   * cannot read it.
+   */
+  #noteFailure(id: ReplicaId, error: unknown): null {
+    const final = error instanceof KeeperError && error.code === 'UpdateNeeded'
+    this.#unreadable.set(id, final ? Number.POSITIVE_INFINITY : this.#parts.now() + UNREADABLE_MS)
+    return null
+  }
+
+  #adopt(id: ReplicaId, source: AdoptedLog): void {
+    const replica = this.#parts.make(source, {
+      changed: () => undefined,
+      leading: () => undefined,
+      notLeading: () => undefined,
+      notice: () => undefined,
+      ended: () => {
+        this.#adopted.delete(id)
+        source.release().catch(() => undefined)
+      },
+    })
+    this.#adoptedAt = this.#parts.now()
+    const { incarnation } = source.recovered
+    const hello = { ...this.#parts.hello, replica: id, incarnation, adopted: true }
+    this.#adopted.set(id, { replica, hello, linked: new Set(), unneededSince: null })
+    replica.start()
+  }
+
+  /**
+   * Links the adopted replicas with this worker's own, and with each other: with five votes, none
+   * of them would have a quorum if it had a link to one other voter only.
+   */
+  #linkAll(): void {
+    const { hello, main } = this.#parts
+    const others: Pick<Adopted, 'hello' | 'replica'>[] = [{ hello, replica: main }]
+    for (const one of this.#adopted.values()) {
+      for (const other of others) if (!one.linked.has(other.hello.replica)) this.#link(one, other)
+      others.push(one)
+    }
+  }
+
+  #link(one: Adopted, other: Pick<Adopted, 'hello' | 'replica'>): void {
+    const id = other.hello.replica
+    one.linked.add(id)
+    const [mine, theirs] = localLink(
+      { id, about: aboutOf(other.hello) },
+      { id: one.hello.replica, about: aboutOf(one.hello) },
+      [this.#nextLinkId++ as LinkId, this.#nextLinkId++ as LinkId],
+    )
+    other.replica.linkOpened(mine)
+    one.replica.linkOpened(theirs)
+    const closed = theirs.onclose
+    theirs.onclose = (reason, bad) => {
+      one.linked.delete(id)
+      closed?.(reason, bad)
+    }
+  }
+
+  /**
+   * Ends the adopted replicas that are no voters any more, once requests are served without them.
+   */
+  async #endUnneeded(now: number): Promise<void> {
+    const state = this.#state
+    for (const [id, one] of [...this.#adopted]) {
+      const isUnneeded = state?.serving === true && !state.joint && !state.electorate.includes(id)
+      one.unneededSince = isUnneeded ? (one.unneededSince ?? now) : null
+      if (one.unneededSince !== null && now - one.unneededSince >= UNNEEDED_MS) await one.replica.close()
+    }
+  }
+
+  /**
+   * Gives the adopted votes back if they are of no use here, but only if another page of this
+   * browser can adopt them.
+   */
+  async #giveBack(now: number): Promise<void> {
+    const { hello, main } = this.#parts
+    const waitingTime = UNSERVED_MS + (hello.replica % 8) * 1000
+    if (this.#adopted.size === 0 || this.#unservedSince === null) return
+    if (now - Math.max(this.#adoptedAt, this.#unservedSince) < waitingTime) return
+    const { links } = main.peer
+    if (![...links.values()].some(({ about }) => about.browser === hello.browser && about.adopted !== true)) return
+    this.#pausedUntil = now + waitingTime
+    for (const { replica } of [...this.#adopted.values()]) await replica.close()
+  }
+}

@@ -1,0 +1,42 @@
+import { type ErrorCode, KeeperError } from '../../base/errors.ts'
+
+/**
+ * The result of a call, as data: between the threads an exception would lose its class and code.
+ */
+export type Reply<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: ErrorData }
+
+export interface ErrorData {
+  readonly code: ErrorCode
+  readonly message: string
+  readonly path: string | undefined
+}
+
+/** The functions of `Service`, as another thread sees them. */
+export type Answering<Service> = {
+  readonly [K in keyof Service]: Service[K] extends (...args: infer A) => Promise<infer T>
+    ? (...args: A) => Promise<Reply<T>>
+    : never
+}
+
+/** Makes a Reply of what each call of `service` returns or throws. */
+export const answering = <Service extends object>(service: Service): Answering<Service> =>
+  new Proxy(service, {
+    get:
+      (_, name) =>
+      (...args: unknown[]) =>
+        reply(() => (service[name as keyof Service] as (...args: unknown[]) => Promise<unknown>)(...args)),
+  }) as never
+
+/** Runs `act` at once. */
+async function reply<T>(act: () => Promise<T>): Promise<Reply<T>> {
+  try {
+    return { ok: true, value: await act() }
+  } catch (error) {
+    return { ok: false, error: errorData(error) }
+  }
+}
+
+export function errorData(error: unknown): ErrorData {
+  if (error instanceof KeeperError) return { code: error.code, message: error.message, path: error.path }
+  return { code: 'WorkerFailed', message: `The replica's worker failed: ${String(error)}`, path: undefined }
+}

@@ -1,0 +1,90 @@
+import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
+import type { ReplicaServer } from '../../sessions/orders.ts'
+import type { Claim } from '../../storage/claim.ts'
+import type { IntroducingLink } from '../../transport/peer-link.ts'
+import type { AdoptedLog, Adoption } from './adoption.ts'
+import type { ClientPipe, Platform, RunningReplica } from '../api.ts'
+import type { DeadSessionCloser } from './dead-session-closer.ts'
+import type { Introducer } from '../links/introducer.ts'
+import type { KeptCopies } from './kept-copies.ts'
+import type { KeptLog } from '../server-log/kept-log.ts'
+import type { LinkAcceptor } from '../links/link-acceptor.ts'
+import type { Replica } from '../replica.ts'
+import type { HeldFiles, StartOptions, WorkerEvent } from './service-api.ts'
+import type { SiblingWatcher } from './sibling-watcher.ts'
+import type { TalkHost } from '../channels/talk-host.ts'
+import type { Witness } from '../server-log/witness.ts'
+
+/** What the store of the tasks' files needs to know of the replica. */
+export interface FilesContext {
+  readonly ensemble: EnsembleId
+  readonly self: ReplicaId
+  /** The ensemble of which this one is a fork. */
+  readonly former: EnsembleId | undefined
+  /** The random id of the browser profile. */
+  readonly browser: string
+  readonly replica: Pick<RunningReplica, 'clientConnected' | 'answerOffline'>
+  /** Sends an event to the page. */
+  readonly post: (event: WorkerEvent) => void
+}
+
+/** An identity that this worker has claimed, with its log open. */
+export interface ClaimedReplica
+  extends Pick<Claim, 'log' | 'recovered' | 'browser' | 'founded' | 'joinsUnused' | 'release' | 'discard'> {
+  /** The name of the lock that the worker holds until it closes or dies. */
+  readonly lock: string
+}
+
+/** The content of files that this worker keeps, apart from the replica's log. */
+export interface TaskFiles {
+  /** Answers a page's calls over this port. */
+  serve(port: MessagePort): void
+  linkOpened(link: IntroducingLink): void
+  held(): Promise<HeldFiles>
+  close(): void
+}
+
+/** What the worker's composition root (workers/replica.ts) provides to the Service. */
+export interface ServiceParts {
+  claim(options: StartOptions): Promise<ClaimedReplica>
+  /** Claims the identity of a dead tab; null if that is not possible. */
+  adopt(options: StartOptions, ensemble: EnsembleId, replica: ReplicaId): Promise<AdoptedLog | null>
+  /** The replicas of this ensemble that have a log in this browser. */
+  storedReplicas(options: StartOptions, ensemble: EnsembleId): Promise<readonly ReplicaId[]>
+  server(): ReplicaServer
+  platform(): Platform
+  pipe(port: MessagePort): ClientPipe
+  readonly locks: LockManager
+  /** Left out if this replica keeps no files. */
+  files?(context: FilesContext): TaskFiles
+  /** Ends this worker. */
+  exit(): void
+  /**
+   * Called when this replica begins to lead, and when it stops: starts and stops the task
+   * dispatcher.
+   */
+  leading(replica: RunningReplica): void
+  notLeading(): void
+}
+
+/** What exists from `start` on. */
+export interface Running {
+  readonly ensemble: EnsembleId
+  /** Resolves when the browser has closed the log's database. */
+  readonly closed: Promise<void> | undefined
+  readonly platform: Platform
+  readonly replica: Replica
+  readonly keptLog: KeptLog
+  readonly witness: Witness
+  readonly linkAcceptor: LinkAcceptor
+  readonly introducer: Introducer
+  readonly copies: KeptCopies
+  readonly siblings: SiblingWatcher
+  readonly deadSessions: DeadSessionCloser
+  readonly adoption: Adoption
+  readonly files: TaskFiles | null
+  readonly talk: TalkHost
+  readonly browser: string
+  readonly release: () => Promise<void>
+  readonly discard: () => Promise<void>
+}

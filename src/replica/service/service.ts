@@ -1,0 +1,433 @@
+import { BUILD } from '../../base/build.ts'
+import { KeeperError } from '../../base/errors.ts'
+import { type ReplicaId, sessionFromHex } from '../../base/ids.ts'
+import { sessionLock } from '../../base/life-locks.ts'
+import { TIMES } from '../../base/limits.ts'
+import type { LinkBinding } from '../../base/link.ts'
+import type { Claim } from '../../storage/claim.ts'
+import type { KeptCopy } from '../../storage/copies.ts'
+import { type Locks, tryLock } from '../../storage/locks.ts'
+import { adoptionLock } from '../../storage/names.ts'
+import { type Port, portByteChannel } from '../../transport/port-byte-channel.ts'
+import { Adoption } from './adoption.ts'
+import type { ReplicaListener, ReplicaState } from '../api.ts'
+import { wasClosed } from '../closing.ts'
+import { DeadSessionCloser } from './dead-session-closer.ts'
+import { Introducer } from '../links/introducer.ts'
+import { KeptCopies } from './kept-copies.ts'
+import { KeptLog } from '../server-log/kept-log.ts'
+import type { KeptRecord } from '../server-log/kept-records.ts'
+import { LinkAcceptor, type LinkChannels } from '../links/link-acceptor.ts'
+import { ownHello } from '../links/own-hello.ts'
+import { Replica } from '../replica.ts'
+import { errorData } from './reply.ts'
+import type { HeldFiles, ReplicaService, Started, StartOptions, WitnessWrite, WorkerEvent } from './service-api.ts'
+import type { ClaimedReplica, Running, ServiceParts } from './service-parts.ts'
+import { abandonedSessions, hasPage, hasSibling, isOnlyReplica, SiblingWatcher } from './sibling-watcher.ts'
+import { TalkHost } from '../channels/talk-host.ts'
+import { wakesPage } from '../ticker.ts'
+import { isUnused } from './unused-ensemble.ts'
+import { Witness } from '../server-log/witness.ts'
+import { after } from './worker-platform.ts'
+
+/** The interval of the event `tick`, in milliseconds. */
+const TICK_MS = 250
+/** How often the locks of this browser are looked through, in milliseconds. */
+const LOCKS_EVERY_MS = 1000
+
+/**
+ * A page whose lock is free has crashed or is saying goodbye. A goodbye ends its session too, and
+ * gives its tasks back. So the session is ended as after a crash only this number of milliseconds
+ * later.
+ */
+const GOODBYE_WAIT_MS = 100
+
+interface Parts extends ServiceParts {
+  claim(options: StartOptions): Promise<ClaimedReplica & Partial<Pick<Claim, 'closed'>>>
+}
+
+const OTHER_HISTORY =
+  'the ensemble has gone on from an older copy of its log. What only this page has is kept as a copy, and is not merged.'
+
+/** Runs the replica of one page: starts it, hands it links and clients, and reports to the page. */
+export class Service implements ReplicaService {
+  readonly #parts: Parts
+  /** Null until `start` has the replica. */
+  #started: Running | null = null
+  #post: (event: WorkerEvent) => void = () => {}
+  readonly #stops: (() => void)[] = []
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+  }
+
+  async hello(build: string): Promise<void> {
+    if (build !== BUILD)
+      throw new KeeperError('UpdateNeeded', `The page is ${build} and its worker ${BUILD}: reload the page.`)
+  }
+
+  async start(options: StartOptions, events: MessagePort): Promise<Started> {
+    if (this.#started !== null) throw new KeeperError('BadArguments', 'This worker has been started already.')
+    this.#post = (event) => events.postMessage(event)
+    const claim = await this.#parts.claim(options)
+    const { formerSessions = [] } = options
+    const ended = await abandonedSessions(this.#parts.locks, claim.recovered.ensemble, formerSessions)
+    return this.#run(options, claim, ended)
+  }
+
+  // Without an `await` before `add`: it must set the handlers in this task, because frames may
+  // arrive before the next one.
+  async addLink(peer: ReplicaId, attempt: number, ends: LinkChannels): Promise<void> {
+    this.#running.linkAcceptor.add(peer, attempt, ends)
+  }
+
+  async dropLink(peer: ReplicaId, attempt: number): Promise<void> {
+    this.#running.linkAcceptor.drop(peer, attempt)
+  }
+
+  async bindLink(peer: ReplicaId, attempt: number, binding: LinkBinding): Promise<void> {
+    this.#running.linkAcceptor.bind(peer, attempt, binding)
+  }
+
+  async introduce(to: ReplicaId | null, text: string): Promise<void> {
+    this.#running.introducer.say(to, text)
+  }
+
+  async connectClient(port: MessagePort, from: 'page' | 'peer', talkPort?: MessagePort): Promise<void> {
+    const { replica, talk } = this.#running
+    const pipe = this.#parts.pipe(port)
+    const served = talkPort === undefined ? pipe : talk.serveClient(pipe, portByteChannel(talkPort as unknown as Port))
+    // Part of the answer, because a message over a port that has only just arrived may be lost.
+    if (!replica.clientConnected(served, { from, address: '' }))
+      throw new KeeperError('ConnectionLoss', 'This replica cannot handle requests at the moment.')
+  }
+
+  async answerOffline(packets: readonly Uint8Array[]): Promise<readonly (Uint8Array | null)[]> {
+    const { replica } = this.#running
+    return packets.map((packet) => replica.answerOffline(packet))
+  }
+
+  async copies(): Promise<readonly KeptCopy[]> {
+    return this.#running.copies.list()
+  }
+
+  async answerFromCopy(copy: string, packets: readonly Uint8Array[]): Promise<readonly (Uint8Array | null)[]> {
+    return this.#running.copies.answer(copy, packets)
+  }
+
+  async removeCopy(copy: string): Promise<void> {
+    await this.#running.copies.remove(copy)
+  }
+
+  async connectFiles(port: MessagePort): Promise<void> {
+    const { files } = this.#running
+    if (files === null) throw new KeeperError('Unsupported', 'This replica keeps no files.')
+    files.serve(port)
+  }
+
+  async connectTalk(port: MessagePort, session: string): Promise<void> {
+    const { talk } = this.#running
+    const id = sessionFromHex(session)
+    if (id !== null) talk.serve(portByteChannel(port as unknown as Port), id, false)
+  }
+
+  async nextRecord(end: string | null, anew: boolean): Promise<KeptRecord | null> {
+    return this.#running.keptLog.next(end, anew)
+  }
+
+  async lacksRecords(end: string): Promise<boolean> {
+    return this.#running.keptLog.lacks(end)
+  }
+
+  async setRecordsAside(records: readonly KeptRecord[]): Promise<void> {
+    await this.#running.keptLog.setAside(records)
+  }
+
+  async takeRecords(records: readonly KeptRecord[]): Promise<boolean> {
+    return this.#running.keptLog.take(records)
+  }
+
+  async runWitness(end: string | null): Promise<boolean> {
+    return this.#running.witness.start(end)
+  }
+
+  async nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null> {
+    return this.#running.witness.next(stored, room)
+  }
+
+  async witnessHeard(asked: number, stored?: number): Promise<number> {
+    return this.#running.witness.heard(asked, stored)
+  }
+
+  async endWitness(reason: string): Promise<void> {
+    this.#running.witness.end(reason)
+  }
+
+  async inspect(): Promise<ReplicaState & { readonly held: HeldFiles }> {
+    const { replica, linkAcceptor, files } = this.#running
+    const state = await replica.inspect()
+    const held = (await files?.held().catch(() => undefined)) ?? { files: 0, bytes: 0 }
+    return { ...state, held, marks: { ...state.marks, ...linkAcceptor.marks } }
+  }
+
+  async stepDown(reason: string): Promise<void> {
+    this.#running.replica.stepDown(reason)
+  }
+
+  async reconfig(voters: readonly ReplicaId[]): Promise<void> {
+    await this.#running.replica.reconfig(voters)
+  }
+
+  async pageHidden(hidden: boolean): Promise<void> {
+    this.#running.replica.pageHidden(hidden)
+  }
+
+  async saidGoodbye(peer: ReplicaId): Promise<void> {
+    this.#running.replica.peerGone(peer, 'closed')
+  }
+
+  async sessionOpened(_session: string): Promise<void> {
+    // The session's lock shows whether that is true.
+    this.#watchSiblings(this.#running.siblings)
+  }
+
+  async holdsSession(session: string): Promise<void> {
+    const { siblings, ensemble } = this.#running
+    siblings.ignore(sessionLock(ensemble, session))
+  }
+
+  async sessionEnded(session: string): Promise<void> {
+    const { deadSessions } = this.#running
+    const id = sessionFromHex(session)
+    if (id !== null) deadSessions.add(id, 'said goodbye')
+  }
+
+  async leave(session: string | null, returns: boolean): Promise<void> {
+    const { replica, talk, deadSessions, siblings, browser, platform, release } = this.#running
+    siblings.stop()
+    talk.close()
+    const id = session === null ? null : sessionFromHex(session)
+    // A page that the browser may show again is to find its session. But if another page of this
+    // browser runs, that one sees the session's lock free, and ends the session as after a crash.
+    // Then the page does better to say goodbye, which gives its tasks back.
+    if (id !== null && (hasSibling(replica, browser) || !returns)) deadSessions.add(id, 'said goodbye')
+    replica.leave()
+    if (!returns) return
+    await release()
+    // After the answer has left.
+    platform.soon(() => this.#parts.exit())
+  }
+
+  async discard(): Promise<void> {
+    const { discard } = this.#running
+    await this.#end()
+    await discard()
+  }
+
+  async close(): Promise<void> {
+    if (this.#started === null) return
+    await this.#end()
+    // Browsers free the locks of a worker that was terminated only some time later. Until then
+    // the page's next worker would find its log locked.
+    await this.#running.release()
+  }
+
+  async #end(): Promise<void> {
+    const { replica, talk, adoption } = this.#running
+    talk.close()
+    await replica.close()
+    await adoption.close()
+  }
+
+  #run(
+    options: StartOptions,
+    claim: Awaited<ReturnType<Parts['claim']>>,
+    former: Awaited<ReturnType<typeof abandonedSessions>>,
+  ): Started {
+    // No closure may keep the claim itself, because it holds the whole log as it was.
+    const { recovered, browser, lock, closed, release, discard } = claim
+    const { ensemble, replica: self, incarnation } = recovered
+    const platform = this.#parts.platform()
+    const server = this.#parts.server()
+    const replica = new Replica({
+      log: claim.log,
+      recovered,
+      server,
+      platform,
+      listener: this.#listener(),
+      browser,
+      voters: options.voters,
+      keepVote: options.keepVote === true,
+      timing: { ...TIMES, handoverAfterHidden: options.handoverAfterHidden ?? TIMES.handoverAfterHidden },
+    })
+    const files =
+      this.#parts.files?.({
+        ensemble,
+        former: recovered.forkedFrom?.ensemble,
+        self,
+        browser,
+        replica,
+        post: this.#post,
+      }) ?? null
+    const hello = { ...ownHello(recovered, browser), phone: options.phone === true, files: files !== null, talk: true }
+    const talk = new TalkHost(self, incarnation, platform, server)
+    const deadSessions = new DeadSessionCloser(replica, (session) => server.saidGoodbye?.(session))
+    for (const { session, left } of former) deadSessions.add(session, left ? 'said goodbye' : 'crashed')
+    const siblings = new SiblingWatcher(this.#parts.locks, ensemble, self, {
+      died: (holder) => {
+        if (holder.kind === 'session') {
+          after(platform, GOODBYE_WAIT_MS, () => deadSessions.add(holder.session, 'crashed'))
+          return
+        }
+        replica.peerGone(holder.replica, 'died')
+        // A page that gets this late, for example after it was frozen, may already have a link to
+        // the replica's next incarnation, which is not gone.
+        const incarnation = linkAcceptor.incarnationOf(holder.replica)
+        if (incarnation !== undefined) this.#post({ kind: 'lockFreed', peer: holder.replica, incarnation })
+      },
+    })
+    const introducer = new Introducer(
+      self,
+      () => platform.now(),
+      (text) => this.#post({ kind: 'introduced', text }),
+    )
+    const linkAcceptor = new LinkAcceptor(
+      hello,
+      platform,
+      (link) => {
+        replica.linkOpened(link)
+        introducer.linkOpened(link)
+        files?.linkOpened(link)
+        talk.linkOpened(link)
+        if (link.about.browser === browser) this.#watchSiblings(siblings)
+      },
+      this.#post,
+      options.linkKey ? { key: options.linkKey, entropy: (length) => platform.entropy(length) } : null,
+    )
+    const adoption = new Adoption({
+      hello,
+      main: replica,
+      now: () => platform.now(),
+      acquireRight: () => tryLock(this.#parts.locks as Locks, adoptionLock(ensemble)),
+      claim: (id) => this.#parts.adopt(options, ensemble, id),
+      storedReplicas: () => this.#parts.storedReplicas(options, ensemble),
+      isAlone: () => isOnlyReplica(this.#parts.locks, options.ensemble, { ensemble, replica: self }),
+      make: (adopted, listener) =>
+        new Replica({
+          log: adopted.log,
+          recovered: adopted.recovered,
+          server: this.#parts.server(),
+          platform,
+          listener,
+          browser,
+          adopted: true,
+          keepVote: options.keepVote === true,
+          voters: options.voters,
+        }),
+    })
+    const witness = new Witness({ ensemble, main: replica, server, browser, platform })
+    this.#started = {
+      ensemble,
+      closed,
+      platform,
+      replica,
+      keptLog: new KeptLog(replica, claim.log, ensemble, server, this.#parts.server, () =>
+        this.#post({ kind: 'notice', code: 'SetAside', message: OTHER_HISTORY, peer: null }),
+      ),
+      witness,
+      linkAcceptor,
+      introducer,
+      copies: new KeptCopies(indexedDB, options.ensemble, ensemble),
+      siblings,
+      deadSessions,
+      adoption,
+      files,
+      talk,
+      browser,
+      release,
+      discard,
+    }
+    let ticks = 0
+    this.#stops.push(
+      () => files?.close(),
+      () => talk.close(),
+      () => siblings.stop(),
+      platform.every(TICK_MS, () => {
+        witness.look()
+        if (!wakesPage(replica.peer, ++ticks)) return
+        const hasOther = hasPage(replica, (other) => other !== browser)
+        this.#post({ kind: 'tick', hasSibling: hasSibling(replica, browser), hasOther })
+      }),
+      platform.every(LOCKS_EVERY_MS, () => {
+        siblings.ticked().catch(() => undefined)
+        deadSessions.repeat()
+        // A replica that cannot be adopted now may be later.
+        adoption.look().catch(() => undefined)
+      }),
+    )
+    replica.start()
+    this.#watchSiblings(siblings)
+    const empty = recovered.entries.length === 0 && recovered.snapshot.length === 0
+    return {
+      ensemble,
+      replica: self,
+      incarnation,
+      browser,
+      lock,
+      founded: claim.founded,
+      empty,
+      unused: claim.joinsUnused || isUnused(recovered),
+      forkedFrom: recovered.forkedFrom ?? null,
+      endedSessions: former.map(({ lock }) => lock),
+    }
+  }
+
+  #listener(): ReplicaListener {
+    return {
+      changed: (state) => {
+        if (this.#started !== null) {
+          const { adoption, deadSessions, introducer, platform, witness } = this.#started
+          deadSessions.serving(state.serving)
+          introducer.voters = state.electorate
+          adoption.changed(state)
+          witness.look()
+          if (!state.serving) after(platform, TIMES.adoptAloneAfter, () => void adoption.look().catch(() => undefined))
+        }
+        this.#post({ kind: 'changed', state })
+      },
+      leading: () => {
+        if (this.#started !== null) this.#parts.leading(this.#started.replica)
+      },
+      notLeading: () => {
+        this.#started?.keptLog.wake()
+        this.#parts.notLeading()
+      },
+      delivered: () => this.#started?.keptLog.wake(),
+      progress: (snapshot) => this.#post({ kind: 'progress', snapshot }),
+      notice: (code, message, peer = undefined) => {
+        // The replica ends, and the event `ended` says why.
+        if (code !== 'StorageFailed') this.#post({ kind: 'notice', code, message, peer: peer ?? null })
+      },
+      ended: (why) => {
+        for (const stop of this.#stops.splice(0)) stop()
+        this.#started?.keptLog.wake()
+        this.#started?.witness.end('the page has ended')
+        const error = why === null ? null : errorData(why)
+        if (error?.code !== 'StorageFailed') return this.#post({ kind: 'ended', error })
+        if (this.#started?.keptLog.taken) return this.#post({ kind: 'ended', error, closed: true })
+        const { platform, closed } = this.#running
+        void wasClosed(platform, closed).then((closed) => this.#post({ kind: 'ended', error, closed }))
+      },
+    }
+  }
+
+  /** If the browser refuses to list its locks, other signs of death remain. */
+  #watchSiblings(siblings: SiblingWatcher): void {
+    siblings.look().catch(() => undefined)
+  }
+
+  get #running(): Running {
+    if (this.#started === null) throw new KeeperError('BadArguments', 'This worker has not been started.')
+    return this.#started
+  }
+}
