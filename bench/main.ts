@@ -1,10 +1,10 @@
 // `npm run bench -- NAME` measures again what the documents quote.
 import { loadavg } from 'node:os'
+import { benchChannels } from './channels.ts'
 import { type Contender, contest } from './contest.ts'
 import { openTabs } from './ensemble.ts'
 import { benchFiles } from './files.ts'
 import { benchGatewayPages } from './gateway-pages.ts'
-import { benchKeptEnsembles } from './kept-ensembles.ts'
 import { benchLargeValues } from './large-values.ts'
 import { benchLeaderChange } from './leader-change.ts'
 import { benchMembers } from './members.ts'
@@ -12,8 +12,8 @@ import { benchOpen } from './open.ts'
 import { benchProfile } from './profile.ts'
 import { openReplicas } from './replicas.ts'
 import { machine, ratiosOf, tableOf } from './report.ts'
+import { benchServerLog } from './server-log.ts'
 import { benchServerVote } from './server-vote.ts'
-import { benchTalk } from './talk.ts'
 import { benchTasks } from './tasks.ts'
 import { benchTree } from './tree.ts'
 import { WORKLOADS } from './workload.ts'
@@ -66,9 +66,9 @@ const others: Readonly<Record<string, () => Promise<void> | void>> = {
   'large-values': benchLargeValues,
   'leader-change': benchLeaderChange,
   'gateway-pages': benchGatewayPages,
-  talk: benchTalk,
+  channels: benchChannels,
   'server-vote': benchServerVote,
-  'kept-ensembles': benchKeptEnsembles,
+  'server-log': benchServerLog,
 }
 
 const name = process.argv[2] ?? ''

@@ -79,8 +79,8 @@ async function row(
  */
 async function goneWithin(crowd: Crowd, within: number): Promise<number> {
   const { world, members } = crowd
-  const chance = world.chance('gone')
-  const order = [...members.values()].map((member) => ({ member, draw: chance.uint() })).sort((a, b) => a.draw - b.draw)
+  const random = world.random('gone')
+  const order = [...members.values()].map((member) => ({ member, draw: random.uint() })).sort((a, b) => a.draw - b.draw)
   const going = order.slice(0, Math.floor(order.length / 2))
   crowd.unserved = 0
   for (const [i, { member }] of going.entries()) world.after((within * i) / going.length, null, () => member.close())

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import type { BrowserContext, Page } from '@playwright/test'
 import type { Keeper } from '../src/index.ts'
 import { launchChromium } from '../test/browser/chromium.ts'
-import { KeepingServer } from '../test/browser/kept-vote.ts'
 import { serve } from '../test/browser/serve.ts'
+import { LogServer } from '../test/browser/server-vote.ts'
 import { machine, median, percentile } from './report.ts'
 import { type SlowLine, slowLine } from './slow-line.ts'
 import { SETTLED_AFTER } from './workload.ts'
@@ -152,7 +152,7 @@ export async function benchServerVote(): Promise<void> {
   const profile = mkdtempSync(join(tmpdir(), 'tabkeeper-bench-'))
   const before = loadavg()
   const site = await serve()
-  const server = new KeepingServer()
+  const server = new LogServer()
   const lines: SlowLine[] = []
   const browser = await launchChromium(profile)
   try {

@@ -8,7 +8,7 @@ import { openThreeReplicas } from '../test/three-replicas.ts'
 import { type NoopTasks, noopItems } from './task-load.ts'
 
 const SLOTS = 32
-const AT_ONCE = 500
+const BATCH_SIZE = 500
 
 /** The context of a queue or dispatcher, without its client. */
 const surroundings = {
@@ -43,8 +43,8 @@ export async function measureTaskCpu(tasks: number): Promise<number> {
     for (const queue of queues) await queue.worker({ noop: (n) => n }, { slots: SLOTS })
     const adder = new TaskQueue<NoopTasks>(await open(replicas.connect), 'bench')
     const run = async (count: number): Promise<void> => {
-      for (let left = count; left > 0; left -= AT_ONCE) {
-        const added = await adder.addAll(noopItems(AT_ONCE))
+      for (let left = count; left > 0; left -= BATCH_SIZE) {
+        const added = await adder.addAll(noopItems(BATCH_SIZE))
         await Promise.all(added.map((task) => task.result()))
       }
     }

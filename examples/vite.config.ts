@@ -1,7 +1,7 @@
 import { defineConfig, type PreviewServer, type ViteDevServer } from 'vite'
 import { slimPeer } from '../scripts/slim-peer.ts'
 import { workerTexts } from '../scripts/worker-texts.ts'
-import { attachSignal } from '../src/node/signal/signal-server.ts'
+import { attachSignal } from '../src/node/signal/server.ts'
 
 const source = (path: string): string => new URL(`../src/${path}`, import.meta.url).pathname
 

@@ -76,8 +76,8 @@ function licences(moduleIds: readonly string[], others: readonly string[]): stri
 
 // The declarations of BESIDE are made from those that the compiler writes here.
 const compiler = join(top, 'node_modules/typescript/bin/tsc')
-const rooms = Object.values(BESIDE).map(({ source }) => dirname(source))
-execFileSync(process.execPath, [compiler, '-b', ...rooms], { cwd: top, stdio: 'inherit' })
+const modules = Object.values(BESIDE).map(({ source }) => dirname(source))
+execFileSync(process.execPath, [compiler, '-b', ...modules], { cwd: top, stdio: 'inherit' })
 
 rmSync(lib, { recursive: true, force: true })
 mkdirSync(lib)
@@ -177,8 +177,8 @@ const errorsOfPage: Plugin = {
 /** What the page's modules have, and the entry points of BESIDE import from there. */
 const SHARED_WITH_PAGE: Readonly<Record<string, string>> = {
   '../index.ts': './index.js',
-  '../tasks/queue/queue-code.ts': './queue-code.js',
-  '../keeper/channels/talk-code.ts': './talk-code.js',
+  '../tasks/queue/queue-chunk.ts': './queue-chunk.js',
+  '../keeper/channels/channels-chunk.ts': './channels-chunk.js',
 }
 const modulesOfPage: Plugin = {
   name: 'tabkeeper:modules-of-page',

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { getCertificate } from '@vitejs/plugin-basic-ssl'
 import { build, type Plugin, type PreviewServer, preview } from 'vite'
-import { attachSignal } from '../src/node/signal/signal-server.ts'
+import { attachSignal } from '../src/node/signal/server.ts'
 
 const USAGE = `npm start [-- OPTION…]            serves the demo to browsers on this computer
   --https                         to phones and other computers, too, with a certificate made here

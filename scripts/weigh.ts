@@ -73,7 +73,7 @@ async function chunksOf(code = '', worker = '', without?: RegExp): Promise<reado
 }
 
 /** The chunks that are loaded together with the first one. */
-function atOnce(chunks: readonly OutputChunk[]): ReadonlySet<OutputChunk> {
+function firstLoad(chunks: readonly OutputChunk[]): ReadonlySet<OutputChunk> {
   const found = new Set<OutputChunk>()
   const follow = (chunk: OutputChunk | undefined): void => {
     if (chunk === undefined || found.has(chunk)) return
@@ -89,25 +89,26 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((all, one) =>
 const gzipped = (chunks: readonly OutputChunk[]): number =>
   sum(chunks.map(({ code }) => gzipSync(code, { level: 9 }).length))
 
-/** The share of each room and each package in the code. */
+/** The share of each module and each package in the code. */
 function sharesOf(chunks: readonly OutputChunk[]): string {
   const lengths = new Map<string, number>()
   for (const [id, { renderedLength }] of chunks.flatMap(({ modules }) => Object.entries(modules))) {
     const path = relative(top, id)
-    const room = /node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? /^src\/\w+(?=\/)/.exec(path)?.[0] ?? 'the rest'
-    lengths.set(room, (lengths.get(room) ?? 0) + renderedLength)
+    const module =
+      /node_modules\/((?:@[^/]+\/)?[^/]+)/.exec(path)?.[1] ?? /^src\/\w+(?=\/)/.exec(path)?.[0] ?? 'the rest'
+    lengths.set(module, (lengths.get(module) ?? 0) + renderedLength)
   }
   const all = sum([...lengths.values()])
   return [...lengths]
     .sort(([, a], [, b]) => b - a)
     .filter(([, length]) => length / all >= 0.01)
-    .map(([room, length]) => `${room} ${Math.round((100 * length) / all)} %`)
+    .map(([module, length]) => `${module} ${Math.round((100 * length) / all)} %`)
     .join(', ')
 }
 
 for (const { name, code, worker, limit, without } of PARTS) {
   const chunks = await chunksOf(code, worker, without)
-  const first = [...atOnce(chunks)]
+  const first = [...firstLoad(chunks)]
   const weight = gzipped(first)
   const later = chunks
     .filter((chunk) => !first.includes(chunk))

@@ -1,13 +1,13 @@
 import { expose } from 'comlink'
 import { ElapsedTime } from '../src/base/elapsed-time.ts'
-import { replicaLock } from '../src/base/life-locks.ts'
+import { replicaLock } from '../src/base/liveness-locks.ts'
 import type { Clock } from '../src/client/clock.ts'
 import { multiPacket } from '../src/client/multi-packet.ts'
 import { portPipe } from '../src/client/port-pipe.ts'
 import { browserFiles } from '../src/files/browser-store.ts'
 import { ReplicaFiles } from '../src/files/replica-files.ts'
+import { bootstrapLog, demandReadable, votersOfEntry as votersOf } from '../src/replica/bootstrap.ts'
 import { makeFirstLog } from '../src/replica/service/first-log.ts'
-import { demandReadable, founding, votersOfEntry as votersOf } from '../src/replica/founding.ts'
 import { answering } from '../src/replica/service/reply.ts'
 import { Service } from '../src/replica/service/service.ts'
 import type { WaitNotice } from '../src/replica/service/service-api.ts'
@@ -63,7 +63,7 @@ const service = new Service({
     const claim = await claimReplica({
       name,
       create,
-      founding,
+      bootstrapLog,
       votersOf,
       demandReadable,
       isUnused,

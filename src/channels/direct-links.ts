@@ -1,5 +1,5 @@
+import { FairQueue } from './fair-queue.ts'
 import type { NodeId } from './messages.ts'
-import { Turns } from './turns.ts'
 
 /**
  * A page's links to other pages, beside that to its replica. They carry only what the two pages say
@@ -9,14 +9,14 @@ export class DirectLinks {
   /** Pages for which something may wait. The host empties it. */
   readonly ready = new Set<NodeId>()
   readonly #self: NodeId
-  readonly #links = new Map<NodeId, Turns>()
+  readonly #links = new Map<NodeId, FairQueue>()
 
   constructor(self: NodeId) {
     this.#self = self
   }
 
   opened(page: NodeId): void {
-    this.#links.set(page, new Turns())
+    this.#links.set(page, new FairQueue())
   }
 
   closed(page: NodeId): void {

@@ -1,7 +1,7 @@
 import type { ReplicaId, SessionId } from '../base/ids.ts'
 import { DecodeError, Reader } from '../jute/reader.ts'
 import { Writer } from '../jute/writer.ts'
-import { ENDED_MAX, STREAMS_MAX } from './bounds.ts'
+import { ENDED_MAX, STREAMS_MAX } from './limits.ts'
 
 /** A replica's id, or a page's (see `nodeOf`). */
 export type NodeId = number & { readonly __node: never }

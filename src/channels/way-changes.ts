@@ -1,8 +1,8 @@
-import { DIRECT_MAX, WAY_CHANGE_MAX } from './bounds.ts'
 import type { DirectLinks } from './direct-links.ts'
+import { DIRECT_MAX, WAY_CHANGE_MAX } from './limits.ts'
+import type { LocalStream } from './local-stream.ts'
 import type { NodeId } from './messages.ts'
-import type { OtherStream } from './other-stream.ts'
-import type { OwnStream } from './own-stream.ts'
+import type { RemoteStream } from './remote-stream.ts'
 import type { Timetable } from './timetable.ts'
 
 /**
@@ -17,17 +17,21 @@ export class WayChanges {
   readonly #direct: DirectLinks
   readonly #time: Timetable
   /** Asks another page to answer once it has all that was sent before. */
-  readonly #ask: (own: OwnStream, other: OtherStream, number: number) => void
+  readonly #ask: (own: LocalStream, other: RemoteStream, number: number) => void
   #changes = 0
 
-  constructor(direct: DirectLinks, time: Timetable, ask: (own: OwnStream, other: OtherStream, number: number) => void) {
+  constructor(
+    direct: DirectLinks,
+    time: Timetable,
+    ask: (own: LocalStream, other: RemoteStream, number: number) => void,
+  ) {
     this.#direct = direct
     this.#time = time
     this.#ask = ask
   }
 
   /** May the page say something in this channel now? If not, it may once all have answered. */
-  isOpen(own: OwnStream): boolean {
+  isOpen(own: LocalStream): boolean {
     const { change } = own
     if (change !== null) {
       if (change.waiting.size > 0 && change.until > this.#time.now) return false
@@ -43,11 +47,11 @@ export class WayChanges {
   }
 
   /** Another page has got all that was sent before the change of this number. */
-  answered(own: OwnStream, other: OtherStream, number: number): void {
+  answered(own: LocalStream, other: RemoteStream, number: number): void {
     if (own.change?.number === number) own.change.waiting.delete(other)
   }
 
-  #choose(own: OwnStream): ReadonlySet<NodeId> {
+  #choose(own: LocalStream): ReadonlySet<NodeId> {
     const next = new Set<NodeId>()
     for (const { state, node } of own.others.values()) {
       if (state === 'ended') continue
@@ -57,9 +61,9 @@ export class WayChanges {
     return next
   }
 
-  #begin(own: OwnStream, next: ReadonlySet<NodeId>): void {
+  #begin(own: LocalStream, next: ReadonlySet<NodeId>): void {
     const number = ++this.#changes
-    const waiting = new Set<OtherStream>()
+    const waiting = new Set<RemoteStream>()
     for (const other of own.others.values()) {
       const isReached = own.direct.size === 0 || (own.direct.has(other.node) && this.#direct.has(other.node))
       if (!other.isListed || !isReached) continue

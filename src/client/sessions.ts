@@ -135,12 +135,12 @@ export class Sessions {
 
   #changed(client: Client, change: StateChange): void {
     const isOver = change.state === 'lost' || change.state === 'closed'
-    const goesOn = change.state === 'lost' && !this.#isLast && client.endCode === 'SessionExpired'
+    const continues = change.state === 'lost' && !this.#isLast && client.endCode === 'SessionExpired'
     this.#state = change.state
-    if (isOver && !goesOn) this.#end(new KeeperError(client.endCode, change.reason))
+    if (isOver && !continues) this.#end(new KeeperError(client.endCode, change.reason))
     this.#listeners.notify(change)
     // Not at once: a listener may close this object, for example to open another keeper.
-    if (goesOn) microtask(() => this.#renew())
+    if (continues) microtask(() => this.#renew())
   }
 
   #renew(): void {

@@ -10,8 +10,8 @@ import {
   decodeMessage,
   encodeMessage,
   errorOf,
+  type FileRefusal,
   type Message,
-  type Refusal,
   type Request,
   refusalOf,
 } from './messages.ts'
@@ -265,7 +265,7 @@ export class FileLink {
       const message = await this.#parts
         .answer(ask, this, (bytes) => this.#send({ kind: 'progress', tag, bytes }))
         .then((bytes): Message => ({ kind: 'answer', tag, bytes }))
-        .catch((error: unknown): Message => ({ kind: 'refusal', tag, why: refusalOf(error) as Refusal }))
+        .catch((error: unknown): Message => ({ kind: 'refusal', tag, why: refusalOf(error) as FileRefusal }))
       this.#unanswered--
       this.#send(message)
       // The message has a copy of the piece. Lists are kept by the store, and used again.

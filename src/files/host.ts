@@ -9,7 +9,7 @@ import { sleep } from '../recipes/deadline.ts'
 import { deleteNode, ensureNode } from '../recipes/nodes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
 import type { ByteChannel } from '../transport/byte-channel.ts'
-import type { FileKeeper, FileRef, KeepOptions, KeptFile, OpenOptions } from './api.ts'
+import type { FileKeeper, FileRef, KeptFile, LogServiceOptions, OpenOptions } from './api.ts'
 import { checkRoom, copyElsewhere, otherHolders } from './copies.ts'
 import { copyIntoStore, nameOf } from './copy-into-store.ts'
 import type { FileLink, FilePeer } from './file-link.ts'
@@ -50,7 +50,7 @@ export interface HostParts extends Pick<FileLinksParts, 'blame' | 'need'> {
 }
 
 /** Files that one page adds at the same time. */
-const KEPT_AT_ONCE = 2
+const STORE_CONCURRENCY = 2
 /** How many files that other browsers fetch are remembered, so that each piece needs no search. */
 const SERVED_MAX = 2
 /**
@@ -73,7 +73,7 @@ export class FileHost implements FileKeeper {
   readonly #pauses: WritePauses
   readonly #links: FileLinks
   readonly #over = new AbortController()
-  readonly #limited = limitConcurrency(KEPT_AT_ONCE)
+  readonly #limited = limitConcurrency(STORE_CONCURRENCY)
   /** The files that other browsers have fetched pieces of last. */
   readonly #served = new Map<string, StoredFile>()
   #client: ZnodeClient | null = null
@@ -95,11 +95,11 @@ export class FileHost implements FileKeeper {
     this.#links.opened(link, peer)
   }
 
-  keep(content: Blob, owner: string, options: KeepOptions = {}): Promise<KeptFile> {
+  keep(content: Blob, owner: string, options: LogServiceOptions = {}): Promise<KeptFile> {
     return this.#limited(() => this.#keep(content, owner, options))
   }
 
-  async #keep(content: Blob, owner: string, options: KeepOptions): Promise<KeptFile> {
+  async #keep(content: Blob, owner: string, options: LogServiceOptions): Promise<KeptFile> {
     const { size, type } = content
     if (size > LIMITS.fileBytesMax) throw new KeeperError('TooLarge', tooLarge(size), { path: 'content' })
     const { hash, random, browser, clock } = this.#parts

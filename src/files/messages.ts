@@ -24,14 +24,14 @@ export type Request =
 export type Message =
   | { readonly kind: 'ask'; readonly tag: number; readonly ask: Request }
   | { readonly kind: 'answer'; readonly tag: number; readonly bytes: Uint8Array<ArrayBuffer> }
-  | { readonly kind: 'refusal'; readonly tag: number; readonly why: Refusal }
+  | { readonly kind: 'refusal'; readonly tag: number; readonly why: FileRefusal }
   /** Follows a `keep` after each piece and every second. `bytes`: how many are stored. */
   | { readonly kind: 'progress'; readonly tag: number; readonly bytes: number }
 
 /**
  * `missing`: with QuotaExceeded, how many bytes have no room, as far as that is known; otherwise 0.
  */
-export interface Refusal {
+export interface FileRefusal {
   readonly code: ErrorCode
   readonly message: string
   readonly missing: number
@@ -91,12 +91,12 @@ export const decodeMessage = (bytes: Uint8Array): Message =>
     }
   })
 
-export function refusalOf(error: unknown): Refusal {
+export function refusalOf(error: unknown): FileRefusal {
   if (!(error instanceof KeeperError)) return { code: 'StorageFailed', message: String(error), missing: 0 }
   const { missing = 0 } = (error.cause ?? {}) as { readonly missing?: number }
   return { code: error.code, message: error.message, missing }
 }
 
 /** The error for a caller whose request was refused. `who`: the subject of its message. */
-export const errorOf = (who: string, { code, message, missing }: Refusal): KeeperError =>
+export const errorOf = (who: string, { code, message, missing }: FileRefusal): KeeperError =>
   code === 'QuotaExceeded' ? noRoom(missing, who) : new KeeperError(code, `${who}: ${message}`)

@@ -6,7 +6,7 @@ import type { FramePipe } from '../client/frame-pipe.ts'
 import { memoryPipe } from '../client/memory-pipe.ts'
 import type { ReplyHeader } from '../jute/headers.ts'
 import { decodeReply, encodeRequest } from '../jute/protocol.ts'
-import { chance, type Random } from '../recipes/context.ts'
+import { type Random, randomFraction } from '../recipes/context.ts'
 import { sleep } from '../recipes/deadline.ts'
 import type { ByteChannel } from '../transport/byte-channel.ts'
 import { FileHost, type HostParts } from './host.ts'
@@ -68,7 +68,8 @@ export class ReplicaFiles {
         applied = answerTo(replica)?.zxid ?? applied
         return applied
       },
-      session: () => Client.connect(() => connect(replica), { clock, random: () => chance(random), keptByHost: true }),
+      session: () =>
+        Client.connect(() => connect(replica), { clock, random: () => randomFraction(random), keptByHost: true }),
       hash: async (bytes) => new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)),
       clock,
       random,

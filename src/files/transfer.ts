@@ -50,21 +50,21 @@ const WAITS_AFTER = 2000
  */
 export async function fetchFile(file: FileKey, parts: TransferParts): Promise<void> {
   const { signal, clock } = parts
-  const wake = new WakeSignal()
-  const ring = (): void => wake.ring()
-  const transfer = new Transfer(file, parts, ring)
-  signal.addEventListener('abort', ring)
+  const changed = new WakeSignal()
+  const wake = (): void => changed.wake()
+  const transfer = new Transfer(file, parts, wake)
+  signal.addEventListener('abort', wake)
   try {
     while (!transfer.isWhole()) {
       if (signal.aborted) throw abortError(signal)
       transfer.askMore()
-      const stop = clock.after(REST, ring)
-      await wake.wait()
+      const stop = clock.after(REST, wake)
+      await changed.wait()
       stop()
     }
     await transfer.finish()
   } finally {
-    signal.removeEventListener('abort', ring)
+    signal.removeEventListener('abort', wake)
     await transfer.close()
   }
 }
@@ -72,7 +72,7 @@ export async function fetchFile(file: FileKey, parts: TransferParts): Promise<vo
 class Transfer {
   readonly #file: FileKey
   readonly #parts: TransferParts
-  readonly #ring: () => void
+  readonly #wake: () => void
   readonly #asked = new Set<FileLink>()
   /** The sources that have sent the right list of digests. */
   readonly #haveFile = new WeakSet<FileLink>()
@@ -87,10 +87,10 @@ class Transfer {
   /** An error of this browser's store. It ends the transfer. */
   #failure: { readonly error: unknown } | null = null
 
-  constructor(file: FileKey, parts: TransferParts, ring: () => void) {
+  constructor(file: FileKey, parts: TransferParts, wake: () => void) {
     this.#file = file
     this.#parts = parts
-    this.#ring = ring
+    this.#wake = wake
   }
 
   /** Throws the error of this browser's store, if there is one. */
@@ -109,7 +109,7 @@ class Transfer {
       void this.#pull(link).then((rest) => {
         this.#rests.set(link, clock.now() + rest)
         this.#asked.delete(link)
-        this.#ring()
+        this.#wake()
       })
     }
     if (this.#asked.size > 0) this.#idleSince = null
@@ -179,7 +179,7 @@ class Transfer {
       } finally {
         if (isStored) missing.stored(index)
         else missing.failed(index)
-        if (!isStored || missing.isEmpty) this.#ring()
+        if (!isStored || missing.isEmpty) this.#wake()
       }
     }
   }
@@ -196,7 +196,7 @@ class Transfer {
         else numbers.push(i)
       }
       this.#missing = new MissingPieces(numbers)
-      this.#ring()
+      this.#wake()
       return { draft, missing: this.#missing }
     })
     return this.#begun
@@ -212,7 +212,7 @@ class Transfer {
       return await act()
     } catch (error) {
       this.#failure ??= { error }
-      this.#ring()
+      this.#wake()
       throw error
     }
   }

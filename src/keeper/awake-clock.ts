@@ -1,6 +1,6 @@
 import text from 'virtual:worker/timers'
 import type { Clock, TimerOrder } from '../client/clock.ts'
-import { pageClock } from './page/page-clock.ts'
+import { pageClock } from './page/clock.ts'
 
 // One line, so that every bundler sees it.
 const fromFile = (): Worker => new Worker(new URL('../../workers/timers.js', import.meta.url), { type: 'module' })
@@ -10,7 +10,7 @@ const fromText = (): Worker => new Worker(`data:text/javascript,${encodeURICompo
 interface Pending {
   /** When it fires, by `pageClock`. */
   readonly at: number
-  readonly ring: () => void
+  readonly wake: () => void
 }
 
 /**
@@ -35,16 +35,16 @@ export class AwakeClock implements Clock {
 
   after(ms: number, then: () => void): () => void {
     const id = this.#next++
-    const timer = setTimeout(() => this.#ring(id), ms)
+    const timer = setTimeout(() => this.#wake(id), ms)
     const stop = (): boolean => {
       clearTimeout(timer)
       return this.#pending.delete(id)
     }
-    const ring = (): void => {
+    const wake = (): void => {
       stop()
       then()
     }
-    this.#pending.set(id, { at: this.now() + ms, ring })
+    this.#pending.set(id, { at: this.now() + ms, wake })
     this.#order({ id, ms })
     return () => {
       if (stop()) this.#order({ id, ms: null })
@@ -68,13 +68,13 @@ export class AwakeClock implements Clock {
     } catch {
       return failed()
     }
-    this.#worker.onmessage = ({ data }: MessageEvent<number>) => this.#ring(data)
+    this.#worker.onmessage = ({ data }: MessageEvent<number>) => this.#wake(data)
     this.#worker.onerror = failed
     for (const [id, { at }] of this.#pending) this.#order({ id, ms: Math.max(0, at - this.now()) })
   }
 
-  #ring(id: number): void {
-    this.#pending.get(id)?.ring()
+  #wake(id: number): void {
+    this.#pending.get(id)?.wake()
   }
 
   #order(order: TimerOrder): void {

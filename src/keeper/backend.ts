@@ -6,12 +6,12 @@ import type { Connector } from '../client/frame-pipe.ts'
 import type { AskOffline } from '../client/offline-reads.ts'
 import type { FileKeeper } from '../files/api.ts'
 import type { Port } from '../transport/port-byte-channel.ts'
+import type { SetAsideCopies } from './admin/set-aside.ts'
 import type { Inspection } from './api.ts'
 import type { Invitation } from './joining/invitation.ts'
-import type { SetAsideCopies } from './admin/set-aside.ts'
 
 /** A link to the replica that serves this page, for what pages say. */
-export interface TalkPort {
+export interface RelayPort {
   readonly port: Port
   /** Aborts when the replica is gone, of which ports do not tell everywhere. */
   readonly signal: AbortSignal
@@ -53,7 +53,7 @@ export interface Backend {
    * a second, also while the page is hidden and its timers are slow. Left out where ZooKeeper
    * servers serve the page.
    */
-  readonly connectTalk?: (session: SessionId, ticked: () => void) => Promise<TalkPort>
+  readonly connectRelay?: (session: SessionId, ticked: () => void) => Promise<RelayPort>
   /** To be called once, before the client connects. */
   join(): Promise<void>
   /**

@@ -40,15 +40,15 @@ import type { TaskQueue, TaskQueueOptions } from '../tasks/queue/task-queue.ts'
 import type { TaskMap } from '../tasks/task-types.ts'
 import type { Inspection, KeeperOpenOptions } from './api.ts'
 import type { Channel } from './channels/channel.ts'
+import { LazyChannels } from './channels/lazy-channels.ts'
 import { KeeperEventSource, keeperEvent } from './events.ts'
 import type { InvitationOptions } from './joining/invitation.ts'
-import { lateCode } from './late-code.ts'
-import { LateTalk } from './channels/late-talk.ts'
+import { networkCode } from './joining/page-signaling.ts'
+import { lateCode } from './lazy.ts'
 import { laterCode } from './load-later-code.ts'
-import type { ToldNotice } from './notices.ts'
+import type { TimedNotice } from './notices.ts'
 import { heldEnsembleToFork, type KeeperParts, openKeeper } from './open-keeper.ts'
 import { type CheckedOptions, checkOpenOptions, demandForce, ELECTION, IDS, warnOfUnused } from './options.ts'
-import { networkCode } from './joining/page-signaling.ts'
 
 const ignore = (): void => undefined
 
@@ -80,9 +80,9 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   /**
    * The latest 50 notices of this page, the oldest first, also those from before `open` resolved.
    */
-  readonly notices: readonly ToldNotice[]
+  readonly notices: readonly TimedNotice[]
   readonly #parts: KeeperParts
-  readonly #talk: LateTalk
+  readonly #channels: LazyChannels
   /**
    * Ends this page's task dispatcher. Pages have one only where ZooKeeper servers serve them
    * (option `server`).
@@ -171,11 +171,11 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     super()
     const { options, sessions, context } = parts
     this.#parts = parts
-    this.#talk = new LateTalk(parts, (detail) => this.dispatchEvent(keeperEvent('notice', detail)))
+    this.#channels = new LazyChannels(parts, (detail) => this.dispatchEvent(keeperEvent('notice', detail)))
     this.ensemble = options.ensemble
     this.notices = parts.notices
     this.locks = new Locks(context)
-    this.services = new Services(context, this.#talk.calls)
+    this.services = new Services(context, this.#channels.calls)
     this.leases = new Leases(context)
     sessions.onState((change) => this.dispatchEvent(keeperEvent('state', change)))
   }
@@ -331,7 +331,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * `Unsupported` where ZooKeeper servers serve the page (option `server`), and BadArguments.
    */
   channel<Message = unknown, Shared = unknown>(name: string): Channel<Message, Shared> {
-    return this.#talk.channel(name)
+    return this.#channels.channel(name)
   }
 
   /**
@@ -351,7 +351,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    */
   queue<M extends TaskMap<M>>(name: string, options?: TaskQueueOptions<M>): TaskQueue<M> {
     return lazyQueue<M>(name, options, async (...nameAndOptions) => {
-      const { openQueue, dispatch } = await lateCode('queues', import('../tasks/queue/queue-code.ts'))
+      const { openQueue, dispatch } = await lateCode('queues', import('../tasks/queue/queue-chunk.ts'))
       const { options: opened, context } = this.#parts
       // In an ensemble of pages the leader's worker dispatches tasks. ZooKeeper servers do not:
       // there the pages that use queues elect one page to do it.

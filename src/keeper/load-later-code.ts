@@ -1,6 +1,7 @@
-import { lateCode } from './late-code.ts'
+import { lateCode } from './lazy.ts'
 
 /**
  * Code that no page needs to open its keeper. Rejects with UpdateNeeded where it does not arrive.
  */
-export const laterCode = (): Promise<typeof import('./later-code.ts')> => lateCode('keepers', import('./later-code.ts'))
+export const laterCode = (): Promise<typeof import('./background-chunk.ts')> =>
+  lateCode('keepers', import('./background-chunk.ts'))

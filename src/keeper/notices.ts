@@ -7,7 +7,7 @@ type Notice = KeeperEvents['notice']
 const KEPT = 50
 
 /** `at`: milliseconds since 1970. */
-export type ToldNotice = Notice & { readonly at: number }
+export type TimedNotice = Notice & { readonly at: number }
 
 /** Notices that say why a page waits for its session. */
 const WAITS: readonly Notice['code'][] = ['NoQuorum', 'Starting', 'FounderNeeded']
@@ -23,7 +23,7 @@ export class Notices {
   /** Set as soon as there is a client: the names of devices are in the tree. */
   client: (() => ZnodeClient) | null = null
   /** The latest `KEPT` notices, the oldest first. */
-  readonly told: ToldNotice[] = []
+  readonly told: TimedNotice[] = []
   readonly #ensemble: string
   readonly #tell: (notice: Notice) => void
   readonly #waits = new Set<Notice['code']>()

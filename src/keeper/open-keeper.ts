@@ -6,20 +6,20 @@ import { attempt } from '../signaling/uncaught.ts'
 import type { QueueContext } from '../tasks/queue-context.ts'
 import type { KeeperEvents, OwnCopy } from './api.ts'
 import type { Backend } from './backend.ts'
-import type { Start } from './joining/ensemble-finder.ts'
-import { enter } from './joining/enter.ts'
 import { keeperEvent } from './events.ts'
-import { lateCode } from './late-code.ts'
+import type { Start } from './joining/ensemble-finder.ts'
+import { joinEnsemble } from './joining/join-ensemble.ts'
+import { mayHaveMembersElsewhere, setUpSignaling } from './joining/page-signaling.ts'
+import { lateCode } from './lazy.ts'
 import { laterCode } from './load-later-code.ts'
-import { Notices, type ToldNotice } from './notices.ts'
+import { Notices, type TimedNotice } from './notices.ts'
 import type { CheckedOptions } from './options.ts'
 import { withOwnWorker } from './own-worker.ts'
-import { pageClock } from './page/page-clock.ts'
-import { whileShown } from './page/page-leaving.ts'
-import { isPhone, pageLife } from './page/page-life.ts'
-import { mayHaveMembersElsewhere, setUpSignaling } from './joining/page-signaling.ts'
+import { pageClock } from './page/clock.ts'
+import { whileShown } from './page/leaving.ts'
+import { isPhone, pageLifecycle } from './page/lifecycle.ts'
 import { checkPlatform, checkWebSocket } from './page/platform.ts'
-import { attendSessions, connectorOf, endRenewed, LATE_MS } from './renewal.ts'
+import { attendSessions, connectorOf, endRenewed, LATE_MS } from './session-renewal.ts'
 import { ReopeningTab } from './tab/reopening-tab.ts'
 import { Tab, type TabListener } from './tab/tab.ts'
 import { WorkerHost } from './tab/worker-host.ts'
@@ -32,7 +32,7 @@ export interface KeeperParts {
   /** What recipes and queues need of this page. */
   readonly context: QueueContext
   /** What the page has been told so far. It grows. */
-  readonly notices: readonly ToldNotice[]
+  readonly notices: readonly TimedNotice[]
 }
 
 /** The error of a WebKit document that cannot open databases any more. */
@@ -147,7 +147,7 @@ function partsOf(options: CheckedOptions, backend: Backend): Omit<KeeperParts, '
     clock,
     random: crypto.getRandomValues.bind(crypto),
     wallTime: () => Date.now(),
-    ...('document' in globalThis ? { page: pageLife() } : {}),
+    ...('document' in globalThis ? { page: pageLifecycle() } : {}),
     ...(files === undefined ? {} : { files }),
   }
   return { options, backend, sessions, context }
@@ -155,7 +155,7 @@ function partsOf(options: CheckedOptions, backend: Backend): Omit<KeeperParts, '
 
 async function startBackend(options: CheckedOptions, listener: TabListener): Promise<Backend> {
   if (options.server !== undefined || options.role === 'client') {
-    const { startClient } = await lateCode('clients', import('./clients/without-replica.ts'))
+    const { startClient } = await lateCode('clients', import('./clients/clients-chunk.ts'))
     return startClient(options, (message) => listener.notice({ code: 'LinkFailed', message }))
   }
   return startMember(options, listener)
@@ -203,7 +203,7 @@ async function startTab(
   }
   try {
     const [host, started] = await whileShown((left) =>
-      enter(signaling, options, (how) => startUnless(left, how), listener.notice),
+      joinEnsemble(signaling, options, (how) => startUnless(left, how), listener.notice),
     )
     return new Tab(host, started, options, signaling, listener)
   } catch (error) {

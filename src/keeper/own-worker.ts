@@ -1,4 +1,4 @@
-import { lateCode } from './late-code.ts'
+import { lateCode } from './lazy.ts'
 import { WorkerUnreachable } from './tab/worker-host.ts'
 
 type MakeWorker = () => Worker

@@ -6,9 +6,9 @@ import type { LinkedReplica, MeshOptions } from '../mesh/mesh-api.ts'
 import { statusOf } from '../mesh/partners.ts'
 import type { WorkerEvent } from '../replica/service/service-api.ts'
 import type { SecretMismatchDetector } from '../signaling/secret-mismatch.ts'
-import type { LogKeeping, RecordedReplica } from './server-log/log-keeping.ts'
 import type { MemberConnections } from './links/member-connections.ts'
-import { detectMismatch, foundingMark, type SignalingSetup } from './signaling-setup.ts'
+import type { LogReplicator, RecordedReplica } from './server-log/replicator.ts'
+import { bootstrapMark, detectMismatch, type SignalingSetup } from './signaling-setup.ts'
 
 /** A member's replica: of a page its worker, see ReplicaService. */
 export interface MemberReplica extends LinkedReplica {
@@ -54,7 +54,7 @@ export class Member {
   /** Null where there are no signaling servers: then only WebRTC makes connections. */
   readonly #connections: MemberConnections | null
   /** Null where no server can keep the log. */
-  readonly #keeping: LogKeeping | null
+  readonly #keeping: LogReplicator | null
   /** When the first sign of a process with another secret came, in monotonic milliseconds. */
   #mismatchAt: number | null = null
   /** Ensembles of the same name that a notice has named. */
@@ -84,7 +84,7 @@ export class Member {
         incarnation,
         signaling: setup.signaling,
         now: () => performance.now(),
-        chance: () => Math.random(),
+        random: () => Math.random(),
       },
       {
         // The mesh gives each link to the replica itself.
@@ -117,7 +117,7 @@ export class Member {
     // `leave` was called meanwhile. It will not be called again for what this would join now.
     if (this.#left) return
     await Promise.all([this.mesh.join(), this.#detector.enter()])
-    setup.servers?.report(setup.topic, await foundingMark(setup.topic, identity.ensemble))
+    setup.servers?.report(setup.topic, await bootstrapMark(setup.topic, identity.ensemble))
   }
 
   /** Something happened to its replica. */

@@ -6,9 +6,9 @@ import type { ConnectionParts } from '../signaling/server-connection.ts'
 import { SeveralSignalings } from '../signaling/several.ts'
 import { SignalServers } from '../signaling/signal-servers.ts'
 import type { MemberSignaling, Signaling } from '../signaling/signaling.ts'
-import { LogKeeping } from './server-log/log-keeping.ts'
 import { MemberConnections } from './links/member-connections.ts'
 import { PageVote } from './server-log/page-vote.ts'
+import { LogReplicator } from './server-log/replicator.ts'
 import { mismatchTopic, type SignalingSetup } from './signaling-setup.ts'
 
 /** The ways to all processes that know an ensemble's name. */
@@ -76,13 +76,13 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
       ? {}
       : {
           vote: (...page) => new PageVote(servers, ...page),
-          keeping: (ensemble, replica) => new LogKeeping({ servers, key, ensemble, replica, now }),
-          keptEnsemble: async () => {
+          keeping: (ensemble, replica) => new LogReplicator({ servers, key, ensemble, replica, now }),
+          storedEnsemble: async () => {
             const [url] = servers.keepers
             if (url === undefined) return null
-            const { keptEnsemble } = await import('./server-log/kept-log.ts')
+            const { storedEnsemble } = await import('./server-log/server-log-chunk.ts')
             const over = AbortSignal.timeout(ANSWER_WITHIN)
-            return keptEnsemble({ socket: servers.socket(url), key: key.log, topic: key.topic, ensemble: null, over })
+            return storedEnsemble({ socket: servers.socket(url), key: key.log, topic: key.topic, ensemble: null, over })
           },
         }),
     end: () => servers?.end(),

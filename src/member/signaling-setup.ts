@@ -6,9 +6,9 @@ import type { SecretKeys } from '../signaling/secret-keys.ts'
 import { SecretMismatchDetector } from '../signaling/secret-mismatch.ts'
 import type { SignalServers } from '../signaling/signal-servers.ts'
 import type { MemberSignaling, Signaling } from '../signaling/signaling.ts'
-import type { LogKeeping, RecordedReplica } from './server-log/log-keeping.ts'
 import type { MemberConnections } from './links/member-connections.ts'
 import type { PageVote } from './server-log/page-vote.ts'
+import type { LogReplicator, RecordedReplica } from './server-log/replicator.ts'
 
 type Rest<All extends readonly unknown[]> = All extends readonly [unknown, ...infer R] ? R : never
 
@@ -46,14 +46,14 @@ export interface SignalingSetup {
    * Has signaling servers keep the log of this ensemble. Left out where there is no secret, or no
    * server.
    */
-  readonly keeping?: (ensemble: EnsembleId, replica: RecordedReplica) => LogKeeping
+  readonly keeping?: (ensemble: EnsembleId, replica: RecordedReplica) => LogReplicator
   /** What a page needs to use the vote of a signaling server. Left out where `keeping` is. */
   readonly vote?: (...of: Rest<ConstructorParameters<typeof PageVote>>) => PageVote
   /**
    * The ensemble of this name and secret whose log a server keeps, or null. Rejects if the server
    * or the log cannot be read. Left out where `keeping` is.
    */
-  readonly keptEnsemble?: () => Promise<EnsembleId | null>
+  readonly storedEnsemble?: () => Promise<EnsembleId | null>
   /** Closes all connections to signaling servers. */
   end(): void
 }
@@ -78,7 +78,7 @@ export const detectMismatch = (setup: SignalingSetup, self: ReplicaId, mismatch:
  * By what signaling servers remember that an ensemble was founded: 32 hexadecimal digits, from
  * which they learn nothing of its id.
  */
-export const foundingMark = async (topic: string, ensemble: EnsembleId): Promise<string> =>
+export const bootstrapMark = async (topic: string, ensemble: EnsembleId): Promise<string> =>
   toHex(await digestOf(`tabkeeper founded\n${topic}\n${ensemble}`))
 
 /**

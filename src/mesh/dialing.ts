@@ -55,7 +55,7 @@ interface Peer {
  */
 export class Dialing {
   readonly #self: ReplicaId
-  readonly #chance: () => number
+  readonly #random: () => number
   readonly #peers = new Map<ReplicaId, Peer>()
   /** The last incarnation of each member that is gone. Signals of it are ignored. */
   readonly #gone = new Map<ReplicaId, number>()
@@ -74,11 +74,11 @@ export class Dialing {
   /** Members to which the further channels of a link are needed, as for files. */
   #neededAlso: ReadonlySet<ReplicaId> = new Set()
 
-  /** `chance` gives random numbers in [0, 1). */
-  constructor(self: ReplicaId, chance: () => number) {
+  /** `random` gives random numbers in [0, 1). */
+  constructor(self: ReplicaId, random: () => number) {
     this.#self = self
-    this.#chance = chance
-    this.#nextAttempt = 1 + Math.floor(chance() * 2 ** 31)
+    this.#random = random
+    this.#nextAttempt = 1 + Math.floor(random() * 2 ** 31)
   }
 
   /** The replica has a new status. */
@@ -208,7 +208,7 @@ export class Dialing {
   #failed(peer: Peer, refused: boolean, now: number): void {
     peer.link = null
     const pause = Math.min(DIALING.backoffMax, refused ? DIALING.backoffMax : DIALING.backoffMin * 2 ** peer.failures)
-    peer.retryAt = now + pause * (0.5 + this.#chance() / 2)
+    peer.retryAt = now + pause * (0.5 + this.#random() / 2)
     peer.failures += 1
   }
 
@@ -240,7 +240,7 @@ export class Dialing {
       const isRoutine = !this.#announcesNow && this.#status?.serving === true && this.connecting(now).length === 0
       orders.push(isRoutine ? { kind: 'announce', routine: true } : { kind: 'announce' })
       this.#announcedAt = now
-      this.#spread = 0.75 + this.#chance() / 2
+      this.#spread = 0.75 + this.#random() / 2
     }
     const needed = this.#needed(now)
     this.#announcesNow = this.#foundNoPlace(needed) && now - this.#announcedAt >= DIALING.seekEvery
@@ -328,7 +328,7 @@ export class Dialing {
    * is new, because it may know no others. Of many observers that are no relays, only some answer.
    */
   #answers(from: ReplicaId, peer: Peer, needed: ReadonlySet<ReplicaId>, now: number): boolean {
-    const some = this.role === 'relays' || this.#chance() * this.#peers.size < 2 * DIALING.knownEnough
+    const some = this.role === 'relays' || this.#random() * this.#peers.size < 2 * DIALING.knownEnough
     return !this.#observes || needed.has(from) || (some && now - peer.answeredAt >= DIALING.answerEvery)
   }
 
@@ -386,7 +386,7 @@ export class Dialing {
       incarnation,
       heardAt: now,
       stands: null,
-      draw: this.#chance(),
+      draw: this.#random(),
       metAt: now,
       askedAt: Number.NEGATIVE_INFINITY,
       mayAskAt: now,

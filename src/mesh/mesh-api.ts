@@ -21,7 +21,7 @@ export interface MeshOptions {
   /** Monotonic time in milliseconds. */
   readonly now: () => number
   /** Random, in [0, 1). */
-  readonly chance: () => number
+  readonly random: () => number
 }
 
 /** The replica for which the mesh makes links, in a page's worker or in the same process. */

@@ -53,7 +53,7 @@ export class Mesh {
   constructor(options: MeshOptions, listener: MeshListener) {
     this.#options = options
     this.#listener = listener
-    this.#dialing = new Dialing(options.self, options.chance)
+    this.#dialing = new Dialing(options.self, options.random)
     if (options.exchange) options.exchange.onoffer = (offer) => this.#take(offer)
   }
 

@@ -42,7 +42,7 @@ export function statusOf(
 }
 
 /** What is known of another member. */
-export interface Candidate {
+export interface PartnerCandidate {
   readonly id: ReplicaId
   /** Null: unknown. It is treated as a voter. */
   readonly stands: Standing | null
@@ -65,7 +65,11 @@ const WIDEN_CROWDED_MS = 400
  * `searched`: for how many milliseconds the replica has not served. It does not matter once it
  * serves and follows a member.
  */
-export function partnersOf(me: MemberStatus, others: readonly Candidate[], searched: number): ReadonlySet<ReplicaId> {
+export function partnersOf(
+  me: MemberStatus,
+  others: readonly PartnerCandidate[],
+  searched: number,
+): ReadonlySet<ReplicaId> {
   const voting = others.filter(({ stands }) => votes(stands))
   if (votes(me.stands)) {
     const named = new Set(me.voters)
@@ -75,7 +79,7 @@ export function partnersOf(me: MemberStatus, others: readonly Candidate[], searc
   if (me.parent !== null) chosen.add(me.parent)
   if (me.wantedBy !== null) chosen.add(me.wantedBy)
   const settled = me.serving && me.parent !== null
-  const leads = ({ id, stands }: Candidate): boolean => stands === 'leads' || id === me.leader
+  const leads = ({ id, stands }: PartnerCandidate): boolean => stands === 'leads' || id === me.leader
   const crowded = others.length - voting.length + 1 > LIMITS.observersMax
   const serving = crowded ? others.filter(({ stands }) => stands !== 'observes') : voting
   // An observer that knows no voter links to other observers: they introduce it to voters.
@@ -85,7 +89,7 @@ export function partnersOf(me: MemberStatus, others: readonly Candidate[], searc
   if (settled && !crowded && me.leader !== null) chosen.add(me.leader)
   // An observer looks for the leader first. But the leader can have few links: where there are many
   // observers it comes last, and it is never the spare.
-  const rank = (one: Candidate): number => Number(leads(one) === crowded)
+  const rank = (one: PartnerCandidate): number => Number(leads(one) === crowded)
   const ranked = pool
     .filter((one) => !chosen.has(one.id) && !(settled && leads(one)))
     .sort((a, b) => Number(b.open) - Number(a.open) || a.failures - b.failures || rank(a) - rank(b) || a.draw - b.draw)

@@ -9,7 +9,7 @@ import type { Connection, OpenConnection } from './connection.ts'
 import type { MeshOptions } from './mesh-api.ts'
 
 /** `topic`: where thin clients send their signals. `self`: a random id for this page. */
-export interface ConnectorParts extends Pick<MeshOptions, 'topic' | 'self' | 'signaling' | 'iceServers' | 'chance'> {
+export interface ConnectorParts extends Pick<MeshOptions, 'topic' | 'self' | 'signaling' | 'iceServers' | 'random'> {
   readonly openConnection: OpenConnection
   /** Connect only to members of this one; null: of the first that answers. */
   readonly ensemble: EnsembleId | null
@@ -60,7 +60,7 @@ export class ThinClientConnector {
   constructor(parts: ConnectorParts) {
     this.#parts = parts
     this.#ensemble = parts.ensemble
-    this.#attempt = Math.floor(parts.chance() * 2 ** 31)
+    this.#attempt = Math.floor(parts.random() * 2 ** 31)
   }
 
   /** Null: no member has answered yet. */
@@ -94,7 +94,7 @@ export class ThinClientConnector {
     const fresh = members.filter((member) => !this.#tried.has(member))
     if (fresh.length === 0) this.#tried.clear()
     const choice = fresh.length === 0 ? members : fresh
-    const member = choice[Math.floor(this.#parts.chance() * choice.length)]
+    const member = choice[Math.floor(this.#parts.random() * choice.length)]
     if (member === undefined) throw new Error('No member answers.')
     this.#tried.add(member)
     return this.#dial(member, await this.#parts.iceServers())

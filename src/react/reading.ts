@@ -1,7 +1,7 @@
 import { type ErrorCode, type Keeper, KeeperError, type WatchEventType } from '../index.ts'
 
 /**
- * Is it a KeeperError with one of these codes? (This room may import nothing but the library's
+ * Is it a KeeperError with one of these codes? (This module may import nothing but the library's
  * public names.)
  */
 export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): error is KeeperError =>

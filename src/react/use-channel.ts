@@ -4,16 +4,16 @@ import { keeperOf, type Scope } from './open-keeper.ts'
 import { asError, Source, type Standing } from './source.ts'
 import { useOwnSources, useScope, useSource } from './use-source.ts'
 
-interface Talk extends Standing {
+interface ChannelState extends Standing {
   readonly others: readonly OtherPage<unknown>[]
 }
 
-const ALONE: Talk = Object.freeze({ others: Object.freeze([]), isPending: true, error: null })
+const ALONE: ChannelState = Object.freeze({ others: Object.freeze([]), isPending: true, error: null })
 
 /**
  * Has a channel open, and does with it what the component asks for as soon as there is a keeper.
  */
-class ChannelSource extends Source<Talk> {
+class ChannelSource extends Source<ChannelState> {
   readonly #scope: Scope
   readonly #name: string
   #channel: Channel | null = null

@@ -28,13 +28,13 @@ class Changes {
 
   constructor(keeper: Keeper, queue: string, signal: AbortSignal) {
     const follow = async (): Promise<void> => {
-      for await (const _ of keeper.queue(queue).events({ signal })) this.#ring()
+      for await (const _ of keeper.queue(queue).events({ signal })) this.#changed()
     }
     // The reader of the tasks gets the error, too.
-    follow().catch(() => this.#ring())
+    follow().catch(() => this.#changed())
   }
 
-  #ring(): void {
+  #changed(): void {
     this.#isNew = true
     this.#wake()
   }

@@ -177,7 +177,7 @@ export class Cache extends Opaque implements AsyncDisposable {
   /** Ends the cache, its watch and all readers. Idempotent. */
   async close(): Promise<void> {
     this.#stop.abort()
-    this.#hasWork.ring()
+    this.#hasWork.wake()
     await this.#running
     for (const reader of this.#readers) reader.end(null)
   }
@@ -199,7 +199,7 @@ export class Cache extends Opaque implements AsyncDisposable {
     let end: { readonly error: unknown } | null = null
     const listening = this.#listen(notices).catch((error: unknown) => {
       end = { error }
-      this.#hasWork.ring()
+      this.#hasWork.wake()
     })
     while (!signal.aborted) {
       await this.#update(ready)
@@ -243,7 +243,7 @@ export class Cache extends Opaque implements AsyncDisposable {
         this.#isDisconnected = false
         this.#toRead = 'all'
       } else this.#changed.add(path)
-      this.#hasWork.ring()
+      this.#hasWork.wake()
     }
   }
 

@@ -33,7 +33,7 @@ export function nonce(random: Random): string {
 }
 
 /** A random number: 0 ≤ x < 1. */
-export function chance(random: Random): number {
+export function randomFraction(random: Random): number {
   const bytes = new Uint8Array(4)
   random(bytes)
   return new DataView(bytes.buffer).getUint32(0) / 2 ** 32

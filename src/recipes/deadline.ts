@@ -4,7 +4,7 @@ import { isAmount, refuse } from '../client/arguments.ts'
 import type { Clock } from '../client/clock.ts'
 import type { WrongNames } from '../client/known-options.ts'
 import { checkWait, SIGNAL } from './arguments.ts'
-import { chance, type Random } from './context.ts'
+import { type Random, randomFraction } from './context.ts'
 
 export interface WaitOptions {
   /** Ends the wait with a KeeperError `Aborted`. */
@@ -80,7 +80,7 @@ export function limitWait(clock: Clock, options: WaitOptions, end: (reason: Keep
  */
 export function pause(clock: Clock, random: Random, attempt: number, signal?: AbortSignal): Promise<void> {
   const longest = Math.min(5 * 2 ** attempt, 500)
-  return sleep(clock, chance(random) * longest, signal)
+  return sleep(clock, randomFraction(random) * longest, signal)
 }
 
 /** Resolves after `ms` milliseconds. Rejects with the signal's error as soon as it aborts. */

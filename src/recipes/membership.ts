@@ -156,12 +156,12 @@ export class Group extends Opaque {
     let end: { readonly error: unknown } | null = null
     const listen = async (notices: AsyncIterable<WatchNotice>): Promise<void> => {
       try {
-        for await (const { type } of notices) if (type !== 'lost') hasChanged.ring()
+        for await (const { type } of notices) if (type !== 'lost') hasChanged.wake()
         end = { error: new KeeperError('Closed') }
       } catch (error) {
         end = { error }
       }
-      hasChanged.ring()
+      hasChanged.wake()
     }
     let listening: Promise<void> | null = null
     try {

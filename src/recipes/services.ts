@@ -7,7 +7,7 @@ import { refuse } from '../client/arguments.ts'
 import type { WrongNames } from '../client/known-options.ts'
 import { checkWait, checkWhole, SIGNAL } from './arguments.ts'
 import { type Calls, functionsOf, splitNames, withNames } from './calls.ts'
-import { chance, nonce, type RecipeContext } from './context.ts'
+import { nonce, type RecipeContext, randomFraction } from './context.ts'
 import { type WaitOptions, waitSignal } from './deadline.ts'
 import { fromJson, toJson } from './json.ts'
 import { Group, type Member } from './membership.ts'
@@ -226,10 +226,10 @@ export class ServiceProvider extends Opaque implements AsyncDisposable {
     if (from.length === 0) return null
     switch (this.#strategy) {
       case 'random':
-        return from[Math.floor(chance(this.#context.random) * from.length)] ?? null
+        return from[Math.floor(randomFraction(this.#context.random) * from.length)] ?? null
       case 'sticky': {
         const same = from.find(({ id }) => id === this.#sticky)
-        const chosen = same ?? from[Math.floor(chance(this.#context.random) * from.length)] ?? null
+        const chosen = same ?? from[Math.floor(randomFraction(this.#context.random) * from.length)] ?? null
         this.#sticky = chosen?.id ?? null
         return chosen
       }

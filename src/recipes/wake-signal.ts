@@ -6,7 +6,7 @@ export class WakeSignal {
   #hasRung = false
   #wake: (() => void) | null = null
 
-  ring(): void {
+  wake(): void {
     this.#hasRung = true
     this.#wake?.()
   }

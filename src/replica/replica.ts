@@ -25,7 +25,7 @@ import { Reconfigs } from './reconfigs.ts'
 import { ReplicaClock } from './replica-clock.ts'
 import { SnapshotMeter } from './snapshot-progress.ts'
 import { Ticker } from './ticker.ts'
-import { type InboxItem, Turns } from './turns.ts'
+import { type InboxItem, TurnScheduler } from './turn-scheduler.ts'
 
 /**
  * Runs one peer of Zab. In each turn it hands everything in its inbox to the core (`step`) and to
@@ -42,7 +42,7 @@ export class Replica implements RunningReplica {
   readonly #platform: Platform
   readonly #clock: ReplicaClock
   readonly #ticker: Ticker
-  readonly #turns: Turns
+  readonly #turns: TurnScheduler
   readonly #peer: Peer
   readonly #links: PeerLinks
   readonly #disk: Disk
@@ -74,7 +74,7 @@ export class Replica implements RunningReplica {
     this.#links = new PeerLinks(platform)
     this.#clock = new ReplicaClock(platform)
     this.#ticker = new Ticker(platform, () => this.#enqueue({ kind: 'ticked', now: this.#clock.now() }))
-    this.#turns = new Turns(platform, () => this.#turn())
+    this.#turns = new TurnScheduler(platform, () => this.#turn())
     this.#turnBeganAt = this.#clock.now()
     this.#announcer = new Announcer(options.listener)
     this.#digests = new DigestWatch(server)
@@ -410,13 +410,13 @@ export class Replica implements RunningReplica {
   #onRole(order: Extract<Order, { kind: 'role' }>): void {
     this.#role = order.role
     this.#leader = order.leader
-    const { serving, anew } = order
+    const { serving, restarted } = order
     const wasServing = this.#serving
     this.#serving = serving
     // If the replica leads or follows anew, its connections end even if it serves again at once. If
     // only its role has another name, as for an observer that becomes a voter, they go on.
-    if (wasServing && (!serving || anew)) this.#carryOutServerOrders(this.#server.serving(false))
-    if (serving && (!wasServing || anew)) this.#carryOutServerOrders(this.#server.serving(true))
+    if (wasServing && (!serving || restarted)) this.#carryOutServerOrders(this.#server.serving(false))
+    if (serving && (!wasServing || restarted)) this.#carryOutServerOrders(this.#server.serving(true))
     if (wasServing && !serving) this.#connections.closeAll()
   }
 

@@ -20,20 +20,20 @@ export const wakesPage = (peer: Readonly<Peer>, tick: number): boolean =>
  */
 export class Ticker {
   readonly #every: Platform['every']
-  readonly #ring: () => void
+  readonly #wake: () => void
   #stop: (() => void) | null = null
   #rests = false
   #tickedAt = 0
   #reportedAt = 0
 
-  constructor(platform: Pick<Platform, 'every'>, ring: () => void) {
+  constructor(platform: Pick<Platform, 'every'>, wake: () => void) {
     this.#every = (ms, tick) => platform.every(ms, tick)
-    this.#ring = ring
+    this.#wake = wake
   }
 
   start(): void {
-    this.#stop = this.#every(TIMES.tick, this.#ring)
-    this.#ring()
+    this.#stop = this.#every(TIMES.tick, this.#wake)
+    this.#wake()
   }
 
   stop(): void {
@@ -66,6 +66,6 @@ export class Ticker {
     if (this.#stop === null || rests(peer) === this.#rests) return
     this.#rests = !this.#rests
     this.#stop()
-    this.#stop = this.#every(this.#rests ? TIMES.heartbeat : TIMES.tick, this.#ring)
+    this.#stop = this.#every(this.#rests ? TIMES.heartbeat : TIMES.tick, this.#wake)
   }
 }

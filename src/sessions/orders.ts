@@ -130,11 +130,11 @@ export interface ReplicaServer {
   nodeAt?(path: string): AppliedNode | null
   /**
    * Applies one committed txn. Returns watch events and replies in the order in which clients must
-   * see them. Never fails: a txn that cannot be decoded has no effect, on any replica. `goesOn`:
+   * see them. Never fails: a txn that cannot be decoded has no effect, on any replica. `continues`:
    * the next call is `apply` or `applyConfig`, too, and may return the orders of both, so that
    * hundreds of replies are joined at once.
    */
-  apply(zxid: Zxid, txn: Uint8Array, goesOn?: boolean): readonly ServerOrder[]
+  apply(zxid: Zxid, txn: Uint8Array, continues?: boolean): readonly ServerOrder[]
   /**
    * Applies a `config` or `format` entry. `text` is the new content of /zookeeper/config; it is
    * empty for a `format` entry, which changes nothing there.

@@ -167,13 +167,13 @@ export class Server implements ReplicaServer {
     return first.length === 0 ? [] : [...first, encodeLeaderRequest({ kind: 'endSession', session })]
   }
 
-  apply(zxid: Zxid, bytes: Uint8Array, goesOn = false): readonly ServerOrder[] {
+  apply(zxid: Zxid, bytes: Uint8Array, continues = false): readonly ServerOrder[] {
     const txn = txnOf(bytes)
     const applied = this.#state.apply(zxid, txn)
     if (txn.body.kind === 'closeSession') this.#saidGoodbye.delete(txn.session)
     this.#leader?.applied(zxid, applied.error === 0 ? txn : null)
     this.#clients.applied(zxid, txn, applied)
-    return goesOn ? NOTHING : this.#out.take()
+    return continues ? NOTHING : this.#out.take()
   }
 
   applyConfig(zxid: Zxid, text: string): readonly ServerOrder[] {

@@ -37,7 +37,7 @@ const PEERS_MAX = 4096
 /** How many numbers, up to the highest one, are remembered. */
 const WINDOW = 512
 
-interface PeerLife {
+interface PeerRun {
   readonly incarnation: number
   readonly life: string
   readonly seen: ReplayWindow
@@ -54,7 +54,7 @@ interface PeerLife {
 export class Seal {
   readonly #parts: SealParts
   readonly #life: string
-  readonly #peers = new Map<ReplicaId, PeerLife>()
+  readonly #peers = new Map<ReplicaId, PeerRun>()
   #count = 0
 
   constructor(parts: SealParts) {

@@ -66,7 +66,7 @@ export class SignalServers {
   readonly #reached = new Set<() => void>()
   readonly #questions = new Set<Question>()
   /**
-   * The fingerprints of ensembles that exist (see `foundingMark`), by topic. The first server gets
+   * The fingerprints of ensembles that exist (see `bootstrapMark`), by topic. The first server gets
    * them after each reconnection, and every `REMIND_EVERY`.
    */
   readonly #known = new Map<string, string>()

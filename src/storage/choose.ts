@@ -22,7 +22,7 @@ export interface LocalIdentity {
 /**
  * A log that may be taken up. Only its identity is certain, because the claim reads the log again.
  */
-export interface Candidate {
+export interface IdentityCandidate {
   readonly local: LocalIdentity
   readonly currentEpoch: number
   readonly last: Zxid
@@ -47,9 +47,9 @@ export interface UnreadableLog {
 }
 
 export interface Survey {
-  readonly candidates: readonly Candidate[]
+  readonly candidates: readonly IdentityCandidate[]
   /** Databases without an identity: the workers that made them crashed, or could not write it. */
-  readonly unfinished: readonly Pick<Candidate, 'local' | 'release'>[]
+  readonly unfinished: readonly Pick<IdentityCandidate, 'local' | 'release'>[]
   /** Logs that could not be read. They are left as they are. */
   readonly failures: readonly UnreadableLog[]
 }
@@ -67,8 +67,8 @@ export async function surveyFree(
   { votersOf, demandReadable, isUnused, journals, onRead }: SurveyOptions,
   open: (identity: Identity) => Promise<Database>,
 ): Promise<Survey> {
-  const readable: Candidate[] = []
-  const unfinished: Pick<Candidate, 'local' | 'release'>[] = []
+  const readable: IdentityCandidate[] = []
+  const unfinished: Pick<IdentityCandidate, 'local' | 'release'>[] = []
   const failures: UnreadableLog[] = []
   for (const one of local) {
     if (one.lock === null) continue
@@ -92,7 +92,7 @@ export async function surveyFree(
     const known = newest.get(one.identity.ensemble)
     if (config !== null && (known === undefined || config.zxid > known.zxid)) newest.set(one.identity.ensemble, config)
   }
-  const voting = (candidate: Candidate): boolean => {
+  const voting = (candidate: IdentityCandidate): boolean => {
     const config = newest.get(candidate.local.identity.ensemble)
     return config !== undefined && votersOf(config).includes(candidate.local.identity.replica)
   }
@@ -173,7 +173,7 @@ async function readUnlessUsed(
   }
 }
 
-function summaryOf(recovered: Recovered): Omit<Candidate, 'local' | 'unused' | 'release'> {
+function summaryOf(recovered: Recovered): Omit<IdentityCandidate, 'local' | 'unused' | 'release'> {
   return {
     currentEpoch: recovered.currentEpoch,
     last: recovered.entries.at(-1)?.zxid ?? recovered.base,
@@ -185,13 +185,13 @@ function summaryOf(recovered: Recovered): Omit<Candidate, 'local' | 'unused' | '
   }
 }
 
-const byPreference = (a: Candidate, b: Candidate): number =>
+const byPreference = (a: IdentityCandidate, b: IdentityCandidate): number =>
   Number(b.voter) - Number(a.voter) ||
   b.currentEpoch - a.currentEpoch ||
   b.last - a.last ||
   a.local.identity.replica - b.local.identity.replica
 
-export const byNewestEntries = (a: Candidate, b: Candidate): number =>
+export const byNewestEntries = (a: IdentityCandidate, b: IdentityCandidate): number =>
   b.currentEpoch - a.currentEpoch || b.last - a.last
 
 /**
@@ -201,7 +201,7 @@ export const byNewestEntries = (a: Candidate, b: Candidate): number =>
  */
 export function chooseEnsemble(
   local: readonly LocalIdentity[],
-  free: readonly Candidate[],
+  free: readonly IdentityCandidate[],
   excluded: ReadonlySet<EnsembleId> = new Set(),
 ): EnsembleId | null {
   const fits = ({ ensemble }: Identity): boolean => !excluded.has(ensemble)

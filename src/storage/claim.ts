@@ -4,8 +4,8 @@ import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import { randomReplica } from '../base/random-replica.ts'
 import type { Entry } from '../zab/entry.ts'
 import {
-  type Candidate,
   chooseEnsemble,
+  type IdentityCandidate,
   joinsUnused,
   type LocalIdentity,
   readAndClose,
@@ -16,7 +16,7 @@ import { browserId, isForbidden, openDatabase, storageFailed, storageForbidden, 
 import { chooseParent, type MakeFirstLog, writeFork } from './fork.ts'
 import { identityIn, type JournalOptions } from './indexeddb-txn-log.ts'
 import { type HeldLock, type Locks, tryIdentity, tryLock, waitForLock } from './locks.ts'
-import { BROWSER_DATABASE, databaseName, foundingLock, type Identity, identityOf } from './names.ts'
+import { BROWSER_DATABASE, bootstrapLock, databaseName, type Identity, identityOf } from './names.ts'
 import { createIdentity, deleteLog, type OpenedIdentity, openIdentity } from './open-identity.ts'
 import { createLog } from './recover.ts'
 import { EMPTY_STATE } from './schema.ts'
@@ -33,7 +33,7 @@ export interface ClaimOptions extends JournalOptions {
    */
   readonly create: 'auto' | 'always' | 'never'
   /** The first log records of a new ensemble, with the zxids 0:1 (config) and 0:2 (format). */
-  founding(ensemble: EnsembleId, replica: ReplicaId): readonly Entry[]
+  bootstrapLog(ensemble: EnsembleId, replica: ReplicaId): readonly Entry[]
   /** The voters that a `config` entry names. */
   votersOf(config: Entry): readonly ReplicaId[]
   /**
@@ -159,9 +159,9 @@ export async function claimIdentity(
 }
 
 async function waitForTurn(locks: Locks, options: ClaimOptions): Promise<HeldLock> {
-  const name = foundingLock(options.name)
-  const atOnce = await tryLock(locks, name)
-  if (atOnce !== null) return atOnce
+  const name = bootstrapLock(options.name)
+  const immediate = await tryLock(locks, name)
+  if (immediate !== null) return immediate
   options.onWaiting?.()
   try {
     const turn = await waitForLock(locks, name, options.signal)
@@ -172,7 +172,7 @@ async function waitForTurn(locks: Locks, options: ClaimOptions): Promise<HeldLoc
   }
 }
 
-/** Runs in one worker of this browser at a time: the caller holds the `foundingLock`. */
+/** Runs in one worker of this browser at a time: the caller holds the `bootstrapLock`. */
 async function claimInTurn(options: ClaimOptions, locks: Locks, databases: IDBFactory): Promise<Claim> {
   const browser = options.browser ?? (await browserId(databases, BROWSER_DATABASE))
   const { ensemble: named, name } = options
@@ -253,7 +253,7 @@ async function openKnown(
 async function createEnsemble(options: ClaimOptions, locks: Locks, databases: IDBFactory): Promise<OpenedIdentity> {
   const identity = { ensemble: randomEnsemble(), replica: randomReplica(crypto) }
   return createIdentity(identity, options, locks, databases, (db) =>
-    createLog(db, identity, EMPTY_STATE, options.founding(identity.ensemble, identity.replica)),
+    createLog(db, identity, EMPTY_STATE, options.bootstrapLog(identity.ensemble, identity.replica)),
   )
 }
 
@@ -302,7 +302,11 @@ function ensemblesWithOtherSecret(
  * Does the ensemble hold anything? A page that mistyped its secret, or that reached no other
  * member, founds one in which nothing is ever written.
  */
-function holdsAnything(ensemble: EnsembleId, local: readonly LocalIdentity[], free: readonly Candidate[]): boolean {
+function holdsAnything(
+  ensemble: EnsembleId,
+  local: readonly LocalIdentity[],
+  free: readonly IdentityCandidate[],
+): boolean {
   const logs = free.filter((one) => one.local.identity.ensemble === ensemble)
   const runs = local.some(({ identity, lock }) => identity.ensemble === ensemble && lock === null)
   return !logs.some(({ unused }) => unused) && (runs || logs.some(({ config }) => config !== null))
@@ -315,7 +319,7 @@ function holdsAnything(ensemble: EnsembleId, local: readonly LocalIdentity[], fr
  */
 async function takeUp(
   ensemble: EnsembleId,
-  free: readonly Candidate[],
+  free: readonly IdentityCandidate[],
   mayJoin: boolean,
   options: ClaimOptions,
   locks: Locks,

@@ -13,7 +13,7 @@ import { identityOf } from './names.ts'
 
 const SUFFIX = '/aside'
 
-export interface KeptCopy {
+export interface StoredCopy {
   /**
    * Names one copy for ever. The key alone would not: the numbers begin again once the last copy
    * was removed.
@@ -76,8 +76,8 @@ async function databasesOf(databases: IDBFactory, name: string, ensemble: Ensemb
 }
 
 /** The copies that this browser holds of an ensemble, the newest first. */
-export async function keptCopies(databases: IDBFactory, name: string, ensemble: EnsembleId): Promise<KeptCopy[]> {
-  const found: KeptCopy[] = []
+export async function storedCopies(databases: IDBFactory, name: string, ensemble: EnsembleId): Promise<StoredCopy[]> {
+  const found: StoredCopy[] = []
   for (const database of await databasesOf(databases, name, ensemble)) {
     const db = await open(databases, database)
     try {

@@ -4,7 +4,7 @@ import type { EnsembleId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
 import { checksum } from './checksum.ts'
-import { byNewestEntries, type Candidate, type LocalIdentity, type UnreadableLog } from './choose.ts'
+import { byNewestEntries, type IdentityCandidate, type LocalIdentity, type UnreadableLog } from './choose.ts'
 import { UNOPENED } from './incarnation.ts'
 import type { Identity } from './names.ts'
 import { type Database, EMPTY_STATE } from './schema.ts'
@@ -33,9 +33,9 @@ export type MakeFirstLog = (parent: Recovered, child: Identity) => FirstLog
 export function chooseParent(
   ensemble: EnsembleId,
   local: readonly LocalIdentity[],
-  free: readonly Candidate[],
+  free: readonly IdentityCandidate[],
   unread: readonly UnreadableLog[],
-): Candidate {
+): IdentityCandidate {
   if (local.some(({ identity, lock }) => identity.ensemble === ensemble && lock === null))
     throw new KeeperError('StillRunning', 'other pages of this browser run replicas of this ensemble: close them first')
   for (const { ensemble: of, error } of unread)

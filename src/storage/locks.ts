@@ -1,4 +1,4 @@
-import { replicaLock } from '../base/life-locks.ts'
+import { replicaLock } from '../base/liveness-locks.ts'
 import { claimLock, type Identity } from './names.ts'
 
 /** The part of the Web Locks API that is used here. */
@@ -33,8 +33,8 @@ export async function tryIdentity(locks: Locks, identity: Identity): Promise<Hel
   const claim = await tryLock(locks, claimLock(identity))
   if (claim === null) return null
   const life = replicaLock(identity)
-  const atOnce = await tryLock(locks, life)
-  if (atOnce !== null) return both(claim, () => atOnce.release())
+  const immediate = await tryLock(locks, life)
+  if (immediate !== null) return both(claim, () => immediate.release())
   const { held = [] } = await locks.query()
   if (held.some(({ name, mode }) => name === life && mode !== 'shared')) {
     claim.release()

@@ -1,5 +1,5 @@
 import { type EnsembleId, isEnsembleId, isReplicaId, type ReplicaId } from '../base/ids.ts'
-import { replicaLock } from '../base/life-locks.ts'
+import { replicaLock } from '../base/liveness-locks.ts'
 
 /** The identity of one replica. It is part of the name of the replica's database. */
 export interface Identity {
@@ -51,7 +51,7 @@ export const adoptionLock = (ensemble: EnsembleId): string => `tabkeeper:${ensem
  * Held while a worker of this browser claims a replica for its page (see `claimReplica`), so that
  * only one does at a time. The vote of a dead tab is taken over without it.
  */
-export const foundingLock = (name: string): string => `tabkeeper:${name}:found`
+export const bootstrapLock = (name: string): string => `tabkeeper:${name}:found`
 
 /**
  * The database with the browser profile's random id. All replicas of the profile are one failure

@@ -57,7 +57,7 @@ export function recordEntries(key: Zxid, record: LogRecord): Entry[] | null {
  * How much is read at once, in bytes: about so much, because the length of a record is not known.
  */
 const PART_BYTES = 4 * 1024 * 1024
-const CHUNKS_AT_ONCE = PART_BYTES / LIMITS.snapshotChunkBytes
+const CHUNKS_PER_READ = PART_BYTES / LIMITS.snapshotChunkBytes
 
 export interface ReadOptions {
   /**
@@ -137,8 +137,8 @@ async function readChunks(
   onRead: (bytes: number) => void,
 ): Promise<Uint8Array[]> {
   const chunks: Uint8Array[] = []
-  for (let first = 0; first < state.snapshotChunks; first += CHUNKS_AT_ONCE) {
-    const part = await store.getAll(chunksOf(state, first, first + CHUNKS_AT_ONCE))
+  for (let first = 0; first < state.snapshotChunks; first += CHUNKS_PER_READ) {
+    const part = await store.getAll(chunksOf(state, first, first + CHUNKS_PER_READ))
     for (const { bytes, sum } of part) {
       if (!(bytes instanceof Uint8Array) || checksum(bytes) !== sum) throw garbled(db, 'its snapshot is garbled')
       chunks.push(bytes)

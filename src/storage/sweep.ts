@@ -1,4 +1,4 @@
-import type { Candidate } from './choose.ts'
+import type { IdentityCandidate } from './choose.ts'
 import type { ClaimOptions } from './claim.ts'
 import { claimedAt } from './incarnation.ts'
 
@@ -12,11 +12,11 @@ const WEEK_MS = 7 * 24 * 3600 * 1000
  * open the parent again. `wall`: milliseconds since 1970.
  */
 export function unneededLogs(
-  chosen: Candidate,
-  candidates: readonly Candidate[],
+  chosen: IdentityCandidate,
+  candidates: readonly IdentityCandidate[],
   votersOf: ClaimOptions['votersOf'],
   wall: number,
-): Candidate[] {
+): IdentityCandidate[] {
   const { config, committed, currentEpoch, last, local } = chosen
   if (config === null || config.zxid > committed) return []
   return candidates.filter(
@@ -32,5 +32,5 @@ export function unneededLogs(
   )
 }
 
-const wasVoter = ({ config, local }: Candidate, votersOf: ClaimOptions['votersOf']): boolean =>
+const wasVoter = ({ config, local }: IdentityCandidate, votersOf: ClaimOptions['votersOf']): boolean =>
   config !== null && votersOf(config).includes(local.identity.replica)

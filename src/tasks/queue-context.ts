@@ -7,7 +7,7 @@ import type { NodeData } from '../recipes/nodes.ts'
 export type PageState = 'visible' | 'hidden' | 'frozen'
 
 /** Whether the page is visible, as the browser reports it. */
-export interface PageLife {
+export interface PageLifecycle {
   readonly state: PageState
   onChange(listener: () => void, options: { readonly signal: AbortSignal }): void
 }
@@ -25,7 +25,7 @@ export interface QueueContext extends RecipeContext {
    */
   readonly files?: FileKeeper
   /** Missing where there is no page. */
-  readonly page?: PageLife
+  readonly page?: PageLifecycle
 }
 
 /** A node as `getData` and `getChildren` read it. */

@@ -2,7 +2,7 @@ import type { Zxid } from '../base/zxid.ts'
 import type { Stat } from '../client/api.ts'
 import type { Labels } from './names.ts'
 import { callOf } from './records/call-order.ts'
-import { hasFilesLabel } from './records/earlier-builds.ts'
+import { hasFilesLabel } from './records/capabilities.ts'
 import type { OnDepFail, RecordState, TaskRecord } from './records/task-record.ts'
 import type { UnfitWorker } from './records/unfit.ts'
 

@@ -275,7 +275,7 @@ function unlessReplaced(record: TaskRecord, next: TaskRecord): TaskRecord {
 
 /**
  * After a failed attempt: the task waits for the next one, or has `failed` and keeps its input.
- * `final`: no attempt follows, whatever the task's `retry` says. `chance`, in [0, 1), spreads the
+ * `final`: no attempt follows, whatever the task's `retry` says. `random`, in [0, 1), spreads the
  * delay.
  */
 export function failedRecord(
@@ -283,7 +283,7 @@ export function failedRecord(
   by: string | null,
   failure: TaskFailure,
   final: boolean,
-  chance: number,
+  random: number,
 ): TaskRecord {
   const fails = record.fails + 1
   const over = final || fails > record.retry.max
@@ -294,7 +294,7 @@ export function failedRecord(
     fails,
     failure,
     attempt: record.attempt + 1,
-    delay: over ? 0 : retryDelay(record.retry, fails, chance),
+    delay: over ? 0 : retryDelay(record.retry, fails, random),
   })
 }
 

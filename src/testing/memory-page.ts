@@ -6,9 +6,9 @@ import type { FramePipe } from '../client/frame-pipe.ts'
 import { memoryPipe } from '../client/memory-pipe.ts'
 import type { FileKeeper } from '../files/api.ts'
 import type { Inspection } from '../keeper/api.ts'
-import type { TalkPort } from '../keeper/backend.ts'
+import type { RelayPort } from '../keeper/backend.ts'
 import { ClientBackend } from '../keeper/clients/client-backend.ts'
-import type { TalkHost } from '../replica/channels/talk-host.ts'
+import type { ChannelRelay } from '../replica/channels/relay.ts'
 import { portByteChannel } from '../transport/port-byte-channel.ts'
 import { memoryPorts } from './memory-ports.ts'
 import type { MemoryServer } from './memory-server.ts'
@@ -22,7 +22,7 @@ export class MemoryPage extends ClientBackend {
   readonly #name: string
   readonly #server: MemoryServer
   readonly #onClose: () => void
-  readonly #talk: TalkHost
+  readonly #relay: ChannelRelay
   #pipe: FramePipe | null = null
 
   constructor(
@@ -31,7 +31,7 @@ export class MemoryPage extends ClientBackend {
       readonly server: MemoryServer
       readonly clock: Clock
       readonly files: FileKeeper
-      readonly talk: TalkHost
+      readonly relay: ChannelRelay
     },
     onClose: () => void,
   ) {
@@ -39,7 +39,7 @@ export class MemoryPage extends ClientBackend {
     this.#name = name
     this.#server = parts.server
     this.files = parts.files
-    this.#talk = parts.talk
+    this.#relay = parts.relay
     this.#onClose = onClose
   }
 
@@ -51,9 +51,9 @@ export class MemoryPage extends ClientBackend {
     return here
   }
 
-  readonly connectTalk = async (session: SessionId): Promise<TalkPort> => {
+  readonly connectRelay = async (session: SessionId): Promise<RelayPort> => {
     const [port, there] = memoryPorts()
-    this.#talk.serve(portByteChannel(there), session, false)
+    this.#relay.serve(portByteChannel(there), session, false)
     return { port, signal: this.over.signal }
   }
 

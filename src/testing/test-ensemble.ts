@@ -3,9 +3,9 @@ import type { ReplicaId } from '../base/ids.ts'
 import { Sessions } from '../client/sessions.ts'
 import { Keeper } from '../index.ts'
 import type { KeeperParts } from '../keeper/open-keeper.ts'
-import { pageLife } from '../keeper/page/page-life.ts'
+import { pageLifecycle } from '../keeper/page/lifecycle.ts'
 import type { Random } from '../recipes/context.ts'
-import { TalkHost } from '../replica/channels/talk-host.ts'
+import { ChannelRelay } from '../replica/channels/relay.ts'
 import { LeadersDispatcher } from '../tasks/dispatcher/leaders-dispatcher.ts'
 import type { QueueContext } from '../tasks/queue-context.ts'
 import { MemoryFiles } from './memory-files.ts'
@@ -22,7 +22,7 @@ class Shared {
   readonly server = new MemoryServer(this.clock.background)
   readonly files = new MemoryFiles(random)
   /** It has no timer: that would keep a test from running all timers. */
-  readonly talk = new TalkHost(1 as ReplicaId, 1, { now: () => this.clock.now(), every: null }, null)
+  readonly relay = new ChannelRelay(1 as ReplicaId, 1, { now: () => this.clock.now(), every: null }, null)
   readonly #dispatcher = new LeadersDispatcher({ clock: this.clock.background, random, wallTime })
 
   constructor() {
@@ -64,7 +64,7 @@ export class TestEnsemble {
       random,
       wallTime,
       files,
-      ...('document' in globalThis && 'addEventListener' in globalThis ? { page: pageLife() } : {}),
+      ...('document' in globalThis && 'addEventListener' in globalThis ? { page: pageLifecycle() } : {}),
     }
     // The constructor is private, because applications open a keeper with `Keeper.open`.
     const keeper: Keeper = Reflect.construct(Keeper, [
@@ -73,7 +73,11 @@ export class TestEnsemble {
     this.#pages.set(keeper, { page, sessions })
     // Queues and channels load this code on first use. Here it is loaded before, because a test
     // with fake timers may not wait for modules.
-    await Promise.all([sessions.connected(), import('../tasks/queue/queue-code.ts'), import('../keeper/channels/talk-code.ts')])
+    await Promise.all([
+      sessions.connected(),
+      import('../tasks/queue/queue-chunk.ts'),
+      import('../keeper/channels/channels-chunk.ts'),
+    ])
     return keeper
   }
 

@@ -17,7 +17,7 @@ const PIECE_BYTES_MIN = 64
 
 interface Piece {
   readonly bytes: Uint8Array
-  readonly goesOn: boolean
+  readonly continues: boolean
 }
 
 export const endStream = (one: Uint8Array | Iterator<Uint8Array> | undefined): void => {
@@ -74,7 +74,7 @@ export class FrameQueue {
       const fits = left + HEADER_BYTES <= room
       if (!fits && room < HEADER_BYTES + PIECE_BYTES_MIN && pieces.length > 0) break
       const take = fits ? left : room - HEADER_BYTES
-      pieces.push({ bytes: message.subarray(this.#offset, this.#offset + take), goesOn: !fits })
+      pieces.push({ bytes: message.subarray(this.#offset, this.#offset + take), continues: !fits })
       room -= HEADER_BYTES + take
       this.#bytes -= take
       this.#offset += take
@@ -116,8 +116,8 @@ function joined(pieces: readonly Piece[], length: number): Uint8Array<ArrayBuffe
   const frame = new Uint8Array(length)
   const view = new DataView(frame.buffer)
   let at = 0
-  for (const { bytes, goesOn } of pieces) {
-    view.setUint32(at, goesOn ? (bytes.length | CONTINUES) >>> 0 : bytes.length)
+  for (const { bytes, continues } of pieces) {
+    view.setUint32(at, continues ? (bytes.length | CONTINUES) >>> 0 : bytes.length)
     frame.set(bytes, at + HEADER_BYTES)
     at += HEADER_BYTES + bytes.length
   }
@@ -166,16 +166,17 @@ export class Assembler {
     while (at < frame.length) {
       if (frame.length - at <= HEADER_BYTES) throw new DecodeError('piece without content')
       const header = view.getUint32(at)
-      const goesOn = header >= CONTINUES
-      const length = goesOn ? header - CONTINUES : header
+      const continues = header >= CONTINUES
+      const length = continues ? header - CONTINUES : header
       at += HEADER_BYTES
       if (length === 0 || length > frame.length - at) throw new DecodeError(`piece of ${length} bytes`)
-      if (goesOn && at + length !== frame.length) throw new DecodeError('a piece that goes on is the last of its frame')
+      if (continues && at + length !== frame.length)
+        throw new DecodeError('a piece that goes on is the last of its frame')
       if (this.#length + length > this.#messageBytesMax) throw new DecodeError('message too large')
       const piece = frame.subarray(at, at + length)
       at += length
-      if (goesOn || this.#length > 0) this.#append(piece)
-      if (goesOn) break
+      if (continues || this.#length > 0) this.#append(piece)
+      if (continues) break
       messages.push(this.#length > 0 ? this.#finish() : piece)
     }
     return messages

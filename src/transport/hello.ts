@@ -136,15 +136,15 @@ export interface HelloChecks {
   readonly knownIncarnation?: (replica: ReplicaId) => number | undefined
 }
 
-export interface Refusal {
+export interface HandshakeRefusal {
   readonly kind: 'refuse'
   readonly code: RefusalCode
   readonly reason: string
 }
 
 /** Does the peer's hello fit ours? Returns null if it does. */
-export function checkHello(self: Hello, peer: Hello, checks: HelloChecks): Refusal | null {
-  const refuse = (code: RefusalCode, reason: string): Refusal => ({ kind: 'refuse', code, reason })
+export function checkHello(self: Hello, peer: Hello, checks: HelloChecks): HandshakeRefusal | null {
+  const refuse = (code: RefusalCode, reason: string): HandshakeRefusal => ({ kind: 'refuse', code, reason })
   if (peer.versionMax < self.versionMin || self.versionMax < peer.versionMin) {
     const spoken = (hello: Hello): string => `${hello.versionMin} to ${hello.versionMax} (${hello.build})`
     return refuse('UpdateNeeded', `no common peer protocol: ${spoken(self)} and ${spoken(peer)}; reload the older page`)

@@ -11,9 +11,9 @@ import {
   decodeGreeting,
   encodeGreeting,
   type Greeting,
+  type HandshakeRefusal,
   type HelloChecks,
   isGreeting,
-  type Refusal,
 } from './hello.ts'
 import { type LinkSecret, linkProof, proves } from './link-proof.ts'
 import type { Hello, IntroducingLink } from './peer-link.ts'
@@ -40,7 +40,7 @@ export interface PeerLinkOptions extends HelloChecks {
 const GREETING_BYTES_MAX = 8 * 1024
 
 /** `reason`: both sides read it, so it must be true from the view of each. */
-const refuseSecret = (reason: string): Refusal => ({ kind: 'refuse', code: 'WrongSecret', reason })
+const refuseSecret = (reason: string): HandshakeRefusal => ({ kind: 'refuse', code: 'WrongSecret', reason })
 
 /**
  * Does the handshake: proves the secret, says hello, checks the peer's hello, and resolves once
@@ -95,7 +95,7 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
       for (const channel of others) channel.close(error.message)
       reject(error)
     }
-    const refuse = (refusal: Refusal): void => {
+    const refuse = (refusal: HandshakeRefusal): void => {
       send(refusal)
       fail(new KeeperError(refusal.code, refusal.reason))
     }

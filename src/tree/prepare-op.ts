@@ -13,8 +13,8 @@ import { isSpecialPath, isValidPath, sequenceSuffix } from './path.ts'
 import type { State } from './state.ts'
 
 /** Thrown for a request that cannot be carried out. `code` is the error that the client gets. */
-export class Refusal extends Error {
-  override readonly name = 'Refusal'
+export class PrepareError extends Error {
+  override readonly name = 'PrepareError'
   readonly code: number
   /** The znode that a client's operation needs, and that does not exist. */
   readonly missing: string | null
@@ -55,7 +55,7 @@ export interface OpContext {
 }
 
 /**
- * Checks one operation in ZooKeeper's order and notes its effect in the overlay. Throws Refusal.
+ * Checks one operation in ZooKeeper's order and notes its effect in the overlay. Throws PrepareError.
  * ZooKeeper: pRequest2Txn.
  */
 export function prepareOp(context: OpContext, op: TreeRequest): TreeTxn {
@@ -72,13 +72,13 @@ export function prepareOp(context: OpContext, op: TreeRequest): TreeTxn {
       const node = existing(context, op.path)
       permit(context, node.acl, PERMISSIONS.write)
       const grown = (op.data?.length ?? 0) - (state.tree.get(op.path)?.data?.length ?? 0)
-      if (options.enforceQuota && state.quotas.exceeded(op.path, 0, grown)) throw new Refusal('QuotaExceeded')
+      if (options.enforceQuota && state.quotas.exceeded(op.path, 0, grown)) throw new PrepareError('QuotaExceeded')
       const version = nextVersion(node.version, op.version)
       overlay.setNode(zxid, op.path, { ...node, version, mzxid: zxid })
       return { kind: 'setData', path: op.path, data: op.data, version }
     }
     case 'setACL': {
-      if (!isValidPath(op.path)) throw new Refusal('BadArguments')
+      if (!isValidPath(op.path)) throw new PrepareError('BadArguments')
       const acl = validAcl(context, op.acl)
       const node = existing(context, op.path)
       permit(context, node.acl, PERMISSIONS.admin)
@@ -96,21 +96,21 @@ export function prepareOp(context: OpContext, op: TreeRequest): TreeTxn {
 }
 
 function existing({ overlay }: OpContext, path: string): Draft {
-  if (!isValidPath(path)) throw new Refusal('BadArguments')
+  if (!isValidPath(path)) throw new PrepareError('BadArguments')
   const node = overlay.node(path)
-  if (node === undefined) throw new Refusal('NoNode', path)
+  if (node === undefined) throw new PrepareError('NoNode', path)
   return node
 }
 
 function permit({ identities }: OpContext, acl: Acls, perms: number): void {
-  if (!allows(acl, perms, identities)) throw new Refusal('NoAuth')
+  if (!allows(acl, perms, identities)) throw new PrepareError('NoAuth')
 }
 
 function validAcl(context: OpContext, acl: Acls): Acls {
   const fixed = fixedAcl(acl, context.identities)
   context.aclBudget -= aclBytes(fixed ?? [])
   // A txn that is too large for any link would stop the ensemble.
-  if (fixed === null || context.aclBudget < 0) throw new Refusal('InvalidACL')
+  if (fixed === null || context.aclBudget < 0) throw new PrepareError('InvalidACL')
   return fixed
 }
 
@@ -119,7 +119,7 @@ function validAcl(context: OpContext, acl: Acls): Acls {
  * gives a node that number (ZOOKEEPER-4743).
  */
 function nextVersion(current: number, expected: number): number {
-  if (expected !== -1 && expected !== current) throw new Refusal('BadVersion')
+  if (expected !== -1 && expected !== current) throw new PrepareError('BadVersion')
   const next = (current + 1) | 0
   return next === -1 ? 0 : next
 }
@@ -130,18 +130,19 @@ function create(context: OpContext, op: Create): TreeTxn {
   const { overlay, state, options, zxid } = context
   const { sequential, owner } = createMode(context, op)
   // A sequential path may end with a slash, because its number follows.
-  if (!isValidPath(sequential ? `${op.path}1` : op.path)) throw new Refusal('BadArguments')
+  if (!isValidPath(sequential ? `${op.path}1` : op.path)) throw new PrepareError('BadArguments')
   const acl = validAcl(context, op.acl)
   const parentPath = parentOf(op.path)
   const parent = existing(context, parentPath)
   permit(context, parent.acl, PERMISSIONS.create)
   // A negative number would come before all others: a lock would have two holders.
-  if (sequential && parent.creates < 0) throw new Refusal('QuotaExceeded')
+  if (sequential && parent.creates < 0) throw new PrepareError('QuotaExceeded')
   const path = sequential ? op.path + sequenceSuffix(parent.creates) : op.path
-  if (!isValidPath(path)) throw new Refusal('BadArguments')
-  if (overlay.node(path) !== undefined) throw new Refusal('NodeExists')
-  if (ownerKind(parent.owner) === 'ephemeral') throw new Refusal('NoChildrenForEphemerals')
-  if (options.enforceQuota && state.quotas.exceeded(path, 1, op.data?.length ?? 0)) throw new Refusal('QuotaExceeded')
+  if (!isValidPath(path)) throw new PrepareError('BadArguments')
+  if (overlay.node(path) !== undefined) throw new PrepareError('NodeExists')
+  if (ownerKind(parent.owner) === 'ephemeral') throw new PrepareError('NoChildrenForEphemerals')
+  if (options.enforceQuota && state.quotas.exceeded(path, 1, op.data?.length ?? 0))
+    throw new PrepareError('QuotaExceeded')
   const parentCreates = (parent.creates + 1) | 0
   overlay.setNode(zxid, parentPath, { ...parent, creates: parentCreates, numChildren: parent.numChildren + 1 })
   const counts = { version: 0, creates: 0, aversion: 0, numChildren: 0 }
@@ -155,7 +156,7 @@ function createMode(
 ): { readonly sequential: boolean; readonly owner: bigint } {
   const withTtl = op.flags === CREATE_FLAGS.persistentWithTtl || op.flags === CREATE_FLAGS.persistentSequentialWithTtl
   // Only TTL nodes may have a TTL (ZooKeeper: EphemeralType.validateTTL).
-  if (op.kind === 'createTTL' && !withTtl && op.ttl >= 0) throw new Refusal('BadArguments')
+  if (op.kind === 'createTTL' && !withTtl && op.ttl >= 0) throw new PrepareError('BadArguments')
   switch (op.flags) {
     case CREATE_FLAGS.persistent:
     case CREATE_FLAGS.persistentSequential:
@@ -167,22 +168,22 @@ function createMode(
       return { sequential: false, owner: CONTAINER }
     case CREATE_FLAGS.persistentWithTtl:
     case CREATE_FLAGS.persistentSequentialWithTtl: {
-      if (!options.extendedTypes) throw new Refusal('Unimplemented')
-      if (op.kind !== 'createTTL' || !isTtl(op.ttl)) throw new Refusal('BadArguments')
+      if (!options.extendedTypes) throw new PrepareError('Unimplemented')
+      if (op.kind !== 'createTTL' || !isTtl(op.ttl)) throw new PrepareError('BadArguments')
       return { sequential: op.flags === CREATE_FLAGS.persistentSequentialWithTtl, owner: ttlOwner(op.ttl) }
     }
     default:
-      throw new Refusal('BadArguments')
+      throw new PrepareError('BadArguments')
   }
 }
 
 function remove(context: OpContext, path: string, version: number): TreeTxn {
-  if (isSpecialPath(path) || !isValidPath(path)) throw new Refusal('BadArguments')
+  if (isSpecialPath(path) || !isValidPath(path)) throw new PrepareError('BadArguments')
   const parent = existing(context, parentOf(path))
   permit(context, parent.acl, PERMISSIONS.delete)
   const node = existing(context, path)
   nextVersion(node.version, version)
-  if (node.numChildren > 0) throw new Refusal('NotEmpty')
+  if (node.numChildren > 0) throw new PrepareError('NotEmpty')
   noteRemoval(context.overlay, context.zxid, path)
   return { kind: 'delete', path }
 }

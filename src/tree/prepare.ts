@@ -10,7 +10,7 @@ import { DecodeError } from '../jute/reader.ts'
 import type { TreeTxn, Txn, TxnBody } from '../jute/txns.ts'
 import { Overlay } from './overlay.ts'
 import { ownerKind } from './owner.ts'
-import { noteRemoval, type OpContext, type PrepareOptions, prepareOp, Refusal } from './prepare-op.ts'
+import { noteRemoval, type OpContext, PrepareError, type PrepareOptions, prepareOp } from './prepare-op.ts'
 import { decodeLeaderRequest, type LeaderRequest } from './request.ts'
 import type { Session } from './sessions.ts'
 import type { State } from './state.ts'
@@ -123,10 +123,10 @@ export class Preparer {
       case 'closeSession':
         return this.#closeSession(context.zxid, context.session)
       case 'deleteContainer':
-        throw new Refusal('NoAuth')
+        throw new PrepareError('NoAuth')
       default:
         // A bare `check` is refused too: it has no place in the log.
-        throw new Refusal('Unimplemented')
+        throw new PrepareError('Unimplemented')
     }
   }
 
@@ -137,7 +137,7 @@ export class Preparer {
       try {
         txns.push(prepareOp(context, op))
       } catch (error) {
-        if (!(error instanceof Refusal)) throw error
+        if (!(error instanceof PrepareError)) throw error
         this.missing = error.missing
         this.#overlay.rollBack(mark)
         const later = ERROR_CODES.RuntimeInconsistency
@@ -152,29 +152,30 @@ export class Preparer {
     switch (request.kind) {
       case 'createSession': {
         const { session: id, timeout, password, origin, numberingId } = request
-        if (id <= NO_SESSION || this.#overlay.session(id) !== undefined) throw new Refusal('BadArguments')
-        if (this.#overlay.sessions >= LIMITS.sessionsMax) throw new Refusal('ThrottledOp')
+        if (id <= NO_SESSION || this.#overlay.session(id) !== undefined) throw new PrepareError('BadArguments')
+        if (this.#overlay.sessions >= LIMITS.sessionsMax) throw new PrepareError('ThrottledOp')
         this.#overlay.setSession(zxid, id, { id, timeout, password, origin, numberingId })
         return { kind: 'createSession', timeout, password, numberingId }
       }
       case 'moveSession': {
         const known = this.#overlay.session(request.session)
-        if (known === undefined || !equalBytes(known.password, request.password)) throw new Refusal('SessionExpired')
+        if (known === undefined || !equalBytes(known.password, request.password))
+          throw new PrepareError('SessionExpired')
         const { timeout, origin, numberingId } = request
         if (known.numberingId !== numberingId) this.#overlay.pendingNumbers.renumber(zxid, known.id)
         this.#overlay.setSession(zxid, known.id, { ...known, timeout, origin, numberingId })
         return { kind: 'moveSession', timeout, numberingId }
       }
       case 'endSession':
-        if (this.#overlay.session(request.session) === undefined) throw new Refusal('SessionExpired')
+        if (this.#overlay.session(request.session) === undefined) throw new PrepareError('SessionExpired')
         return this.#closeSession(zxid, request.session)
       case 'reap': {
         const node = this.#overlay.node(request.path)
         if (node === undefined || node.czxid !== request.czxid || node.mzxid !== request.mzxid)
-          throw new Refusal('NoNode')
+          throw new PrepareError('NoNode')
         const kind = ownerKind(node.owner)
-        if (kind !== 'container' && kind !== 'ttl') throw new Refusal('BadVersion')
-        if (node.numChildren > 0) throw new Refusal('NotEmpty')
+        if (kind !== 'container' && kind !== 'ttl') throw new PrepareError('BadVersion')
+        if (node.numChildren > 0) throw new PrepareError('NotEmpty')
         noteRemoval(this.#overlay, zxid, request.path)
         return { kind: 'delete', path: request.path }
       }
@@ -196,7 +197,7 @@ export class Preparer {
       return prepare(mark)
     } catch (error) {
       this.#overlay.rollBack(mark)
-      if (!(error instanceof Refusal)) throw error
+      if (!(error instanceof PrepareError)) throw error
       this.missing = error.missing
       return refusal(error.code)
     }

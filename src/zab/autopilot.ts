@@ -34,7 +34,7 @@ import { isHiddenForLong } from './visibility.ts'
 import { votesAtServer } from './witness.ts'
 
 /** A member as the policy sees it. */
-export interface Member {
+export interface VoterCandidate {
   readonly id: ReplicaId
   readonly browser: string
   readonly self: boolean
@@ -69,9 +69,9 @@ export interface Member {
  * A witness gets the only vote: with it any device may fall silent, and no other votes are needed.
  * Only a server with a tree comes before it.
  */
-export function decideVoters(all: readonly Member[], target: number): readonly ReplicaId[] | null {
+export function decideVoters(all: readonly VoterCandidate[], target: number): readonly ReplicaId[] | null {
   const voters = all.filter((one) => one.voter)
-  const mayVote = (one: Member): boolean => (one.voter ? !one.evictable : one.present && one.steady)
+  const mayVote = (one: VoterCandidate): boolean => (one.voter ? !one.evictable : one.present && one.steady)
   const witness = all.find((one) => one.witness && mayVote(one))
   if (witness !== undefined && !all.some((one) => one.onServer && mayVote(one)))
     return witness.voter && voters.length === 1 ? null : [witness.id]
@@ -95,8 +95,8 @@ export function decideVoters(all: readonly Member[], target: number): readonly R
     // `keeper.reconfig` refuses even numbers.
     if (odd < voters.length || (size === voters.length && size === odd && !isCrowded(voters, share))) return null
   }
-  const chosen: Member[] = []
-  const take = (one: Member): void => {
+  const chosen: VoterCandidate[] = []
+  const take = (one: VoterCandidate): void => {
     if (chosen.length < size && !isCrowded([...chosen, one], share)) chosen.push(one)
   }
   kept.forEach(take)
@@ -119,7 +119,7 @@ export function decideVoters(all: readonly Member[], target: number): readonly R
  * may close at once, and the others must be able to go on. So no browser has a majority while
  * several are present. In which browser an absent voter runs is not known.
  */
-function spread(members: readonly Member[], odd: number): readonly [size: number, share: number] {
+function spread(members: readonly VoterCandidate[], odd: number): readonly [size: number, share: number] {
   const tabs = new Map<string, number>()
   for (const { browser, present } of members) if (present) tabs.set(browser, (tabs.get(browser) ?? 0) + 1)
   if (tabs.size <= 1) return [odd, odd]
@@ -132,12 +132,12 @@ function spread(members: readonly Member[], odd: number): readonly [size: number
   return [1, 1]
 }
 
-const isCrowded = (voters: readonly Member[], share: number): boolean =>
+const isCrowded = (voters: readonly VoterCandidate[], share: number): boolean =>
   voters.some((one) => voters.filter(({ browser, present }) => present && browser === one.browser).length > share)
 
-const rank = (member: Member): number => (member.self ? 2 : 0) + (member.present ? 1 : 0)
+const rank = (member: VoterCandidate): number => (member.self ? 2 : 0) + (member.present ? 1 : 0)
 
-function membersOf(peer: Peer, role: Leading, config: Config): Member[] {
+function membersOf(peer: Peer, role: Leading, config: Config): VoterCandidate[] {
   const { timing } = peer.options
   // A leader without a vote may get one back.
   const ids = new Set<ReplicaId>([...config.voters, ...role.learners.keys(), peer.options.id])

@@ -192,7 +192,7 @@ export type Order =
        * the outcome of requests that were under way is unknown. False: the same role goes on, and
        * another field of this order has changed.
        */
-      readonly anew: boolean
+      readonly restarted: boolean
     }
   /**
    * Start, or stop, what only an established leader does, such as session expiry and the task

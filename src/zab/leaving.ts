@@ -39,7 +39,7 @@ export const votesAlone = ({ voters, oldVoters }: Config, id: ReplicaId): boolea
 export function keepChangeOpen(peer: Peer, role: Leading, config: Config, orders: Order[]): void {
   if (!votesAlone(config, peer.options.id) || role.preparing !== null) return
   const present = openHeir(peer, role)
-  const best = heir(peer, role, (learner) => wasHeardLately(peer, learner))
+  const best = heir(peer, role, (learner) => wasHeardRecently(peer, learner))
   if (best === null) {
     if (peer.openChange === null) return
     mark(orders, 'change-taken-back')
@@ -51,7 +51,7 @@ export function keepChangeOpen(peer: Peer, role: Leading, config: Config, orders
     // It is only joining this leader, which closes. As a follower it gets the open change, and the
     // goodbye behind it, right after its synchronization.
     if (best.stage !== 'syncing') best.mode = 'follower'
-    if (best.mode !== 'follower' || !isAlmostLevel(peer, best)) return
+    if (best.mode !== 'follower' || !isAlmostCaughtUp(peer, best)) return
   }
   const isReady = best.mode === 'follower' && best.acked >= peer.committed
   if (best.mode !== 'follower') becomeCandidate(peer, role, best, orders)
@@ -97,7 +97,8 @@ export function presentConfig(peer: Readonly<Peer>): Config | null {
   return isOpen ? { ...config, voters: oldVoters, oldVoters: null } : config
 }
 
-const wasHeardLately = (peer: Peer, { heardAt }: Learner): boolean => peer.now - heardAt <= peer.options.timing.silence
+const wasHeardRecently = (peer: Peer, { heardAt }: Learner): boolean =>
+  peer.now - heardAt <= peer.options.timing.silence
 
 /**
  * The most that an heir may still lack when it gets the vote of a page that is closed, in bytes.
@@ -108,7 +109,7 @@ const LACKS_MAX = 16_384
  * A leader that closes synchronizes this learner: does that take only a moment? If the page ended
  * before the learner has everything, neither of the two could open the data alone.
  */
-function isAlmostLevel({ closing, history }: Peer, { stage, snapshotWanted, lastZxid: from }: Learner): boolean {
+function isAlmostCaughtUp({ closing, history }: Peer, { stage, snapshotWanted, lastZxid: from }: Learner): boolean {
   if (!closing || stage !== 'syncing' || snapshotWanted || !holdsZxid(history, from)) return false
   let bytes = 0
   for (const entry of entriesBetween(history, from, lastZxid(history))) bytes += entryBytes(entry)
@@ -122,11 +123,11 @@ function openHeir(peer: Peer, role: Leading): Learner | null {
   const named = role.learners.get(configOf(history)?.voters[0] as ReplicaId)
   const isThere =
     named !== undefined &&
-    (named.stage === 'active' || isAlmostLevel(peer, named)) &&
+    (named.stage === 'active' || isAlmostCaughtUp(peer, named)) &&
     named.mode === 'follower' &&
     !named.demoted &&
     isStaying(peer, named.id) &&
-    wasHeardLately(peer, named)
+    wasHeardRecently(peer, named)
   return isThere ? named : null
 }
 

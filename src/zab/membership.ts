@@ -92,7 +92,7 @@ export const isVoter = (config: Config | null, id: ReplicaId): boolean =>
  * begins in the first format, so that pages of earlier builds can join. A fork begins in the format
  * of the ensemble that it continues.
  */
-export function foundingEntries(
+export function bootstrapEntries(
   ensemble: EnsembleId,
   founder: ReplicaId,
   zxids: readonly [Entry['zxid'], Entry['zxid']],

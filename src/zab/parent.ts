@@ -91,12 +91,12 @@ function fromOtherBrowser({ links, options }: Peer, { learners }: Leading): read
 export function learnerOnRedirect(peer: Peer, role: Following, message: Redirect, orders: Order[]): void {
   mark(orders, 'redirected')
   const { search } = peer
-  const goesOn = search?.leader === message.leader && role.leader !== message.leader
-  const untried = goesOn ? search.untried : message.to
+  const continues = search?.leader === message.leader && role.leader !== message.leader
+  const untried = continues ? search.untried : message.to
   peer.search = {
     leader: message.leader,
     untried: untried.slice(0, NAMED_MAX).filter((id) => id !== peer.options.id && id !== message.leader),
-    until: goesOn ? search.until : peer.now + NAMED_WAIT * peer.options.timing.silence,
+    until: continues ? search.until : peer.now + NAMED_WAIT * peer.options.timing.silence,
   }
   stepDown(peer, 'sent on to another replica', orders)
 }

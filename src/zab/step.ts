@@ -147,7 +147,7 @@ function reportRole(peer: Peer, before: Peer['role'], orders: Order[]): void {
   )
     return
   peer.reportedRole = { role: name, leader, epoch, serving, generation }
-  orders.push({ kind: 'role', role: name, leader, epoch, serving, anew: reportedRole?.generation !== generation })
+  orders.push({ kind: 'role', role: name, leader, epoch, serving, restarted: reportedRole?.generation !== generation })
 }
 
 /** A write is durable: takes the step that waited for it, unless that role has ended. */

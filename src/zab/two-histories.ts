@@ -174,12 +174,12 @@ export function noteRival(peer: Peer, from: ReplicaId, n: Notification): void {
   const { leader, epoch, zxid, voters = null } = n
   state.log = leader === from ? n : NO_LOG
   const leads = n.state === 'leading' && n.established && leader === from
-  const since = state.rival !== null && saysSo(peer, state.rival) ? state.rival.since : peer.now
+  const since = state.rival !== null && isRecent(peer, state.rival) ? state.rival.since : peer.now
   state.rival = leads ? { leader, epoch, zxid, voters, since, at: peer.now } : null
 }
 
 /** A leader that knows of another one repeats its notification with each heartbeat. */
-const saysSo = ({ now, options }: Peer, { at }: Rival): boolean => now - at <= options.timing.silence
+const isRecent = ({ now, options }: Peer, { at }: Rival): boolean => now - at <= options.timing.silence
 
 /**
  * 5. Leader, with its heartbeat: another replica leads, too. A leader that was cut off gives up
@@ -195,7 +195,7 @@ export function yieldToRival(peer: Peer, role: Leading, orders: Order[]): void {
     const message = speaksVersion(peer, to, LINEAGE_VERSION) ? { ...own, voters } : own
     orders.push({ kind: 'send', to, link, message })
     // Earlier builds do not repeat it, and do not say how many voters they have.
-    if (rival.voters === null || !saysSo(peer, rival) || peer.now - rival.since <= peer.options.timing.establish)
+    if (rival.voters === null || !isRecent(peer, rival) || peer.now - rival.since <= peer.options.timing.establish)
       continue
     const theirs = rankOf(rival.voters, about.lasting, rival)
     if (!isGreater(theirs, rankOf(voters, peer.options.lasting, own))) continue

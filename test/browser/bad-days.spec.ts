@@ -43,7 +43,7 @@ test('garbage from a peer closes that link and nothing else', async ({ tabs }) =
           iceServers: () => [],
           openConnection: openRtcConnection,
           now: () => performance.now(),
-          chance: () => Math.random(),
+          random: () => Math.random(),
         },
         {
           addLink: async (_peer, attempt, { control }) => {

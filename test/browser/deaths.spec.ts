@@ -1,4 +1,4 @@
-import { SignalServer } from '../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, test } from './fixtures.ts'
 import { byRole, type Death, deaths, dies, HEADING, ROLES, row, SESSION_TIMEOUT } from './mortal.ts'
 import { NO_GIVING_WAY, openKeeper, type Puppet, Puppets } from './puppets.ts'

@@ -1,5 +1,5 @@
 import type {} from '../../demo/handle.ts'
-import { SignalServer } from '../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 
 const stateOf = (page: Page) => page.evaluate(() => globalThis.tabkeeperDemo.state())

@@ -1,7 +1,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { SignalServer } from '../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../src/node/signal/server.ts'
 import { launchChromium } from './chromium.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { open } from './in-page.ts'

@@ -84,7 +84,7 @@ async function unharmed({ members, leader, epoch }: Here): Promise<void> {
 }
 
 const GARBAGE: Readonly<Record<string, readonly number[]>> = {
-  chance: Array.from({ length: 64 }, (_, at) => (at * 97 + 13) % 256),
+  random: Array.from({ length: 64 }, (_, at) => (at * 97 + 13) % 256),
   'a message of no known form': [0, 0, 0, 2, 1, 99],
   'an empty frame': [],
   'a message cut within': [0, 0, 0, 3, 1, 4, 0],

@@ -62,7 +62,7 @@ export class Intruder {
         iceServers: () => [],
         openConnection: openRtcConnection,
         now: () => performance.now(),
-        chance: () => Math.random(),
+        random: () => Math.random(),
       },
       {
         addLink: async (peer, attempt, { control }) => {

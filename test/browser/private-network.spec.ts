@@ -1,4 +1,4 @@
-import { SignalServer } from '../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, test } from './fixtures.ts'
 import { Puppets } from './puppets.ts'
 

@@ -1,19 +1,19 @@
 import { expect, test } from './fixtures.ts'
-import { KeepingServer, missing, stopNotes, writeNotes } from './kept-vote.ts'
 import { inspectPuppet, openKeeper, type Puppet, Puppets } from './puppets.ts'
+import { LogServer, missing, stopNotes, writeNotes } from './server-vote.ts'
 
 /*
  * The signaling server has the only vote: two people write on without each other. Each has a
  * browser of her own, and the server is a process of its own.
  */
 
-let server: KeepingServer
+let server: LogServer
 let browsers: readonly [Puppets, Puppets]
 const SECRET = 'a secret of 16 bytes or more'
 const shared = () => ({ signaling: [server.url], secret: SECRET })
 
 test.beforeEach(async ({ server: { origin } }) => {
-  server = new KeepingServer()
+  server = new LogServer()
   await server.start('--first-start')
   browsers = [new Puppets(origin), new Puppets(origin)]
 })

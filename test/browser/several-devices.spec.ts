@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { KeeperOpenOptions } from '../../src/index.ts'
 import { Gateway } from '../../src/node/gateway/gateway.ts'
-import { SignalServer } from '../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, inspectAll, open, settled } from './in-page.ts'
 

@@ -1,5 +1,5 @@
 import WebSocket from 'ws'
-import { SignalServer } from '../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { hostileServer } from './hostile-server.ts'
 import { childrenOf, inspect, inspectAll, open, settled } from './in-page.ts'

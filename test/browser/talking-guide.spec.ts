@@ -1,4 +1,4 @@
-import { SignalServer } from '../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../src/node/signal/server.ts'
 import { blocksOf } from '../documents.ts'
 import { start } from './examples.ts'
 import { expect, type Page, test } from './fixtures.ts'

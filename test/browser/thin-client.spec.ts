@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Gateway } from '../../src/node/gateway/gateway.ts'
 import { WebSocketProxy } from '../../src/node/proxy/proxy.ts'
-import { SignalServer } from '../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, open, settled, whenGone } from './in-page.ts'
 
@@ -250,7 +250,7 @@ test('the last message of a member reaches the client, which so learns that its 
     const { setUpClientSignaling } = (await load(
       '/src/keeper/joining/page-signaling.ts',
     )) as typeof import('../../src/keeper/joining/page-signaling.ts')
-    const { pageClock } = (await load('/src/keeper/page/page-clock.ts')) as typeof import('../../src/keeper/page/page-clock.ts')
+    const { pageClock } = (await load('/src/keeper/page/clock.ts')) as typeof import('../../src/keeper/page/clock.ts')
     const { ThinClientConnector } = (await load(
       '/src/mesh/thin-client-connector.ts',
     )) as typeof import('../../src/mesh/thin-client-connector.ts')
@@ -265,7 +265,7 @@ test('the last message of a member reaches the client, which so learns that its 
       iceServers: () => [],
       openConnection: openRtcConnection,
       after: (ms, then) => pageClock.after(ms, then),
-      chance: () => Math.random(),
+      random: () => Math.random(),
     })
     await call.join()
     // This session has never existed.

@@ -219,9 +219,9 @@ export function txnLogContract(name: string, make: () => Promise<Subject>): void
       issue(1, 10)
       await outcomes[9]
       issue(11, 20)
-      const anew = subject.open()
+      const fromSnapshot = subject.open()
       issue(21, 30)
-      await anew
+      await fromSnapshot
       issue(31, 40)
       const kept = (await Promise.all(outcomes)).lastIndexOf(true) + 1
       expect((await Promise.all(outcomes)).slice(0, kept)).not.toContain(false)

@@ -5,10 +5,10 @@ import { isVoter } from '../../src/zab/membership.ts'
 import { readOpenChange } from '../../src/zab/open-change.ts'
 import type { Peer } from '../../src/zab/peer.ts'
 import { hasQuorum, majority, quorumConfig } from '../../src/zab/quorum.ts'
-import type { Chance } from './chance.ts'
 import { copyOf, type DiskState, goBack } from './disk.ts'
 import type { Scene } from './fault-injector.ts'
 import type { Node } from './node.ts'
+import type { Random } from './random.ts'
 
 /**
  * Restarts replicas on an older state of their own disk. Some notice it themselves (a garbled last
@@ -17,25 +17,25 @@ import type { Node } from './node.ts'
  */
 export class Backwards {
   readonly #scene: Scene
-  readonly #chance: Chance
+  readonly #random: Random
   readonly #copies = new Map<Node, DiskState>()
   /** Replicas that went backwards and have not been told, with the state that they lost. */
   readonly #unaware = new Map<Node, DiskState>()
 
   constructor(scene: Scene) {
     this.#scene = scene
-    this.#chance = scene.world.chance('backwards')
+    this.#random = scene.world.random('backwards')
   }
 
   remember(): void {
-    const node = this.#chance.pick(this.#scene.nodes)
+    const node = this.#random.pick(this.#scene.nodes)
     if (!this.#unaware.has(node)) this.#copies.set(node, copyOf(node.options.disk))
   }
 
   strike(): void {
     const { world, network, nodes, say, noticed } = this.#scene
-    const chance = this.#chance
-    const node = chance.pick(nodes)
+    const random = this.#random
+    const node = random.pick(nodes)
     const copy = this.#copies.get(node)
     if (copy === undefined || this.#unaware.has(node) || node.options.disk.demoted) return
     // The leader may be about to give the only vote to the replica on a server, by a record that is
@@ -53,12 +53,12 @@ export class Backwards {
     const { disk, checkers } = node.options
     const before = copyOf(disk)
     // A copy from a time at which the replica knew of an earlier loss still says so.
-    const unaware = chance.is(0.5) && !copy.demoted && this.#peersThatKnow(node, copy).length > 0 && needsOthers(copy)
+    const unaware = random.is(0.5) && !copy.demoted && this.#peersThatKnow(node, copy).length > 0 && needsOthers(copy)
     goBack(disk, copy, !unaware)
     checkers?.forgive(disk)
     if (unaware) this.#unaware.set(node, before)
     say(`backwards ${node.id}${unaware ? ', unaware' : ''}`)
-    world.after(20 + chance.exp(1500), null, () => {
+    world.after(20 + random.exp(1500), null, () => {
       if (!node.alive) node.start()
     })
   }

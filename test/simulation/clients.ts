@@ -1,13 +1,13 @@
 import { KeeperError } from '../../src/base/errors.ts'
 import { Client } from '../../src/client/client.ts'
 import type { FramePipe } from '../../src/client/frame-pipe.ts'
-import type { Chance } from './chance.ts'
 import { connectTo } from './client-pipe.ts'
 import { type CommittedHistory, RecordedWatch } from './committed-history.ts'
 import type { Scene } from './fault-injector.ts'
 import { judge } from './history/check.ts'
 import { Recorder } from './history/recorder.ts'
 import { highestEpoch } from './progress.ts'
+import type { Random } from './random.ts'
 import { rareInHistory } from './rare-moments.ts'
 import { Violation } from './violation.ts'
 import { Workload } from './workload.ts'
@@ -41,7 +41,7 @@ interface ConnectedClient {
 export class Clients {
   readonly #scene: Scene
   readonly #world: World
-  readonly #chance: Chance
+  readonly #random: Random
   readonly #workload: Workload
   readonly #recorders: Recorder[] = []
   readonly #truth: CommittedHistory
@@ -65,11 +65,11 @@ export class Clients {
 
   constructor(scene: Scene, truth: CommittedHistory) {
     this.#truth = truth
-    this.#plain = scene.world.chance('plain').is(0.5)
+    this.#plain = scene.world.random('plain').is(0.5)
     this.#scene = scene
     this.#world = scene.world
-    this.#chance = scene.world.chance('clients')
-    this.#workload = new Workload(scene.world, this.#chance)
+    this.#random = scene.world.random('clients')
+    this.#workload = new Workload(scene.world, this.#random)
   }
 
   get done(): Readonly<Record<string, number>> {
@@ -101,12 +101,12 @@ export class Clients {
       async () => {
         const there = this.#scene.nodes.filter((node) => node.alive)
         if (there.length === 0 || away.now) throw new Error('no replica is alive')
-        present = recorder.record(await connectTo(this.#world, this.#chance.pick(there), this.#scene.latency))
+        present = recorder.record(await connectTo(this.#world, this.#random.pick(there), this.#scene.latency))
         return present
       },
       {
         clock: { now: () => this.#world.now, after: (ms, then) => this.#after(ms, then) },
-        random: () => this.#chance.real(),
+        random: () => this.#random.real(),
         sessionTimeout,
         plain: this.#plain,
       },
@@ -132,18 +132,18 @@ export class Clients {
   }
 
   #pause(mean: number): Promise<void> {
-    return new Promise((resolve) => this.#world.after(1 + this.#chance.exp(mean), null, resolve))
+    return new Promise((resolve) => this.#world.after(1 + this.#random.exp(mean), null, resolve))
   }
 
   async #life(number: number): Promise<void> {
     while (!this.#stopped) {
-      const connected = this.#connect(this.#chance.pick(this.#scene.timeouts))
+      const connected = this.#connect(this.#random.pick(this.#scene.timeouts))
       const { client } = connected
       this.#live.add(client)
       await this.#session(connected, number)
       this.#live.delete(client)
       if (client.state === 'lost') continue
-      if (this.#chance.is(0.25)) this.#abandon(connected)
+      if (this.#random.is(0.25)) this.#abandon(connected)
       else await client.close().catch(() => undefined)
     }
   }
@@ -159,12 +159,12 @@ export class Clients {
   async #session(connected: ConnectedClient, number: number): Promise<void> {
     const { client } = connected
     let seen = 0
-    const rounds = this.#chance.int(5, 60)
+    const rounds = this.#random.int(5, 60)
     let treeWatch: RecordedWatch | null = null
     for (let i = 0; i < rounds && !this.#stopped && client.state !== 'lost'; i++) {
-      await this.#pause(this.#chance.pick([5, 50, 300]))
+      await this.#pause(this.#random.pick([5, 50, 300]))
       if (this.#stopped) return
-      if (this.#chance.is(0.05)) await this.#move(connected)
+      if (this.#random.is(0.05)) await this.#move(connected)
       try {
         treeWatch ??= await this.#watchAll(client)
         await this.#workload.operation(client, number)
@@ -194,10 +194,10 @@ export class Clients {
    */
   async #move({ client, drop, away }: ConnectedClient): Promise<void> {
     this.#seen.moved++
-    if (this.#chance.is(0.7)) return drop()
+    if (this.#random.is(0.7)) return drop()
     away.now = true
     drop()
-    await this.#pause(this.#chance.pick([100, 0.7 * client.sessionTimeout, client.sessionTimeout]))
+    await this.#pause(this.#random.pick([100, 0.7 * client.sessionTimeout, client.sessionTimeout]))
     away.now = false
   }
 
@@ -206,7 +206,7 @@ export class Clients {
    * they would miss some events.
    */
   async #watchAll(client: Client): Promise<RecordedWatch | null> {
-    if (this.#plain || !this.#chance.is(0.2)) return null
+    if (this.#plain || !this.#random.is(0.2)) return null
     const notices = await client.watch('/', { recursive: true })
     this.#seen.treeWatch++
     return new RecordedWatch(notices, client.lastZxid)

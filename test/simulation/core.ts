@@ -1,14 +1,14 @@
 import { decodeConfig } from '../../src/zab/membership.ts'
 import { majority } from '../../src/zab/quorum.ts'
-import type { Chance } from './chance.ts'
 import type { Scene } from './fault-injector.ts'
 import type { Node } from './node.ts'
+import type { Random } from './random.ts'
 
 /**
  * Draws a core at random: a quorum of every configuration that may still count for some replica's
  * log. The product must make progress if only the core works, whatever stays broken around it.
  */
-export function drawCore(nodes: readonly Node[], chance: Chance): Node[] {
+export function randomCore(nodes: readonly Node[], random: Random): Node[] {
   const groups = nodes.flatMap(({ options: { disk }, replica }) => {
     const onDisk = [...(disk.baseConfig === null ? [] : [disk.baseConfig]), ...disk.entries]
       .filter(({ kind }) => kind === 'config')
@@ -22,7 +22,7 @@ export function drawCore(nodes: readonly Node[], chance: Chance): Node[] {
   const enough = (): boolean =>
     groups.every((voters) => [...core].filter(({ id }) => voters.includes(id)).length >= majority(voters.length))
   const waiting = [...nodes]
-  while (waiting.length > 0 && !enough()) core.add(waiting.splice(chance.int(0, waiting.length - 1), 1)[0] as Node)
+  while (waiting.length > 0 && !enough()) core.add(waiting.splice(random.int(0, waiting.length - 1), 1)[0] as Node)
   return nodes.filter((node) => core.has(node))
 }
 
@@ -39,7 +39,7 @@ export function breakForGood(
   node.retired = true
   if (how === 'dead') {
     network.crashed(node.id, noticed, false)
-    if (node.alive) node.crash(world.chance('core'))
+    if (node.alive) node.crash(world.random('core'))
     return
   }
   if (how === 'frozen') {
@@ -49,6 +49,6 @@ export function breakForGood(
   for (const { id } of core) {
     if (how !== 'deaf') network.cut(node.id, id)
     if (how !== 'mute') network.cut(id, node.id)
-    world.after(world.chance('core').int(15_000, 17_000), null, () => network.reset(node.id, id, () => 0))
+    world.after(world.random('core').int(15_000, 17_000), null, () => network.reset(node.id, id, () => 0))
   }
 }

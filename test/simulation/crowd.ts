@@ -4,7 +4,7 @@ import { memoryPipe } from '../../src/client/memory-pipe.ts'
 import { Dialing, type MeshOrder } from '../../src/mesh/dialing.ts'
 import { statusOf } from '../../src/mesh/partners.ts'
 import type { ReplicaState } from '../../src/replica/api.ts'
-import { founding } from '../../src/replica/founding.ts'
+import { bootstrapLog } from '../../src/replica/bootstrap.ts'
 import { Replica } from '../../src/replica/replica.ts'
 import { Server } from '../../src/sessions/server.ts'
 import { PEER_VERSION_MAX } from '../../src/transport/codec.ts'
@@ -104,9 +104,11 @@ export class Member implements Station {
     const browser = `b${id}`
     this.about = { incarnation: 1, browser, format: HIGHEST_FORMAT, version: PEER_VERSION_MAX }
     const { world } = crowd
-    const chance = world.chance('mesh')
-    this.dialing = new Dialing(id, () => chance.uint() / 2 ** 32)
-    const log = new MemoryTxnLog(new MemoryDisk(ENSEMBLE, id, crowd.members.size === 0 ? founding(ENSEMBLE, id) : []))
+    const random = world.random('mesh')
+    this.dialing = new Dialing(id, () => random.uint() / 2 ** 32)
+    const log = new MemoryTxnLog(
+      new MemoryDisk(ENSEMBLE, id, crowd.members.size === 0 ? bootstrapLog(ENSEMBLE, id) : []),
+    )
     const every = (ms: number, act: () => void): (() => void) => {
       let runs = true
       const again = (): void => {
@@ -114,7 +116,7 @@ export class Member implements Station {
         act()
         world.after(ms, this, again)
       }
-      world.after((ms * chance.uint()) / 2 ** 32, this, again)
+      world.after((ms * random.uint()) / 2 ** 32, this, again)
       return () => {
         runs = false
       }
@@ -127,7 +129,7 @@ export class Member implements Station {
       platform: {
         now: () => world.now,
         wall: () => 1_800_000_000_000 + world.now,
-        entropy: (length) => Uint8Array.from({ length }, () => chance.uint()),
+        entropy: (length) => Uint8Array.from({ length }, () => random.uint()),
         every,
         soon: (act) => world.after(0, this, act),
       },

@@ -248,9 +248,9 @@ export class SimulatedLog implements DatabaseLog {
   }
 
   #issue(land: () => void): Promise<void> {
-    const chance = this.#world.chance('disk')
+    const random = this.#world.random('disk')
     if (this.#closed || this.#failed) return Promise.reject(new KeeperError('StorageFailed', 'the disk has failed'))
-    if (chance.is(this.#faults.failure)) {
+    if (random.is(this.#faults.failure)) {
       this.#failed = true
       return Promise.reject(new KeeperError('StorageFailed', 'the disk is full'))
     }
@@ -266,9 +266,9 @@ export class SimulatedLog implements DatabaseLog {
    * disk also works while its replica is frozen; only the report waits.
    */
   #begin(): void {
-    const chance = this.#world.chance('disk')
+    const random = this.#world.random('disk')
     this.#running = this.#issued.length
-    const took = chance.exp(this.#faults.latency) + (chance.is(this.#faults.stall) ? chance.int(200, 1500) : 0)
+    const took = random.exp(this.#faults.latency) + (random.is(this.#faults.stall) ? random.int(200, 1500) : 0)
     this.#world.after(took, null, () => {
       const done = this.#issued.splice(0, this.#running)
       this.#running = 0
@@ -292,7 +292,7 @@ export class SimulatedLog implements DatabaseLog {
     const { flushed, incarnation, demotions, ghosts } = this.#disk
     // A crash of the browser's process loses nothing that was written. A power cut may lose relaxed
     // writes.
-    if (flushed === null || !this.#world.chance('power').is(0.5)) return false
+    if (flushed === null || !this.#world.random('power').is(0.5)) return false
     Object.assign(this.#disk, flushed, { incarnation, demotions, ghosts, flushed: null })
     return true
   }

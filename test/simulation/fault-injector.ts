@@ -1,8 +1,8 @@
 import type { ReplicaId } from '../../src/base/ids.ts'
-import type { Chance } from './chance.ts'
 import type { RecordedLog } from './history/recorded-log.ts'
 import type { Network } from './network.ts'
 import type { Node } from './node.ts'
+import type { Random } from './random.ts'
 import type { World } from './world.ts'
 
 /** What the parts of a life share. */
@@ -42,19 +42,19 @@ export class FaultInjector {
     return this.#scene.nodes.filter((node) => node.alive)
   }
 
-  crash(node: Node, chance: Chance): void {
+  crash(node: Node, random: Random): void {
     if (!node.alive) return
     const { world, network, say, sameBrowser, noticed } = this.#scene
     // Whether messages that it has already sent still arrive.
-    const arrives = chance.is(0.5)
+    const arrives = random.is(0.5)
     say(`crash ${node.id}${arrives ? '' : ', with all that was on its way'}`)
     network.crashed(node.id, noticed, arrives)
-    node.crash(chance)
+    node.crash(random)
     if (sameBrowser) {
       for (const other of this.#alive())
-        world.after(chance.int(20, 100), other, () => other.replica?.peerGone(node.id, 'died'))
+        world.after(random.int(20, 100), other, () => other.replica?.peerGone(node.id, 'died'))
     }
-    world.after(20 + chance.exp(1500), null, () => {
+    world.after(20 + random.exp(1500), null, () => {
       if (node.alive || node.retired) return
       say(`start ${node.id}`)
       node.start()
@@ -65,30 +65,30 @@ export class FaultInjector {
    * Closes the page at once: the replica sends its last messages, and its process ends a moment
    * later.
    */
-  leave(node: Node, chance: Chance): void {
+  leave(node: Node, random: Random): void {
     if (!node.alive || node.frozen) return
     const { world, say } = this.#scene
     say(`leave ${node.id}`)
     node.replica?.leave()
     const { boot } = node
-    world.after(chance.pick([0, 0, 5, 50]), null, () => {
-      if (node.boot === boot) this.crash(node, chance)
+    world.after(random.pick([0, 0, 5, 50]), null, () => {
+      if (node.boot === boot) this.crash(node, random)
     })
   }
 
   /** Closes the replica in good order. It is opened again after a while. */
-  close(node: Node, chance: Chance): void {
+  close(node: Node, random: Random): void {
     if (!node.alive || node.frozen) return
     this.#scene.say(`close ${node.id}`)
-    node.close(100 + chance.exp(1500))
+    node.close(100 + random.exp(1500))
   }
 
-  freeze(node: Node, chance: Chance): void {
+  freeze(node: Node, random: Random): void {
     if (!node.alive || node.frozen) return
     const { world, say } = this.#scene
     say(`freeze ${node.id}`)
     node.freeze()
-    world.after(200 + chance.exp(2500), null, () => {
+    world.after(200 + random.exp(2500), null, () => {
       if (!node.frozen || node.retired) return
       say(`thaw ${node.id}`)
       node.thaw()
@@ -102,10 +102,10 @@ export class FaultInjector {
     node.hide(!node.hidden)
   }
 
-  reset(a: Node, b: Node, chance: Chance): void {
+  reset(a: Node, b: Node, random: Random): void {
     if (a === b) return
     this.#scene.say(`reset ${a.id} ${b.id}`)
-    this.#scene.network.reset(a.id, b.id, () => chance.int(0, 2000))
+    this.#scene.network.reset(a.id, b.id, () => random.int(0, 2000))
   }
 
   stepDown(): void {
@@ -123,13 +123,13 @@ export class FaultInjector {
    * Blocks these directions. Messages wait and neither side is told, unless the cut lasts so long
    * that the connections fail.
    */
-  cut(ways: readonly (readonly [ReplicaId, ReplicaId])[], ms: number, chance: Chance): void {
+  cut(ways: readonly (readonly [ReplicaId, ReplicaId])[], ms: number, random: Random): void {
     const { world, network, say } = this.#scene
     if (ways.length === 0) return
     say(`cut ${ways.map(([from, to]) => `${from}→${to}`).join(' ')} for ${ms} ms`)
     for (const [from, to] of ways) network.cut(from, to)
     if (ms > LINK_FAILS[0]) {
-      world.after(chance.int(...LINK_FAILS), null, () => {
+      world.after(random.int(...LINK_FAILS), null, () => {
         if (!this.over) for (const [from, to] of ways) network.reset(from, to, () => 0)
       })
     }
@@ -142,14 +142,14 @@ export class FaultInjector {
    * Cuts links in one of the patterns that have found bugs in other systems: two halves, one
    * replica alone, the leader alone, two halves with a bridge between them, or single links.
    */
-  partition(chance: Chance): void {
+  partition(random: Random): void {
     const { nodes } = this.#scene
     if (nodes.length < 2) return
-    const shape = chance.pick(['halves', 'halves', 'alone', 'leader', 'bridge', 'edges'] as const)
-    const sides = nodes.map(() => chance.is(0.5))
-    const alone = shape === 'leader' ? (this.#leader() ?? chance.pick(nodes)) : chance.pick(nodes)
-    const edges = nodes.map(() => nodes.map(() => chance.is(0.3)))
-    const oneWay = chance.is(0.3)
+    const shape = random.pick(['halves', 'halves', 'alone', 'leader', 'bridge', 'edges'] as const)
+    const sides = nodes.map(() => random.is(0.5))
+    const alone = shape === 'leader' ? (this.#leader() ?? random.pick(nodes)) : random.pick(nodes)
+    const edges = nodes.map(() => nodes.map(() => random.is(0.3)))
+    const oneWay = random.is(0.3)
     const apart = (i: number, j: number): boolean => {
       const [a, b] = [nodes[i] as Node, nodes[j] as Node]
       if (shape === 'edges') return edges[Math.min(i, j)]?.[Math.max(i, j)] === true && (!oneWay || i < j)
@@ -160,6 +160,6 @@ export class FaultInjector {
     const ways = nodes.flatMap((a, i) =>
       nodes.flatMap((b, j) => (i !== j && apart(i, j) ? [[a.id, b.id] as const] : [])),
     )
-    this.cut(ways, 100 + chance.exp(2500), chance)
+    this.cut(ways, 100 + random.exp(2500), random)
   }
 }

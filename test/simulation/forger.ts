@@ -4,7 +4,7 @@ import { decodeMessage, encodeMessage } from '../../src/transport/codec.ts'
 import type { History } from '../../src/zab/history.ts'
 import { votersOf } from '../../src/zab/membership.ts'
 import type { Message } from '../../src/zab/messages.ts'
-import type { Chance } from './chance.ts'
+import type { Random } from './random.ts'
 
 const KEPT = 200
 /** Epochs, rounds, zxids and tokens that a lying member may claim. */
@@ -17,7 +17,7 @@ const NUMBERS = [0, 1, 2 ** 31 - 1, 2 ** 31, 2 ** 32 + 1, 2 ** 45, 2 ** 53 - 1] 
  */
 export class Forger {
   readonly liar: ReplicaId
-  readonly #chance: Chance
+  readonly #random: Random
   readonly #often: number
   /** Recent messages of all members. */
   readonly #heard: Uint8Array[] = []
@@ -30,10 +30,10 @@ export class Forger {
    */
   taught = false
 
-  constructor(liar: ReplicaId, chance: Chance) {
+  constructor(liar: ReplicaId, random: Random) {
     this.liar = liar
-    this.#chance = chance
-    this.#often = chance.pick([0.01, 0.05, 0.3])
+    this.#random = random
+    this.#often = random.pick([0.01, 0.05, 0.3])
   }
 
   /**
@@ -52,22 +52,22 @@ export class Forger {
   frames(from: ReplicaId, to: ReplicaId, frames: readonly Uint8Array[]): readonly Uint8Array[] {
     for (const frame of frames) {
       if (this.#heard.length < KEPT) this.#heard.push(frame)
-      else if (this.#chance.is(0.2)) this.#heard[this.#chance.int(0, KEPT - 1)] = frame
+      else if (this.#random.is(0.2)) this.#heard[this.#random.int(0, KEPT - 1)] = frame
     }
     if (from !== this.liar) return frames
     return frames.flatMap((frame) => {
       const message = decodeMessage(frame)
       if (message.kind === 'leaderInfo') this.taught = true
       if ('nonce' in message) this.#nonces.set(to, message.nonce)
-      if (!this.#chance.is(this.#often)) return [frame]
+      if (!this.#random.is(this.#often)) return [frame]
       this.forged++
       const forged = this.#forge(frame, message, to)
-      return this.#chance.is(0.5) ? [forged] : [frame, forged]
+      return this.#random.is(0.5) ? [forged] : [frame, forged]
     })
   }
 
   #forge(frame: Uint8Array, message: Message, to: ReplicaId): Uint8Array {
-    const c = this.#chance
+    const c = this.#random
     switch (c.pick(['noise', 'flip', 'cut', 'longer', 'replay', 'words', 'words', 'numbers', 'numbers'] as const)) {
       case 'noise':
         return c.bytes(c.int(0, 64))
@@ -97,7 +97,7 @@ export class Forger {
    * stays as it was.
    */
   #numbers(message: Message, frame: Uint8Array): Uint8Array {
-    const c = this.#chance
+    const c = this.#random
     const fields = Object.entries(message).filter(([name, value]) => name !== 'nonce' && typeof value === 'number')
     if (fields.length === 0) return frame
     const [name, value] = c.pick(fields) as [string, number]

@@ -1,8 +1,8 @@
-import { live } from './life.ts'
-import { RestoredLife } from './restored/life.ts'
-import { VisitsLife } from './visits/life.ts'
+import { RestoredRun } from './restored/run.ts'
+import { live } from './run.ts'
+import { VisitsRun } from './visits/run.ts'
 import { walkOnce } from './walk-once.ts'
-import { witnessLife } from './witness/witness-life.ts'
+import { witnessRun } from './witness/witness-run.ts'
 
 /**
  * The ways to play a seed: a timed life with the smallest state machine; the same with journals
@@ -41,19 +41,19 @@ export interface Outcome {
 export async function play(harness: Harness, seed: number): Promise<Outcome> {
   if (harness === 'walk') return { ...walkOnce(seed), virtualMs: 0 }
   if (harness === 'files') {
-    const { failure, virtualMs, marks } = await liveWithFiles(seed)
+    const { failure, virtualMs, marks } = await runWithFiles(seed)
     return { seed, failure, virtualMs, steps: virtualMs / 250, committed: 0, marks: new Map(Object.entries(marks)) }
   }
   if (harness === 'restored') {
-    const report = await new RestoredLife(seed).live()
+    const report = await new RestoredRun(seed).live()
     return { ...report, steps: report.events }
   }
   if (harness === 'visits') {
-    const report = await new VisitsLife(seed).live()
+    const report = await new VisitsRun(seed).live()
     return { ...report, steps: report.events }
   }
   if (harness === 'witness') {
-    const report = await witnessLife(seed).live()
+    const report = await witnessRun(seed).live()
     return { ...report, steps: report.events }
   }
   const report = await live(seed, { profile: harness })
@@ -64,7 +64,7 @@ export async function play(harness: Harness, seed: number): Promise<Outcome> {
  * Imported only when needed: mutants of the core are played in a copy of the sources that lacks the
  * parts of the unit tests on which this depends.
  */
-export const liveWithFiles = async (seed: number) => new (await import('./files/life.ts')).FilesLife(seed).live()
+export const runWithFiles = async (seed: number) => new (await import('./files/run.ts')).FilesRun(seed).live()
 
 /** The command that plays this seed again. */
 export const again = (harness: Harness, seed: number): string =>

@@ -1,7 +1,7 @@
 import { END_BYTES } from '../../src/storage/journal.ts'
 import type { JournalFile } from '../../src/storage/journal-files.ts'
-import type { Chance } from './chance.ts'
 import type { DiskState } from './disk.ts'
+import type { Random } from './random.ts'
 
 /** For each file that was changed since its last flush, what a power cut leaves of it. */
 const flushed = new WeakMap<DiskState, Uint8Array>()
@@ -51,9 +51,9 @@ export function journalFile(disk: DiskState, fails: () => boolean, onFlushed: ()
 }
 
 /** Ends the process, perhaps in the middle of a record. A power cut loses what was not flushed. */
-export function crashJournal(disk: DiskState, chance: () => Chance): void {
+export function crashJournal(disk: DiskState, random: () => Random): void {
   if (disk.journal === 0) return
-  if (chance().is(0.5)) disk.file = flushed.get(disk) ?? disk.file
-  if (chance().is(0.5))
-    disk.file = spliced(disk.file, ends.get(disk) ?? disk.file.length, chance().bytes(chance().int(1, 40)))
+  if (random().is(0.5)) disk.file = flushed.get(disk) ?? disk.file
+  if (random().is(0.5))
+    disk.file = spliced(disk.file, ends.get(disk) ?? disk.file.length, random().bytes(random().int(1, 40)))
 }

@@ -191,7 +191,7 @@ export const LEAVING_MUTANTS: readonly Mutant[] = [
     harness: 'scenario',
     budget: 1,
     shownBy: 'closes-while-another-joins',
-    edits: [edit('leaving', "(named.stage === 'active' || isAlmostLevel(peer, named))", "named.stage === 'active'")],
+    edits: [edit('leaving', "(named.stage === 'active' || isAlmostCaughtUp(peer, named))", "named.stage === 'active'")],
   },
   {
     name: 'leaving-to-a-page-without-the-data',

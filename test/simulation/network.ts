@@ -4,8 +4,8 @@ import { decodeMessage, encodeMessage } from '../../src/transport/codec.ts'
 import type { PeerLink } from '../../src/transport/peer-link.ts'
 import type { PeerAbout } from '../../src/zab/facts.ts'
 import type { Message } from '../../src/zab/messages.ts'
-import type { Chance } from './chance.ts'
 import type { Forger } from './forger.ts'
+import type { Random } from './random.ts'
 import { Violation } from './violation.ts'
 import type { Owner, World } from './world.ts'
 
@@ -160,7 +160,7 @@ class Wire {
   later(end: End, next: () => void): void {
     const { world, pieceTakes } = this.#network
     if (pieceTakes === 0) next()
-    else world.after(world.chance('streams').exp(pieceTakes), end.self, next)
+    else world.after(world.random('streams').exp(pieceTakes), end.self, next)
   }
 
   forge(from: End, frames: readonly Uint8Array[]): readonly Uint8Array[] {
@@ -222,18 +222,18 @@ export class Network {
   onSend: (from: ReplicaId, to: ReplicaId, messages: readonly Message[]) => boolean = () => true
   readonly #latencyMin: number
   readonly #latencyMean: number
-  readonly #chance: Chance
+  readonly #random: Random
   #nextLink = 1
 
   constructor(world: World, latencyMin: number, latencyMean: number) {
     this.world = world
-    this.#chance = world.chance('net')
+    this.#random = world.random('net')
     this.#latencyMin = latencyMin
     this.#latencyMean = latencyMean
   }
 
   latency(): number {
-    return this.#latencyMin + this.#chance.exp(this.#latencyMean)
+    return this.#latencyMin + this.#random.exp(this.#latencyMean)
   }
 
   isCut(from: ReplicaId, to: ReplicaId): boolean {

@@ -10,13 +10,13 @@ import { PEER_VERSION_MAX } from '../../src/transport/codec.ts'
 import type { PeerLink } from '../../src/transport/peer-link.ts'
 import type { PeerAbout } from '../../src/zab/facts.ts'
 import { type History, makeHistory } from '../../src/zab/history.ts'
-import type { Chance } from './chance.ts'
 import type { Checkers } from './checkers.ts'
 import type { CommittedHistory } from './committed-history.ts'
 import { type DiskFaults, type DiskState, moveJournal, recover, SimulatedLog } from './disk.ts'
 import type { RecordedLog } from './history/recorded-log.ts'
 import { crashJournal, journalFile } from './journal-file.ts'
 import type { Station } from './network.ts'
+import type { Random } from './random.ts'
 import { Violation } from './violation.ts'
 import type { World } from './world.ts'
 
@@ -199,7 +199,7 @@ export class Node implements Station {
       // does everywhere but on Windows.
       now: () => world.now - (this.#sleepStopsClock ? this.#asleep : 0),
       wall: () => 1_800_000_000_000 + world.now + world.ahead(this.id),
-      entropy: (length) => world.chance('entropy').bytes(length),
+      entropy: (length) => world.random('entropy').bytes(length),
       every: (ms, tick) => {
         let on = true
         const again = (): void => {
@@ -214,7 +214,7 @@ export class Node implements Station {
       },
       soon,
       // As in the product, only a page's worker has it, and not in earlier builds.
-      ...(!this.options.lasting && world.chance('turns').is(0.5) ? { atOnce } : {}),
+      ...(!this.options.lasting && world.random('turns').is(0.5) ? { atOnce } : {}),
     }
   }
 
@@ -232,17 +232,17 @@ export class Node implements Station {
   #journaled(log: SimulatedLog): TxnLog {
     if (this.format < 2) return log
     const { world, disk, diskFaults, onWrite } = this.options
-    const chance = (): Chance => world.chance('journal')
+    const random = (): Random => world.random('journal')
     return new JournaledLog(log, recover(disk), {
       allowsJournal: recordAllowsJournal,
       now: () => world.now,
       // The worker that had the file before may still be ending.
       open: async () => {
-        if (chance().is(0.2)) throw new Error('the file is in use')
+        if (random().is(0.2)) throw new Error('the file is in use')
         return journalFile(
           disk,
           // After the process has ended, the rest of its turn must have no effect on the file.
-          () => log.closed || chance().is(diskFaults.failure),
+          () => log.closed || random().is(diskFaults.failure),
           () => onWrite('stored'),
         )
       },
@@ -313,9 +313,9 @@ export class Node implements Station {
     void this.replica?.close()
   }
 
-  crash(chance: Chance = this.options.world.chance('crash')): void {
-    if (this.log?.crash(chance.int(0, this.log.pending)) === true) this.#mark('power-cut')
-    crashJournal(this.options.disk, () => this.options.world.chance('journal'))
+  crash(random: Random = this.options.world.random('crash')): void {
+    if (this.log?.crash(random.int(0, this.log.pending)) === true) this.#mark('power-cut')
+    crashJournal(this.options.disk, () => this.options.world.random('journal'))
     this.#moveJournal()
     this.#gone()
   }
@@ -329,7 +329,7 @@ export class Node implements Station {
         for (const [name, count] of Object.entries(state.marks)) marks.set(name, (marks.get(name) ?? 0) + count)
       })
     }
-    for (const end of this.pipes) end('the replica is gone', this.options.world.chance('net').int(20, 100))
+    for (const end of this.pipes) end('the replica is gone', this.options.world.random('net').int(20, 100))
     this.pipes.clear()
     this.replica = null
     this.server = null

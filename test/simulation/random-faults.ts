@@ -1,4 +1,4 @@
-import { Chance } from './chance.ts'
+import { Random } from './random.ts'
 import type { World } from './world.ts'
 
 /**
@@ -21,9 +21,9 @@ export class RandomFaults {
   }
 
   /** Lets a fault happen `perSecond` times a second on average. */
-  every(name: string, perSecond: number, what: (chance: Chance) => void): void {
+  every(name: string, perSecond: number, what: (random: Random) => void): void {
     if (perSecond === 0) return
-    const times = this.#world.chance(`times ${name}`)
+    const times = this.#world.random(`times ${name}`)
     let number = 0
     const wait = (): void =>
       this.#world.after(1 + times.exp(1000 / perSecond), null, () => {
@@ -31,7 +31,7 @@ export class RandomFaults {
         const id = `${name}#${++number}`
         if (this.#only === null || this.#only.has(id)) {
           this.happened.push(id)
-          what(new Chance(this.#world.seed, id))
+          what(new Random(this.#world.seed, id))
         }
         wait()
       })

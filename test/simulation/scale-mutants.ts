@@ -24,7 +24,7 @@ export const SCALE_MUTANTS: readonly Mutant[] = [
     'sequence-turns-negative',
     'after 2^31 children a sequential node sorts before all others, so a lock has two holders',
     'tree/prepare-op',
-    "if (sequential && parent.creates < 0) throw new Refusal('QuotaExceeded')",
+    "if (sequential && parent.creates < 0) throw new PrepareError('QuotaExceeded')",
     '',
   ),
   shownBy(

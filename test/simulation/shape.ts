@@ -1,5 +1,5 @@
-import type { Chance } from './chance.ts'
 import type { DiskFaults } from './disk.ts'
+import type { Random } from './random.ts'
 
 /** How often each fault happens, a second; 0 if it does not happen in this life. */
 export interface Rates {
@@ -59,16 +59,16 @@ export interface Shape {
 /**
  * Draws the parameters. Each fault is absent in many lives, so that the others are also seen alone.
  */
-export function drawShape(chance: Chance, pages: Chance, leaving: Chance): Shape {
-  const rare = (p: number, lo: number, hi: number, of = chance): number => (of.is(p) ? lo * (hi / lo) ** of.real() : 0)
+export function randomShape(random: Random, pages: Random, leaving: Random): Shape {
+  const rare = (p: number, lo: number, hi: number, of = random): number => (of.is(p) ? lo * (hi / lo) ** of.real() : 0)
   return {
-    size: chance.is(0.05) ? chance.int(8, 40) : chance.pick([1, 2, 3, 3, 3, 4, 5, 6, 7]),
-    voters: chance.pick([1, 3, 3, 3, 5] as const),
-    duration: chance.int(8_000, 25_000),
-    latencyMin: chance.int(0, 3),
-    latencyMean: chance.pick([1, 1, 5, 20, 60, 300]),
+    size: random.is(0.05) ? random.int(8, 40) : random.pick([1, 2, 3, 3, 3, 4, 5, 6, 7]),
+    voters: random.pick([1, 3, 3, 3, 5] as const),
+    duration: random.int(8_000, 25_000),
+    latencyMin: random.int(0, 3),
+    latencyMean: random.pick([1, 1, 5, 20, 60, 300]),
     diskFaults: {
-      latency: chance.pick([1, 1, 3, 15, 60, 250]),
+      latency: random.pick([1, 1, 3, 15, 60, 250]),
       stall: rare(0.3, 0.001, 0.03),
       failure: rare(0.2, 0.0001, 0.003),
     },
@@ -81,18 +81,18 @@ export function drawShape(chance: Chance, pages: Chance, leaving: Chance): Shape
       close: rare(0.3, 0.03, 0.5, pages),
       leave: rare(0.5, 0.05, 1, leaving),
       ambush: rare(0.4, 0.1, 2),
-      write: chance.pick([2, 20, 100]),
+      write: random.pick([2, 20, 100]),
       backwards: rare(0.3, 0.03, 0.5),
       diverge: rare(0.1, 0.05, 0.3),
     },
-    snapshotEvery: chance.pick([5, 50, 5000]),
-    historyEntriesMax: chance.pick([3, 30, 20_000]),
-    observersMax: chance.pick([1, 1, 2, 8]),
-    sameBrowser: chance.is(0.5),
+    snapshotEvery: random.pick([5, 50, 5000]),
+    historyEntriesMax: random.pick([3, 30, 20_000]),
+    observersMax: random.pick([1, 1, 2, 8]),
+    sameBrowser: random.is(0.5),
     twoBrowsers: leaving.is(0.4),
-    core: chance.is(0.5),
-    deployedAt: chance.is(0.3) ? chance.int(0, 20_000) : null,
-    server: chance.is(0.3),
+    core: random.is(0.5),
+    deployedAt: random.is(0.3) ? random.int(0, 20_000) : null,
+    server: random.is(0.3),
     hide: rare(0.5, 0.1, 1, pages),
     handoverAfterHidden: pages.pick([500, 500, 3000]),
   }

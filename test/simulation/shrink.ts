@@ -1,10 +1,10 @@
-import { type Harness, liveWithFiles } from './harness.ts'
-import { live } from './life.ts'
-import { RestoredLife } from './restored/life.ts'
+import { type Harness, runWithFiles } from './harness.ts'
+import { RestoredRun } from './restored/run.ts'
+import { live } from './run.ts'
 import type { Shape } from './shape.ts'
-import { VisitsLife } from './visits/life.ts'
+import { VisitsRun } from './visits/run.ts'
 import { walkOnce } from './walk-once.ts'
-import { witnessLife } from './witness/witness-life.ts'
+import { witnessRun } from './witness/witness-run.ts'
 
 /**
  * A part of a seed to play: only these of its faults (or of a walk's actions), with changes of the
@@ -30,16 +30,16 @@ export async function playPart(harness: Harness, seed: number, part: Part): Prom
     return { failure, lines: trail, faults: actions.map(String), shape: null }
   }
   if (harness === 'files') {
-    const { failure, marks } = await liveWithFiles(seed)
+    const { failure, marks } = await runWithFiles(seed)
     return { failure, lines: [JSON.stringify(marks)], faults: [], shape: null }
   }
   if (harness === 'restored') {
-    const { failure, log, faults } = await new RestoredLife(seed, part.only ?? null).live()
+    const { failure, log, faults } = await new RestoredRun(seed, part.only ?? null).live()
     return { failure, lines: log, faults, shape: null }
   }
   if (harness === 'visits' || harness === 'witness') {
     const only = part.only ?? null
-    const life = harness === 'visits' ? new VisitsLife(seed, only) : witnessLife(seed, only)
+    const life = harness === 'visits' ? new VisitsRun(seed, only) : witnessRun(seed, only)
     const { failure, log, faults } = await life.live()
     return { failure, lines: log, faults, shape: null }
   }

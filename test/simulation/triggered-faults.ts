@@ -1,8 +1,8 @@
 import type { ReplicaId } from '../../src/base/ids.ts'
 import type { Message } from '../../src/zab/messages.ts'
-import type { Chance } from './chance.ts'
 import type { FaultInjector, Scene } from './fault-injector.ts'
 import type { Node } from './node.ts'
+import type { Random } from './random.ts'
 
 /**
  * The messages at which faults wait: the protocol is most delicate between two messages, and around
@@ -33,7 +33,7 @@ interface TriggeredFault {
   readonly place: Place
   /** How many matching moments pass before the fault happens. */
   passes: number
-  readonly chance: Chance
+  readonly random: Random
 }
 
 /**
@@ -50,11 +50,11 @@ export class TriggeredFaults {
     this.#scene = scene
   }
 
-  arm(chance: Chance): void {
-    const place: Place = chance.is(0.7)
-      ? { kind: 'send', message: chance.pick(MESSAGES) }
-      : { kind: chance.pick(['issue', 'stored'] as const) }
-    this.#armed.push({ place, passes: chance.pick([0, 0, 1, 3, 10]), chance })
+  arm(random: Random): void {
+    const place: Place = random.is(0.7)
+      ? { kind: 'send', message: random.pick(MESSAGES) }
+      : { kind: random.pick(['issue', 'stored'] as const) }
+    this.#armed.push({ place, passes: random.pick([0, 0, 1, 3, 10]), random })
   }
 
   disarm(): void {
@@ -71,21 +71,21 @@ export class TriggeredFaults {
     if (struck === null) return true
     const [sender, receiver] = [this.#scene.nodes[from - 1], this.#scene.nodes[to - 1]]
     if (sender === undefined || receiver === undefined) return true
-    const { chance, place } = struck
-    const fault = chance.pick(['crash sender', 'crash sender', 'crash receiver', 'freeze', 'cut', 'reset'] as const)
+    const { random, place } = struck
+    const fault = random.pick(['crash sender', 'crash sender', 'crash receiver', 'freeze', 'cut', 'reset'] as const)
     this.#scene.say(`ambush at ${place.kind === 'send' ? place.message : ''} ${from}→${to}: ${fault}`)
     if (fault === 'crash sender') {
-      const unsent = chance.is(0.5)
-      if (unsent) this.#injector.crash(sender, chance)
-      else this.#soon(sender, () => this.#injector.crash(sender, chance))
+      const unsent = random.is(0.5)
+      if (unsent) this.#injector.crash(sender, random)
+      else this.#soon(sender, () => this.#injector.crash(sender, random))
       return !unsent
     }
-    if (fault === 'crash receiver') this.#injector.crash(receiver, chance)
-    else if (fault === 'freeze') this.#injector.freeze(chance.is(0.5) ? sender : receiver, chance)
-    else if (fault === 'reset') this.#injector.reset(sender, receiver, chance)
+    if (fault === 'crash receiver') this.#injector.crash(receiver, random)
+    else if (fault === 'freeze') this.#injector.freeze(random.is(0.5) ? sender : receiver, random)
+    else if (fault === 'reset') this.#injector.reset(sender, receiver, random)
     else {
-      const ways = chance.is(0.5) ? [[from, to] as const] : [[from, to] as const, [to, from] as const]
-      this.#injector.cut(ways, 100 + chance.exp(2500), chance)
+      const ways = random.is(0.5) ? [[from, to] as const] : [[from, to] as const, [to, from] as const]
+      this.#injector.cut(ways, 100 + random.exp(2500), random)
     }
     return true
   }
@@ -94,11 +94,11 @@ export class TriggeredFaults {
     if (this.#armed.length === 0) return
     const struck = this.#due((place) => place.kind === kind)
     if (struck === null) return
-    const { chance } = struck
-    const fault = chance.pick(['crash', 'crash', 'freeze'] as const)
+    const { random } = struck
+    const fault = random.pick(['crash', 'crash', 'freeze'] as const)
     this.#scene.say(`ambush at ${kind} ${node.id}: ${fault}`)
-    if (fault === 'freeze') this.#injector.freeze(node, chance)
-    else this.#soon(node, () => this.#injector.crash(node, chance))
+    if (fault === 'freeze') this.#injector.freeze(node, random)
+    else this.#soon(node, () => this.#injector.crash(node, random))
   }
 
   /** Runs `what` at the end of the present turn, unless the replica has ended by then. */

@@ -1,4 +1,4 @@
-import { Chance } from './chance.ts'
+import { Random } from './random.ts'
 import { Walk } from './walk.ts'
 
 export interface WalkReport {
@@ -13,7 +13,7 @@ export interface WalkReport {
 
 /** Plays one walk, whose parameters are drawn from the seed. */
 export function walkOnce(seed: number, only?: ReadonlySet<number>): WalkReport {
-  const shape = new Chance(seed, 'shape')
+  const shape = new Random(seed, 'shape')
   const steps = shape.pick([150, 400, 400, 1500])
   const walk = new Walk(seed, {
     voters: shape.pick([1, 2, 3, 3, 3, 4, 5]),

@@ -3,14 +3,14 @@ import { TIMES } from '../../src/base/limits.ts'
 import { makeZxid } from '../../src/base/zxid.ts'
 import { Writer } from '../../src/jute/writer.ts'
 import type { Order } from '../../src/zab/facts.ts'
-import { encodeConfig, foundingEntries } from '../../src/zab/membership.ts'
+import { bootstrapEntries, encodeConfig } from '../../src/zab/membership.ts'
 import type { Message } from '../../src/zab/messages.ts'
 import { makePeer, type Peer } from '../../src/zab/peer.ts'
 import { startFollowing, startLeading, stepDown } from '../../src/zab/roles.ts'
 import { step } from '../../src/zab/step.ts'
-import { Chance } from './chance.ts'
 import { Checkers } from './checkers.ts'
 import { copyOf, type DiskState, emptyDisk, goBack, land, recover } from './disk.ts'
+import { Random } from './random.ts'
 import { applyEntry, restore, snapshotOf, type Walker } from './walker.ts'
 
 const ENSEMBLE = '0123456789abcdef0123456789abcdef' as EnsembleId
@@ -47,7 +47,7 @@ const ACTIONS = Object.keys(WEIGHTS) as (keyof typeof WEIGHTS)[]
  * it reaches situations that timed lives hardly ever meet.
  */
 export class Walk {
-  readonly #chance: Chance
+  readonly #random: Random
   readonly #walkers: Walker[] = []
   readonly #checkers: Checkers
   readonly #channels = new Map<string, { readonly link: LinkId; readonly message: Message }[]>()
@@ -67,11 +67,11 @@ export class Walk {
 
   constructor(seed: number, options: WalkOptions) {
     this.#seed = seed
-    this.#chance = new Chance(seed, 'walk')
+    this.#random = new Random(seed, 'walk')
     this.#observersMax = options.room
     const ids = Array.from({ length: options.voters + options.observers }, (_, i) => (i + 1) as ReplicaId)
     const voters = ids.slice(0, options.voters)
-    const [, format] = foundingEntries(ENSEMBLE, 1 as ReplicaId, [makeZxid(0, 1), makeZxid(0, 2)])
+    const [, format] = bootstrapEntries(ENSEMBLE, 1 as ReplicaId, [makeZxid(0, 1), makeZxid(0, 2)])
     const config = {
       zxid: makeZxid(0, 1),
       kind: 'config',
@@ -86,7 +86,7 @@ export class Walk {
       const disk = emptyDisk(ENSEMBLE, id, founding)
       this.#walkers.push({ id, disk, peer: this.#peer(disk), writes: [], position: 0, sum: 0, count: 0 })
     }
-    const c = this.#chance
+    const c = this.#random
     const often = (): number => c.pick([0.2, 1, 1, 5])
     this.#weights = ACTIONS.map((action) => WEIGHTS[action] * often())
     this.#turnEndsAlways = c.is(0.5)
@@ -105,9 +105,9 @@ export class Walk {
         timing: TIMES,
         proposalsInFlightMax: 64,
         batchBytesMax: 1 << 20,
-        historyEntriesMax: this.#chance.pick([2, 8, 1000]),
+        historyEntriesMax: this.#random.pick([2, 8, 1000]),
         observersMax: this.#observersMax,
-        seed: this.#chance.uint(),
+        seed: this.#random.uint(),
       },
       recovered,
       1,
@@ -124,13 +124,13 @@ export class Walk {
     for (let i = 0; i < steps; i++) {
       if (only !== undefined && !only.has(i)) continue
       this.actions.push(i)
-      this.#chance.turnTo(this.#seed, i)
+      this.#random.turnTo(this.#seed, i)
       this.#act()
     }
   }
 
   #act(): void {
-    const c = this.#chance
+    const c = this.#random
     let total = 0
     for (const weight of this.#weights) total += weight
     let at = c.real() * total
@@ -180,7 +180,7 @@ export class Walk {
 
   #reconfig(walker: Walker): void {
     if (walker.peer.role.kind !== 'leading') return
-    const voters = this.#walkers.map(({ id }) => id).filter(() => this.#chance.is(0.6))
+    const voters = this.#walkers.map(({ id }) => id).filter(() => this.#random.is(0.6))
     if (voters.length % 2 === 0) voters.pop()
     this.#say('reconfig', walker.id, voters.join())
     this.#step(walker, { kind: 'reconfigRequested', tag: 1, voters })
@@ -218,7 +218,7 @@ export class Walk {
   #deliver(): void {
     const full = [...this.#channels].filter(([, queue]) => queue.length > 0)
     if (full.length === 0) return
-    const [key, queue] = this.#chance.pick(full)
+    const [key, queue] = this.#random.pick(full)
     const [from, to] = key.split(' ').map(Number) as [ReplicaId, ReplicaId]
     const next = queue.shift()
     if (next === undefined || next.link !== this.#links.get(key)) return
@@ -228,7 +228,7 @@ export class Walk {
 
   #land(walker: Walker, most: number): void {
     if (most === 0) return
-    const count = this.#chance.int(1, most)
+    const count = this.#random.int(1, most)
     this.#say('disk', walker.id, count)
     let last = 0
     for (const pending of walker.writes.splice(0, count)) {
@@ -274,7 +274,7 @@ export class Walk {
   }
 
   #crash(walker: Walker): void {
-    const keep = this.#chance.int(0, walker.writes.length)
+    const keep = this.#random.int(0, walker.writes.length)
     this.#say('crash', walker.id, keep)
     for (const pending of walker.writes.slice(0, keep)) land(walker.disk, pending)
     walker.writes.length = 0
@@ -294,8 +294,8 @@ export class Walk {
   /** Some disks go back to an earlier state when the peer crashes. These peers notice it. */
   #goBack(walker: Walker): void {
     const copy = this.#copies.get(walker)
-    if (!this.#backwards || !this.#chance.is(0.5)) return
-    if (copy === undefined || this.#chance.is(0.3)) {
+    if (!this.#backwards || !this.#random.is(0.5)) return
+    if (copy === undefined || this.#random.is(0.3)) {
       this.#copies.set(walker, copyOf(walker.disk))
       return
     }
@@ -306,7 +306,7 @@ export class Walk {
 
   #step(walker: Walker, fact: Parameters<typeof step>[1]): void {
     this.#carryOut(walker, step(walker.peer, fact))
-    if (this.#turnEndsAlways || this.#chance.is(0.3)) this.#carryOut(walker, step(walker.peer, { kind: 'turnEnded' }))
+    if (this.#turnEndsAlways || this.#random.is(0.3)) this.#carryOut(walker, step(walker.peer, { kind: 'turnEnded' }))
     this.#checkers.afterEvent(walker.peer, walker.disk)
   }
 

@@ -1,7 +1,7 @@
 import { KeeperError } from '../../src/base/errors.ts'
 import type { CreateMode, Op } from '../../src/client/api.ts'
 import type { Client } from '../../src/client/client.ts'
-import type { Chance } from './chance.ts'
+import type { Random } from './random.ts'
 import { Violation } from './violation.ts'
 import type { World } from './world.ts'
 
@@ -28,7 +28,7 @@ const TOPS = ['/a', '/b', '/c'] as const
 /** What the clients of a life do, and what they may expect without knowing any log. */
 export class Workload {
   readonly #world: World
-  readonly #chance: Chance
+  readonly #random: Random
   readonly #acked: Acked[] = []
   readonly #maybe = new Set<string>()
   readonly #ephemerals = new Map<string, Client>()
@@ -51,16 +51,16 @@ export class Workload {
     event: 0,
   }
 
-  constructor(world: World, chance: Chance) {
+  constructor(world: World, random: Random) {
     this.#world = world
-    this.#chance = chance
+    this.#random = random
   }
 
   /**
    * Runs one operation, or several at once. Rejects with the client's error, or with a Violation.
    */
   async operation(client: Client, number: number): Promise<void> {
-    const kind = this.#chance.is(0.5) ? this.#chance.pick(KINDS) : this.#chance.pick(LOOKS)
+    const kind = this.#random.is(0.5) ? this.#random.pick(KINDS) : this.#random.pick(LOOKS)
     await this.#do(kind, client, number)
     this.done[kind]++
   }
@@ -86,21 +86,21 @@ export class Workload {
         return this.#look(client)
       case 'watch':
         return client.addWatch(this.#path(), this.#heard, {
-          mode: this.#chance.pick(['persistent', 'persistentRecursive']),
+          mode: this.#random.pick(['persistent', 'persistentRecursive']),
         })
       case 'unwatch':
-        return client.removeWatches(this.#path(), { type: this.#chance.pick(['any', 'data', 'children']) })
+        return client.removeWatches(this.#path(), { type: this.#random.pick(['any', 'data', 'children']) })
       case 'burst':
         return this.#burst(client)
       case 'multi':
-        return client.multi(Array.from({ length: this.#chance.int(1, 4) }, () => this.#op()))
+        return client.multi(Array.from({ length: this.#random.int(1, 4) }, () => this.#op()))
       case 'many':
-        return this.#chance.is(0.5)
+        return this.#random.is(0.5)
           ? client.multiRead([
               { op: 'getData', path: this.#path() },
               { op: 'getChildren', path: this.#path() },
             ])
-          : this.#chance.is(0.5)
+          : this.#random.is(0.5)
             ? client.getEphemerals('/')
             : client.getAllChildrenNumber('/')
     }
@@ -111,12 +111,12 @@ export class Workload {
   }
 
   #path(): string {
-    const top = this.#chance.pick(TOPS)
-    return this.#chance.is(0.5) ? top : `${top}/${this.#chance.int(0, 2)}`
+    const top = this.#random.pick(TOPS)
+    return this.#random.is(0.5) ? top : `${top}/${this.#random.int(0, 2)}`
   }
 
   #version(): number {
-    return this.#chance.pick([-1, -1, 0, 1, 2])
+    return this.#random.pick([-1, -1, 0, 1, 2])
   }
 
   #change(client: Client): Promise<unknown> {
@@ -128,22 +128,22 @@ export class Workload {
 
   #op(): Op {
     const path = this.#path()
-    const kind = this.#chance.pick(['create', 'create', 'setData', 'setData', 'delete', 'check'] as const)
-    if (kind === 'create') return { op: kind, path, data: `${++this.#next}`, mode: this.#chance.pick(MODES) }
+    const kind = this.#random.pick(['create', 'create', 'setData', 'setData', 'delete', 'check'] as const)
+    if (kind === 'create') return { op: kind, path, data: `${++this.#next}`, mode: this.#random.pick(MODES) }
     if (kind === 'setData') return { op: kind, path, data: `${++this.#next}`, version: this.#version() }
     return { op: kind, path, version: this.#version() }
   }
 
   #look(client: Client): Promise<unknown> {
-    const kind = this.#chance.pick(['exists', 'getData', 'getChildren'] as const)
-    const options = this.#chance.is(0.7) ? { watch: () => this.#heard() } : {}
+    const kind = this.#random.pick(['exists', 'getData', 'getChildren'] as const)
+    const options = this.#random.is(0.7) ? { watch: () => this.#heard() } : {}
     return client[kind](this.#path(), options)
   }
 
   /** Starts several operations at the same time. Each may fail on its own. */
   async #burst(client: Client): Promise<void> {
-    const all = Array.from({ length: this.#chance.int(2, 6) }, () =>
-      this.#chance.pick([
+    const all = Array.from({ length: this.#random.int(2, 6) }, () =>
+      this.#random.pick([
         () => this.#change(client),
         () => this.#look(client),
         () => this.#look(client),

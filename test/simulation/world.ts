@@ -1,4 +1,4 @@
-import { Chance } from './chance.ts'
+import { Random } from './random.ts'
 
 /**
  * The replica or client to which an event belongs. The event waits while its owner is frozen, and
@@ -31,10 +31,10 @@ export class World {
   now = 0
   events = 0
   readonly #heap: Scheduled[] = []
-  readonly #ties: Chance
+  readonly #ties: Random
   readonly #shuffleTies: boolean
   #seq = 0
-  readonly #streams = new Map<string, Chance>()
+  readonly #streams = new Map<string, Random>()
   /** An FNV hash over everything that happened. Two runs of a seed must agree on it. */
   trace = 2166136261
   /** The milliseconds by which the wall clock of a replica's machine is ahead. */
@@ -44,17 +44,17 @@ export class World {
 
   constructor(seed: number, shuffleTies: boolean) {
     this.seed = seed
-    this.#ties = new Chance(seed, 'ties')
+    this.#ties = new Random(seed, 'ties')
     this.#shuffleTies = shuffleTies
   }
 
-  chance(stream: string): Chance {
-    let chance = this.#streams.get(stream)
-    if (chance === undefined) {
-      chance = new Chance(this.seed, stream)
-      this.#streams.set(stream, chance)
+  random(stream: string): Random {
+    let random = this.#streams.get(stream)
+    if (random === undefined) {
+      random = new Random(this.seed, stream)
+      this.#streams.set(stream, random)
     }
-    return chance
+    return random
   }
 
   note(word: number): void {

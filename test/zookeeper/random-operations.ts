@@ -12,16 +12,16 @@ const ACLS = [['world:anyone:cdrwa'], ['world:anyone:cdrwa'], ['world:anyone:cdr
 export function operations(seed: number, count: number, sessions: readonly string[]): Step[] {
   let state = seed | 0
   /** The random number generator mulberry32. */
-  const chance = (): number => {
+  const random = (): number => {
     state = (state + 0x6d2b79f5) | 0
     let t = Math.imul(state ^ (state >>> 15), 1 | state)
     t = (t + Math.imul(t ^ (t >>> 7), 61 | t)) ^ t
     return ((t ^ (t >>> 14)) >>> 0) / 2 ** 32
   }
-  const pick = <T>(from: readonly T[]): T => from[Math.floor(chance() * from.length)] as T
-  const maybe = (part: number): boolean => chance() < part
-  const version = (): { version?: number } => (maybe(0.3) ? { version: Math.floor(chance() * 4) } : {})
-  const data = (): string => 'x'.repeat(Math.floor(chance() * 20))
+  const pick = <T>(from: readonly T[]): T => from[Math.floor(random() * from.length)] as T
+  const maybe = (part: number): boolean => random() < part
+  const version = (): { version?: number } => (maybe(0.3) ? { version: Math.floor(random() * 4) } : {})
+  const data = (): string => 'x'.repeat(Math.floor(random() * 20))
   const create = (): Arguments & { op: string } => ({
     op: 'create',
     path: pick(PATHS),
@@ -31,7 +31,7 @@ export function operations(seed: number, count: number, sessions: readonly strin
   })
   const single = (): Arguments & { op: string } => {
     const path = pick(PATHS)
-    switch (Math.floor(chance() * 4)) {
+    switch (Math.floor(random() * 4)) {
       case 0:
         return create()
       case 1:
@@ -45,7 +45,7 @@ export function operations(seed: number, count: number, sessions: readonly strin
   const any = (): Omit<Step, 'expect' | 'session'> => {
     const path = pick([...PATHS, '/'])
     const watch = { watch: maybe(0.3) }
-    const roll = chance()
+    const roll = random()
     if (roll < 0.3) return create()
     if (roll < 0.42) return { op: 'delete', path: pick(PATHS), ...version() }
     if (roll < 0.54) return { op: 'setData', path, data: data(), ...version() }
@@ -54,7 +54,7 @@ export function operations(seed: number, count: number, sessions: readonly strin
     if (roll < 0.78) return { op: 'getChildren', path, stat: true, ...watch }
     if (roll < 0.81) return { op: 'getACL', path }
     if (roll < 0.83) return { op: 'setACL', path: pick(PATHS), acl: pick(ACLS), ...version() }
-    if (roll < 0.91) return { op: 'multi', ops: Array.from({ length: 1 + Math.floor(chance() * 4) }, single) }
+    if (roll < 0.91) return { op: 'multi', ops: Array.from({ length: 1 + Math.floor(random() * 4) }, single) }
     if (roll < 0.93)
       return {
         op: 'multiRead',

@@ -1,7 +1,7 @@
 import { fromUtf8 } from '../../base/bytes.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { ZnodeClient } from '../../client/api.ts'
-import { storedReplicas } from '../../member/held-here.ts'
+import { storedReplicas } from '../../member/local-data.ts'
 import type { Inspection, KeeperEvents } from '../api.ts'
 import type { Keeper } from '../keeper.ts'
 import { DEVICE_LENGTH_MAX } from '../options.ts'

@@ -11,7 +11,7 @@ import type { OwnCopy } from '../api.ts'
 export type SetAsideCopies = Pick<ReplicaService, 'copies' | 'answerFromCopy' | 'removeCopy'>
 
 /**
- * Calls `offer` for each copy that this browser has set aside (see KeptCopies), the newest first.
+ * Calls `offer` for each copy that this browser has set aside (see SetAsideStore), the newest first.
  * `offered`: the ids of copies that the page had before; they are left out, and new ones are added.
  */
 export async function offerCopies(

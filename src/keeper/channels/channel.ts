@@ -50,7 +50,7 @@ export interface PostOptions {
 const POST: WrongNames<PostOptions> = { to: 'page target session receiver' }
 
 /** What carries the messages of all channels of one name in this page. */
-export interface Line {
+export interface Subscription {
   readonly others: readonly OtherPage<unknown>[]
   post(by: ChannelUser, data: unknown, to: SessionId | null): void
   share(value: unknown): void
@@ -75,9 +75,9 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
   readonly name: string
   /** Called with each message, as a listener of `message`. */
   onmessage: ((event: ChannelMessage<Message>) => void) | null = null
-  #line: Line | null = null
+  #line: Subscription | null = null
   /** Calls that wait for the code of channels. */
-  #early: ((line: Line) => void)[] = []
+  #early: ((line: Subscription) => void)[] = []
   #isClosed = false
   /** Has it had any listener? Without one, an event costs less. */
   #isHeard = false
@@ -91,7 +91,7 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
   }
 
   /** `open`: connects it, once the code is here. */
-  constructor(name: string, open: (user: ChannelUser) => Promise<Line>) {
+  constructor(name: string, open: (user: ChannelUser) => Promise<Subscription>) {
     super()
     this.name = name
     const { addEventListener } = this
@@ -149,7 +149,7 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
     else this.#line.leave(this.#user)
   }
 
-  #call(value: unknown, act: (line: Line, value: unknown) => void): void {
+  #call(value: unknown, act: (line: Subscription, value: unknown) => void): void {
     if (this.#isClosed) throw new KeeperError('Closed', `The channel ${this.name} was closed.`)
     if (this.#line !== null) return act(this.#line, value)
     // A copy, because the caller may change the value meanwhile. A Blob never changes.

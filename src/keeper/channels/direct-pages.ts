@@ -1,9 +1,9 @@
 import type { ReplicaId } from '../../base/ids.ts'
+import type { Endpoint } from '../../channels/endpoint.ts'
+import { LINK_BYTES } from '../../channels/limits.ts'
+import type { NodeId } from '../../channels/messages.ts'
 import { DecodeError, Reader } from '../../jute/reader.ts'
 import { Writer } from '../../jute/writer.ts'
-import { LINK_BYTES } from '../../channels/bounds.ts'
-import type { NodeId } from '../../channels/messages.ts'
-import type { Talk } from '../../channels/talk.ts'
 import type { ByteChannel } from '../../transport/byte-channel.ts'
 import { PulledLinks } from '../../transport/pulled-links.ts'
 
@@ -29,36 +29,36 @@ interface Direct {
 export class DirectPages {
   readonly #open: OpenDirect
   /** Does something with what the page knows of others, and then sends what waits. */
-  readonly #turn: (act: (talk: Talk) => void) => void
+  readonly #turn: (act: (endpoint: Endpoint) => void) => void
   /** By the member whose page it is. */
   readonly #directs = new Map<ReplicaId, Direct>()
   #links = new PulledLinks<NodeId>(LINK_BYTES)
 
-  constructor(open: OpenDirect, turn: (act: (talk: Talk) => void) => void) {
+  constructor(open: OpenDirect, turn: (act: (endpoint: Endpoint) => void) => void) {
     this.#open = open
     this.#turn = turn
   }
 
   /** This page is another node than before, or begins anew. */
-  connected({ network }: Talk): void {
+  connected({ router }: Endpoint): void {
     this.#links = new PulledLinks(LINK_BYTES)
     for (const direct of this.#directs.values()) {
       direct.page = null
-      greet(direct.link, network.self, false)
+      greet(direct.link, router.self, false)
     }
   }
 
   /** Opens links to pages that have none yet. */
-  look({ network }: Talk): void {
-    for (const { session, links } of network.ways.announcements) {
+  look({ router }: Endpoint): void {
+    for (const { session, links } of router.routes.announcements) {
       const member = links[0] as number as ReplicaId | undefined
       if (session === 0n || member === undefined || this.#directs.has(member)) continue
       const link = this.#open(member)
-      if (link !== null) this.#add(member, link, network.self)
+      if (link !== null) this.#add(member, link, router.self)
     }
   }
 
-  send({ direct }: Talk): void {
+  send({ direct }: Endpoint): void {
     this.#links.send(direct)
   }
 
@@ -67,32 +67,32 @@ export class DirectPages {
     this.#directs.set(member, direct)
     let messagesOf: (frame: Uint8Array) => readonly Uint8Array[] = () => []
     link.onframe = (frame) =>
-      this.#turn((talk) => {
+      this.#turn((endpoint) => {
         try {
           if (frame[0] === HELLO) {
             const reader = new Reader(frame.subarray(1))
             const [knowsThis, page] = [reader.bool(), reader.long() as NodeId]
             // The answer to a hello that has crossed with the other page's.
             if (knowsThis && direct.page === page) return
-            if (!knowsThis) greet(link, talk.network.self, true)
+            if (!knowsThis) greet(link, endpoint.router.self, true)
             direct.page = page
             messagesOf = this.#links.add(page, link)
-            talk.linked(page, true)
+            endpoint.linked(page, true)
           } else if (direct.page !== null)
-            for (const message of messagesOf(frame)) talk.receivedFrom(direct.page, message)
+            for (const message of messagesOf(frame)) endpoint.receivedFrom(direct.page, message)
         } catch (error) {
           if (!(error instanceof DecodeError)) throw error
           link.close(`unreadable: ${error.message}`)
         }
       })
     link.ondrain = () =>
-      this.#turn((talk) => {
-        if (direct.page !== null) talk.direct.ready.add(direct.page)
+      this.#turn((endpoint) => {
+        if (direct.page !== null) endpoint.direct.ready.add(direct.page)
       })
     link.onclose = () => {
       this.#directs.delete(member)
-      this.#turn((talk) => {
-        if (direct.page !== null) talk.linked(direct.page, false)
+      this.#turn((endpoint) => {
+        if (direct.page !== null) endpoint.linked(direct.page, false)
       })
     }
     link.beginFlowControl?.()

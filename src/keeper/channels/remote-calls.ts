@@ -5,8 +5,8 @@ import type { Calls, Functions } from '../../recipes/calls.ts'
 import type { ServiceInstance } from '../../recipes/services.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
 import type { ChannelUser } from './channel.ts'
-import type { TalkLine } from './talk-line.ts'
-import type { Talker } from './talker.ts'
+import type { RelayConnection } from './relay-connection.ts'
+import type { SharedSubscription } from './subscription.ts'
 
 /** The name of the line on which pages call each other. Those of channels begin with a slash. */
 const LINE = 'calls'
@@ -50,7 +50,7 @@ type Remote = (...args: unknown[]) => Promise<unknown>
  */
 export class RemoteCalls implements Calls, ChannelUser {
   /** Null where ZooKeeper servers serve the page. */
-  readonly #line: TalkLine | null
+  readonly #line: SharedSubscription | null
   readonly #offers = new Map<string, Functions>()
   /** Calls of this page that wait for their answers. */
   readonly #pending = new Map<number, Pending>()
@@ -60,8 +60,8 @@ export class RemoteCalls implements Calls, ChannelUser {
   readonly #waits = new Set<WakeSignal>()
   #next = 1
 
-  constructor(talker: Talker | null) {
-    this.#line = talker?.open(LINE, this) ?? null
+  constructor(connection: RelayConnection | null) {
+    this.#line = connection?.open(LINE, this) ?? null
   }
 
   offer(id: string, functions: Functions): () => void {
@@ -82,7 +82,7 @@ export class RemoteCalls implements Calls, ChannelUser {
     const follow = async (): Promise<never> => {
       for await (const list of watch(stop.signal)) {
         offers = list
-        changed.ring()
+        changed.wake()
       }
       throw new KeeperError('Closed')
     }
@@ -110,7 +110,7 @@ export class RemoteCalls implements Calls, ChannelUser {
       const { data, from } = about as { readonly data: CallMessage; readonly from: SessionId }
       this.#received(data, from)
     } else if (event === 'leave') this.#left((about as { readonly page: SessionId }).page)
-    else for (const changed of this.#waits) changed.ring()
+    else for (const changed of this.#waits) changed.wake()
   }
 
   /** The node of a service may be here before its page is, and stay for a while after it. */

@@ -3,7 +3,7 @@ import { statusOf } from '../../mesh/partners.ts'
 import { type AcceptorParts, ThinClientAcceptor } from '../../mesh/thin-client-acceptor.ts'
 import { relayed } from '../../mesh/transfer-channels.ts'
 import type { Started, WorkerEvent } from '../../replica/service/service-api.ts'
-import { lateCode } from '../late-code.ts'
+import { lateCode } from '../lazy.ts'
 import type { WorkerHost } from '../tab/worker-host.ts'
 
 type State = Extract<WorkerEvent, { kind: 'changed' }>['state']
@@ -29,7 +29,7 @@ export class ThinClientServer {
       channel.onmessage = async () => {
         channel.onmessage = null
         try {
-          const { serveFilesTo } = await lateCode('files', import('./thin-client-code.ts'))
+          const { serveFilesTo } = await lateCode('files', import('./client-files-chunk.ts'))
           if (channel.readyState === 'open') end = serveFilesTo(channel, host.replica.connectFiles)
         } catch {
           channel.close()
@@ -45,9 +45,9 @@ export class ThinClientServer {
       pipe.onclose = () => client.close()
       client.onframe = (frame) => pipe.send(new Uint8Array(frame))
       client.onclose = () => pipe.close()
-      const talkPort = relayed(talk)
+      const relayPort = relayed(talk)
       // If the replica serves no clients now, the client tries another member.
-      host.replica.connectClient(port2, 'peer', talkPort).catch(() => client.close())
+      host.replica.connectClient(port2, 'peer', relayPort).catch(() => client.close())
     })
   }
 

@@ -5,10 +5,10 @@ import { ThinClientConnector } from '../../mesh/thin-client-connector.ts'
 import { relayed } from '../../mesh/transfer-channels.ts'
 import type { Inspection } from '../api.ts'
 import type { AwakeClock } from '../awake-clock.ts'
-import type { Backend, TalkPort } from '../backend.ts'
-import { ClientBackend } from './client-backend.ts'
-import type { CheckedOptions } from '../options.ts'
+import type { Backend, RelayPort } from '../backend.ts'
 import type { ClientSignaling } from '../joining/page-signaling.ts'
+import type { CheckedOptions } from '../options.ts'
+import { ClientBackend } from './client-backend.ts'
 import type { ThinClientFiles } from './thin-client-files.ts'
 
 /**
@@ -45,7 +45,7 @@ export class ThinClient extends ClientBackend {
       iceServers: signaling.iceServers,
       openConnection: options.iceTransportPolicy === 'relay' ? openRelayedConnection : openRtcConnection,
       after: (ms, then) => clock.after(ms, then),
-      chance: () => Math.random(),
+      random: () => Math.random(),
       files: (channel) => files.connected(channel),
       talk: (channel) => {
         this.#talk = relayed(channel)
@@ -57,11 +57,11 @@ export class ThinClient extends ClientBackend {
   readonly connect: Connector = () => this.#connector.connect()
 
   /** Each connection to a member has one such port. */
-  readonly connectTalk = async (): Promise<TalkPort> => {
+  readonly connectRelay = async (): Promise<RelayPort> => {
     while (this.#talk === null) await new Promise<void>((resolve) => void this.#waiting.push(resolve))
     const port = this.#talk
     this.#talk = null
-    return { port: port as unknown as TalkPort['port'], signal: this.over.signal }
+    return { port: port as unknown as RelayPort['port'], signal: this.over.signal }
   }
 
   override async join(): Promise<void> {

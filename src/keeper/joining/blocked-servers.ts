@@ -1,4 +1,4 @@
-import { wait } from '../page/page-clock.ts'
+import { wait } from '../page/clock.ts'
 
 /** A page that has no connection after this time asks whether the browser forbids it. */
 const SLOW_MS = 1000

@@ -3,11 +3,11 @@ import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
 import { findEnsemble, findOrCreate } from '../../member/find-ensemble.ts'
-import { foundingMark, type SignalingSetup } from '../../member/signaling-setup.ts'
+import { bootstrapMark, type SignalingSetup } from '../../member/signaling-setup.ts'
 import type { Started, StartOptions } from '../../replica/service/service-api.ts'
 import type { KeeperEvents } from '../api.ts'
 import type { CheckedOptions } from '../options.ts'
-import { wait } from '../page/page-clock.ts'
+import { wait } from '../page/clock.ts'
 import type { WorkerHost } from '../tab/worker-host.ts'
 
 /** A worker, and the identity that its replica has. */
@@ -126,7 +126,7 @@ export class EnsembleFinder {
    */
   async #tryToFound(): Promise<Entered | number> {
     const { servers, topic } = this.#setup
-    const kept = await this.#setup.keptEnsemble?.().catch(() => null)
+    const kept = await this.#setup.storedEnsemble?.().catch(() => null)
     if (kept) return this.#join(kept)
     if (this.#options.create === 'never') return this.#reportWaiting('`create` is "never"')
     if (servers === null) return this.#reportWaiting('no signaling server says who may found')
@@ -158,7 +158,7 @@ export class EnsembleFinder {
       throw error
     })
     if (found !== null && found !== 'otherSecret') return found
-    const answer = await servers?.confirm(topic, null, await foundingMark(topic, own))
+    const answer = await servers?.confirm(topic, null, await bootstrapMark(topic, own))
     return answer?.kind === 'refused' && answer.founded ? null : own
   }
 
@@ -173,7 +173,7 @@ export class EnsembleFinder {
    */
   async #confirm(ensemble: EnsembleId, until: number): Promise<boolean> {
     const { servers, topic } = this.#setup
-    const mark = await foundingMark(topic, ensemble)
+    const mark = await bootstrapMark(topic, ensemble)
     while (performance.now() < until && this.#options.signal?.aborted !== true) {
       const answer = await servers?.confirm(topic, this.#claim, mark)
       if (answer?.kind === 'confirmed') return true

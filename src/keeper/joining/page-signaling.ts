@@ -3,10 +3,10 @@ import type { MeshOptions } from '../../mesh/mesh-api.ts'
 import { type Exchange, PortExchange } from '../../mesh/port-exchange.ts'
 import { BroadcastChannelSignaling } from '../../signaling/broadcast-channel.ts'
 import { PlainSignaling } from '../../signaling/plain-signaling.ts'
-import { lateCode } from '../late-code.ts'
+import { lateCode } from '../lazy.ts'
 import { laterCode } from '../load-later-code.ts'
-import type { ClientTopic } from './network-code.ts'
 import type { CheckedOptions } from '../options.ts'
+import type { ClientTopic } from './network-chunk.ts'
 
 /** All by which a page with a replica finds other members, and thin clients find it. */
 export interface PageSignaling extends SignalingSetup {
@@ -62,8 +62,8 @@ export async function setUpClientSignaling(
  * Code for ensembles that have a secret or may have members in other browsers, and for the option
  * `iceServers` as a function.
  */
-export const networkCode = (): Promise<typeof import('./network-code.ts')> =>
-  lateCode('signaling', import('./network-code.ts'))
+export const networkCode = (): Promise<typeof import('./network-chunk.ts')> =>
+  lateCode('signaling', import('./network-chunk.ts'))
 
 /** Does the option `signaling` lead to pages of other browsers? */
 export const mayHaveMembersElsewhere = ({ signaling }: Pick<SignalingOptions, 'signaling'>): boolean =>

@@ -1,5 +1,5 @@
+import { wait } from '../page/clock.ts'
 import type { Servers } from './blocked-servers.ts'
-import { wait } from '../page/page-clock.ts'
 
 // A page loads this only when it has waited for a server.
 

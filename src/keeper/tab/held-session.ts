@@ -1,5 +1,5 @@
 import type { EnsembleId } from '../../base/ids.ts'
-import { sessionLock } from '../../base/life-locks.ts'
+import { sessionLock } from '../../base/liveness-locks.ts'
 import { holdLock } from './page-locks.ts'
 import { forgetSessions, markSession } from './session-marks.ts'
 

@@ -1,5 +1,5 @@
 import type { EnsembleId } from '../../base/ids.ts'
-import { lifeLockOf } from '../../base/life-locks.ts'
+import { livenessLockOf } from '../../base/liveness-locks.ts'
 
 export interface PageLock {
   /** Resolves when the lock is held, or was released before. Rejects if the browser grants none. */
@@ -51,7 +51,7 @@ export async function runsElsewhere(ensemble: EnsembleId, own: string): Promise<
     const exclusive = held.filter(({ mode }) => mode === 'exclusive')
     const worker = exclusive.find(({ name }) => name === own)?.clientId
     const other = exclusive.find(
-      ({ name = '', clientId }) => clientId !== worker && lifeLockOf(ensemble, name)?.kind === 'replica',
+      ({ name = '', clientId }) => clientId !== worker && livenessLockOf(ensemble, name)?.kind === 'replica',
     )?.name
     if (other === undefined) return false
     try {

@@ -4,11 +4,11 @@ import type { Clock } from '../../client/clock.ts'
 import type { FramePipe } from '../../client/frame-pipe.ts'
 import type { AskOffline } from '../../client/offline-reads.ts'
 import type { FileKeeper } from '../../files/api.ts'
-import type { Backend, TalkPort } from '../backend.ts'
-import type { Invitation } from '../joining/invitation.ts'
-import { lateCode } from '../late-code.ts'
-import { wait } from '../page/page-clock.ts'
 import type { SetAsideCopies } from '../admin/set-aside.ts'
+import type { Backend, RelayPort } from '../backend.ts'
+import type { Invitation } from '../joining/invitation.ts'
+import { lateCode } from '../lazy.ts'
+import { wait } from '../page/clock.ts'
 import type { Tab, TabListener } from './tab.ts'
 import { noticeCode } from './worker-host.ts'
 
@@ -114,8 +114,8 @@ export class ReopeningTab implements Backend {
     return this.#tab.connect()
   }
 
-  readonly connectTalk = (...given: Parameters<Tab['connectTalk']>): Promise<TalkPort> =>
-    this.#now((tab) => tab.connectTalk(...given))
+  readonly connectRelay = (...given: Parameters<Tab['connectRelay']>): Promise<RelayPort> =>
+    this.#now((tab) => tab.connectRelay(...given))
   readonly askOffline: AskOffline = async (packets) => {
     for (;;) {
       const tab = this.#tab

@@ -1,5 +1,5 @@
 import { type EnsembleId, isEnsembleId } from '../../base/ids.ts'
-import { lifeLockOf } from '../../base/life-locks.ts'
+import { livenessLockOf } from '../../base/liveness-locks.ts'
 import type { FormerSession } from '../../replica/service/service-api.ts'
 
 /*
@@ -43,7 +43,7 @@ export function sessionsOfOthers(): readonly FormerSession[] {
 
 function isSessionLock(name: string): boolean {
   const ensemble = name.split(':', 2)[1]
-  return isEnsembleId(ensemble) && lifeLockOf(ensemble as EnsembleId, name)?.kind === 'session'
+  return isEnsembleId(ensemble) && livenessLockOf(ensemble as EnsembleId, name)?.kind === 'session'
 }
 
 /**

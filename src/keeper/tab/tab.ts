@@ -8,22 +8,22 @@ import { Member } from '../../member/member.ts'
 import type { PageVote } from '../../member/server-log/page-vote.ts'
 import { hasWebRtc, type OpenConnection } from '../../mesh/connection.ts'
 import type { Started, WorkerEvent } from '../../replica/service/service-api.ts'
+import type { SetAsideCopies } from '../admin/set-aside.ts'
 import type { Inspection, KeeperEvents } from '../api.ts'
-import type { Backend, TalkPort } from '../backend.ts'
-import { HeldSession } from './held-session.ts'
+import type { Backend, RelayPort } from '../backend.ts'
+import type { ThinClientServer } from '../clients/thin-client-server.ts'
 import type { Invitation } from '../joining/invitation.ts'
-import { LastState } from './last-state.ts'
-import { lateWebRtc } from '../joining/late-webrtc.ts'
+import { lazyWebRtc } from '../joining/lazy-webrtc.ts'
+import type { PageSignaling } from '../joining/page-signaling.ts'
 import { laterCode } from '../load-later-code.ts'
 import { type CheckedOptions, checkVoters } from '../options.ts'
-import { pageClock } from '../page/page-clock.ts'
-import { watchVisibility } from '../page/page-life.ts'
+import { pageClock } from '../page/clock.ts'
+import { watchVisibility } from '../page/lifecycle.ts'
+import { HeldSession } from './held-session.ts'
+import { LastState } from './last-state.ts'
 import { watchLock } from './page-locks.ts'
-import type { PageSignaling } from '../joining/page-signaling.ts'
 import { keepStorage } from './persistence.ts'
 import { forgetSessions } from './session-marks.ts'
-import type { SetAsideCopies } from '../admin/set-aside.ts'
-import type { ThinClientServer } from '../clients/thin-client-server.ts'
 import { noticeCode, type WorkerHost } from './worker-host.ts'
 
 export interface TabListener {
@@ -83,7 +83,7 @@ export class Tab implements Backend {
   #closing = false
   #hasSibling = false
   #session: HeldSession | null = null
-  /** See `connectTalk`. */
+  /** See `connectRelay`. */
   #ticked = (): void => undefined
 
   constructor(
@@ -172,12 +172,12 @@ export class Tab implements Backend {
     }
   }
 
-  readonly connectTalk = async (session: SessionId, ticked: () => void): Promise<TalkPort> => {
+  readonly connectRelay = async (session: SessionId, ticked: () => void): Promise<RelayPort> => {
     const { port1: port, port2 } = new MessageChannel()
-    await this.#host.replica.connectTalk(port2, sessionToHex(session))
+    await this.#host.replica.connectRelay(port2, sessionToHex(session))
     this.#ticked = ticked
     const { mesh } = this.#member
-    return { port: port as unknown as TalkPort['port'], signal: this.#over.signal, channelTo: mesh.channelTo }
+    return { port: port as unknown as RelayPort['port'], signal: this.#over.signal, channelTo: mesh.channelTo }
   }
 
   get askOffline(): AskOffline {
@@ -374,8 +374,8 @@ export class Tab implements Backend {
       case 'ended': {
         if (event.error === null || this.#why !== null) return
         const why = new KeeperError(event.error.code, event.error.message, { path: event.error.path })
-        const goesOn = event.closed === true && this.oninterrupt !== null && !this.#closing
-        return goesOn ? this.#interrupt(why) : this.#host.died(why)
+        const continues = event.closed === true && this.oninterrupt !== null && !this.#closing
+        return continues ? this.#interrupt(why) : this.#host.died(why)
       }
       default:
         // The member handles all others.
@@ -384,7 +384,7 @@ export class Tab implements Backend {
   }
 
   get #openConnection(): OpenConnection {
-    return lateWebRtc(this.#options.iceTransportPolicy === 'relay')
+    return lazyWebRtc(this.#options.iceTransportPolicy === 'relay')
   }
 
   /** Thin clients ask until a member answers, so they can wait until this code is here. */

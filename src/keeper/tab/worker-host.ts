@@ -5,10 +5,16 @@ import { Lifetime } from '../../base/lifetime.ts'
 import type { FileKeeper } from '../../files/api.ts'
 import type { filesBehind } from '../../files/port.ts'
 import type { Answering, Reply } from '../../replica/service/reply.ts'
-import type { ReplicaService, Started, StartOptions, WaitNotice, WorkerEvent } from '../../replica/service/service-api.ts'
+import type {
+  ReplicaService,
+  Started,
+  StartOptions,
+  WaitNotice,
+  WorkerEvent,
+} from '../../replica/service/service-api.ts'
 import type { KeeperEvents } from '../api.ts'
 import { laterCode } from '../load-later-code.ts'
-import { suspendsWorkers } from '../page/page-leaving.ts'
+import { suspendsWorkers } from '../page/leaving.ts'
 import { sessionsOfOthers } from './session-marks.ts'
 import { reportWait, SCRIPT_ADVICE, type WaitReason } from './start-wait.ts'
 

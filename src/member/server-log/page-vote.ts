@@ -3,7 +3,7 @@ import { isWitness } from '../../base/witness-id.ts'
 import type { Started } from '../../replica/service/service-api.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
 import { expectOthers, expectsOthers } from './expected-devices.ts'
-import type { PageVoter } from './log-keeping.ts'
+import type { PageVoter } from './replicator.ts'
 import type { VotingReplica } from './server-vote.ts'
 
 const LOST =

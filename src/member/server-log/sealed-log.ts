@@ -1,7 +1,7 @@
 import { concat, fromUtf8, toHex, utf8 } from '../../base/bytes.ts'
 import { Lifetime } from '../../base/lifetime.ts'
 import { LIMITS } from '../../base/limits.ts'
-import type { KeptRecord } from '../../replica/server-log/kept-records.ts'
+import type { ServerLogRecord } from '../../replica/server-log/records.ts'
 import type { ServerSocket } from '../../signaling/server-connection.ts'
 
 // Loaded only if a signaling server keeps logs.
@@ -13,7 +13,7 @@ export interface SealedLogParts {
   readonly key: CryptoKey
   /** The ensemble's topic at the server. */
   readonly topic: string
-  /** See foundingMark. Null: the ensemble of this topic that was written last. */
+  /** See bootstrapMark. Null: the ensemble of this topic that was written last. */
   readonly ensemble: string | null
   /**
    * Eight bytes by which the server tells this browser from others. Left out: it learns nothing of
@@ -50,7 +50,7 @@ interface Kept {
   readonly bytes: number
 }
 
-/** The requests of src/node/server-log/kept-connection.ts. */
+/** The requests of src/node/server-log/connection.ts. */
 const READ = 0
 const APPEND = 1
 const HOLD = 16
@@ -190,7 +190,7 @@ export class SealedLog {
    * record may be given before this one is stored.
    */
   async append(
-    { snapshot, end, content }: KeptRecord,
+    { snapshot, end, content }: ServerLogRecord,
     heard: ((asked: number) => Promise<number>) | null = null,
   ): Promise<void> {
     const whole = concat(content)
@@ -234,8 +234,8 @@ export class SealedLog {
    * All whole records, beginning with a snapshot, as far as they were sealed with this key. Rejects
    * with NotKept.
    */
-  async read(): Promise<readonly KeptRecord[]> {
-    const records: KeptRecord[] = []
+  async read(): Promise<readonly ServerLogRecord[]> {
+    const records: ServerLogRecord[] = []
     let parts: Uint8Array[] = []
     const { first, next } = this.#kept
     for (let from = first; from < next; ) {

@@ -1,8 +1,8 @@
 import type { ReplicaId } from '../../base/ids.ts'
 import { Lifetime } from '../../base/lifetime.ts'
 import type { WitnessWrite } from '../../replica/service/service-api.ts'
-import type { ServerLog } from './kept-log.ts'
 import { NotKept } from './sealed-log.ts'
+import type { ServerLog } from './server-log-chunk.ts'
 
 // Loaded only if a signaling server keeps logs.
 
@@ -18,7 +18,7 @@ export interface VotingReplica {
  * So many writes may be on their way to the server. If there was one at a time, each would wait for
  * the round trip of the one before. With more, each would only be smaller.
  */
-const ON_WAY_MAX = 4
+const IN_FLIGHT_MAX = 4
 
 /**
  * Votes with the log that a server keeps, as long as this page's replica needs that to lead. `end`:
@@ -31,19 +31,19 @@ export async function voteWith(log: ServerLog, end: string, replica: VotingRepli
   let why = 'this page does not need it'
   /** Ends with the first write that fails. */
   const voting = new Lifetime()
-  const onWay: Promise<unknown>[] = []
+  const inFlight: Promise<unknown>[] = []
   try {
     for (;;) {
       const write = await voting.within(log.life.within(replica.nextWrite(0, log.room ?? undefined)))
       if (write === null) return true
       const { number, record } = write
       const stored = record === null ? log.hold() : log.append(record, (asked) => replica.witnessHeard(asked))
-      const done = Promise.all([stored, onWay.at(-1)]).then(() => replica.witnessHeard(0, number))
+      const done = Promise.all([stored, inFlight.at(-1)]).then(() => replica.witnessHeard(0, number))
       done.catch((error: unknown) => voting.end(error))
-      onWay.push(done)
+      inFlight.push(done)
       // The log is long until its new snapshot is stored.
-      if (record?.snapshot === true) await Promise.all(onWay.splice(0))
-      else if (onWay.length >= ON_WAY_MAX) await onWay.shift()
+      if (record?.snapshot === true) await Promise.all(inFlight.splice(0))
+      else if (inFlight.length >= IN_FLIGHT_MAX) await inFlight.shift()
     }
   } catch (error) {
     why = error instanceof NotKept ? error.reason : String(error)

@@ -5,21 +5,21 @@ import { TIMES } from '../../base/limits.ts'
 import { isSignal, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { multiPacket } from '../../client/multi-packet.ts'
-import type { IceServers, ServerMember } from '../../member/server-member.ts'
+import type { IceServers, InProcessMember } from '../../member/in-process-member.ts'
 import type { ReplicaListener, ReplicaState } from '../../replica/api.ts'
-import { founding, votersOfEntry } from '../../replica/founding.ts'
-import { KeptLog } from '../../replica/server-log/kept-log.ts'
+import { bootstrapLog, votersOfEntry } from '../../replica/bootstrap.ts'
 import { Replica } from '../../replica/replica.ts'
+import { ServerLogSync } from '../../replica/server-log/server-log-sync.ts'
 import { Server } from '../../sessions/server.ts'
 import type { Recovered } from '../../storage/txn-log.ts'
 import { LeadersDispatcher } from '../../tasks/dispatcher/leaders-dispatcher.ts'
 import { recordOfLease } from '../../tasks/queue-paths.ts'
 import { returnTasks } from '../../tasks/worker/return-tasks.ts'
+import { type NewIdentity, openLevelLog } from '../leveldb/txn-log.ts'
 import { type Address, checkAddress } from '../net/address.ts'
+import { gatewayFiles } from './files.ts'
 import { answerWord, type Word } from './four-letter-words.ts'
-import { gatewayFiles } from './gateway-files.ts'
-import { GatewayMember } from './gateway-member.ts'
-import { type NewIdentity, openLevelLog } from '../leveldb/level-txn-log.ts'
+import { GatewayMember } from './member.ts'
 import { nodeClock, nodePlatform } from './node-platform.ts'
 import { QuorumNotice } from './quorum-notice.ts'
 import { TcpListener } from './tcp-listener.ts'
@@ -93,7 +93,7 @@ const GATEWAY: WrongNames<GatewayOptions> = {
  */
 export class Gateway {
   readonly #replica: Replica
-  readonly #member: ServerMember | null
+  readonly #member: InProcessMember | null
   readonly #listener: TcpListener
   readonly #options: GatewayOptions
   #address: Address
@@ -157,7 +157,7 @@ export class Gateway {
       random: (into) => crypto.getRandomValues(into),
       wallTime: () => Date.now(),
     })
-    let member: ServerMember | null = null
+    let member: InProcessMember | null = null
     let files: ReturnType<typeof gatewayFiles> | null = null
     let resolveServing: (() => void) | undefined
     let rejectServing: ((why: KeeperError) => void) | undefined
@@ -189,10 +189,10 @@ export class Gateway {
       // The pages of an ensemble expect the leader's process to run them.
       leading: () => ensembleMember !== null && dispatcher.start(replica),
       notLeading: () => {
-        keptLog.wake()
+        serverLog.wake()
         dispatcher.stop()
       },
-      delivered: () => keptLog.wake(),
+      delivered: () => serverLog.wake(),
       notice: (code, message) => options.notice?.(`${code}: ${message}`),
       ended: (why) => {
         dispatcher.stop()
@@ -218,10 +218,10 @@ export class Gateway {
       voters: ensembleMember === null ? 1 : (options.ensemble?.voters ?? 3),
       lasting: true,
     })
-    const keptLog = new KeptLog(replica, log, recovered.ensemble, server, () => new Server())
+    const serverLog = new ServerLogSync(replica, log, recovered.ensemble, server, () => new Server())
     files = ensembleMember && gatewayFiles(options.data, recovered, browser, replica, (event) => member?.handle(event))
     const saidGoodbye = (session: SessionId): void => server.saidGoodbye(session)
-    member = ensembleMember?.member(replica, { recovered, browser, files, saidGoodbye, keptLog }) ?? null
+    member = ensembleMember?.member(replica, { recovered, browser, files, saidGoodbye, serverLog }) ?? null
     const gateway = new Gateway(replica, options, ended, member, clients)
     quorumNotice.serving(false)
     replica.start()
@@ -243,7 +243,7 @@ export class Gateway {
     replica: Replica,
     options: GatewayOptions,
     ended: Promise<KeeperError | null>,
-    member: ServerMember | null,
+    member: InProcessMember | null,
     listener: TcpListener,
   ) {
     this.#member = member
@@ -324,5 +324,5 @@ async function newIdentity(ensembleMember: GatewayMember | null, abort: AbortSig
   const replica = (randomBytes(6).readUIntBE(0, 6) || 1) as ReplicaId
   const joined = (await ensembleMember?.seek(abort)) ?? null
   const ensemble = joined ?? (randomBytes(16).toString('hex') as EnsembleId)
-  return { ensemble, replica, entries: joined === null ? founding(ensemble, replica) : [] }
+  return { ensemble, replica, entries: joined === null ? bootstrapLog(ensemble, replica) : [] }
 }

@@ -2,10 +2,10 @@ import { createServer, type Socket } from 'node:net'
 import { LIMITS } from '../../base/limits.ts'
 import type { ClientPipe } from '../../replica/api.ts'
 import { type Address, plainAddress } from '../net/address.ts'
-import { answerWhileWaiting, isWord, refusalOf, type Word } from './four-letter-words.ts'
 import { listenAt } from '../net/http-server.ts'
-import { type ConnectionReport, CountedPipe } from './tcp-connection.ts'
 import { TcpPipe } from '../net/tcp-pipe.ts'
+import { answerWhileWaiting, isWord, refusalOf, type Word } from './four-letter-words.ts'
+import { type ConnectionReport, CountedPipe } from './tcp-connection.ts'
 import { Traffic } from './traffic.ts'
 
 /** Milliseconds. A connection without a session is closed when it was silent for this long. */

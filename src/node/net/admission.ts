@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream'
 import type { WebSocket } from 'ws'
 import { refuse } from '../../client/arguments.ts'
 
-export type Refusal =
+export type HttpRefusal =
   | '400 Bad Request'
   | '401 Unauthorized'
   | '403 Forbidden'
@@ -15,7 +15,7 @@ export type Refusal =
  * Answers an upgrade request with an HTTP error. The socket is destroyed as soon as the answer has
  * left: the other side might never end it.
  */
-export function refuseUpgrade(socket: Duplex, refusal: Refusal): void {
+export function refuseUpgrade(socket: Duplex, refusal: HttpRefusal): void {
   socket.end(`HTTP/1.1 ${refusal}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`, () => socket.destroy())
 }
 
@@ -70,7 +70,7 @@ const TOKEN_PROTOCOL = 'token.'
 export function admission(terms: {
   readonly origins?: readonly string[]
   readonly token?: string
-}): (request: IncomingMessage) => Refusal | null {
+}): (request: IncomingMessage) => HttpRefusal | null {
   if (terms.origins !== undefined && !isTexts(terms.origins))
     throw refuse('origins', 'must be a list of origins, as https://example.org')
   if (terms.token !== undefined && typeof terms.token !== 'string') throw refuse('token', 'must be a string')

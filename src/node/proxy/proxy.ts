@@ -10,12 +10,12 @@ import {
   CONNECTIONS_PER_ADDRESS,
   crowdedNotice,
   dismiss,
+  type HttpRefusal,
   OpenByAddress,
-  type Refusal,
   refuseUpgrade,
 } from '../net/admission.ts'
 import { answerHealth, listenAt } from '../net/http-server.ts'
-import { bridge } from './proxy-bridge.ts'
+import { bridge } from './bridge.ts'
 
 export interface ProxyOptions {
   readonly listen: Address
@@ -73,7 +73,7 @@ export class WebSocketProxy {
   readonly #http: Server
   readonly #options: ProxyOptions
   readonly #sockets: WebSocketServer
-  readonly #admit: (request: IncomingMessage) => Refusal | null
+  readonly #admit: (request: IncomingMessage) => HttpRefusal | null
   readonly #openByAddress = new OpenByAddress()
   #address: Address
   /** How often no ZooKeeper server could be reached. */

@@ -2,11 +2,11 @@ import { createInterface, type Interface } from 'node:readline'
 import type { Readable, Writable } from 'node:stream'
 import { KeeperError } from '../../base/errors.ts'
 import { Client } from '../../client/client.ts'
-import { type Address, dialFailure, formatAddress } from '../net/address.ts'
 import { nodeClock } from '../gateway/node-platform.ts'
-import { COMMANDS, printHelp, runWords, type ShellContext } from './shell-commands.ts'
-import { wordsOf } from './shell-words.ts'
+import { type Address, dialFailure, formatAddress } from '../net/address.ts'
 import { connectTcp, type TcpPipe } from '../net/tcp-pipe.ts'
+import { COMMANDS, printHelp, runWords, type ShellContext } from './commands.ts'
+import { tokenize } from './tokenize.ts'
 
 export interface ShellOptions {
   readonly server: Address
@@ -125,7 +125,7 @@ class Shell {
   async run(): Promise<number> {
     this.#prompt()
     for await (const line of this.#lines) {
-      const words = this.#wordsOf(line)
+      const words = this.#tokenize(line)
       if (words.length > 0) this.#history.push(line)
       if (words[0] === 'quit' || words[0] === 'close') break
       if (words.length > 0) await this.#do(words)
@@ -147,9 +147,9 @@ class Shell {
     }
   }
 
-  #wordsOf(line: string): string[] {
+  #tokenize(line: string): string[] {
     try {
-      return wordsOf(line)
+      return tokenize(line)
     } catch (error) {
       this.#fail(error)
       return []

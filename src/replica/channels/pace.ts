@@ -1,7 +1,7 @@
 import type { Platform } from '../api.ts'
 
 /** `every`: null where there are no timers, as in the tests of applications. */
-export interface TalkPlatform extends Pick<Platform, 'now'> {
+export interface RelayPlatform extends Pick<Platform, 'now'> {
   readonly every: Platform['every'] | null
 }
 
@@ -18,7 +18,7 @@ export interface Pace<P> {
  * `ready`: gets the neighbours for which values wait, and `send` is called, as soon as it is time.
  * A timer runs only while values wait, because waking the worker costs as much as a message.
  */
-export function createPace<P>(platform: TalkPlatform, ms: number, ready: Set<P>, send: () => void): Pace<P> {
+export function createPace<P>(platform: RelayPlatform, ms: number, ready: Set<P>, send: () => void): Pace<P> {
   const waiting = new Set<P>()
   let stop: (() => void) | undefined
   let nextAt = 0

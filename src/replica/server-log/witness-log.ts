@@ -9,8 +9,14 @@ import { encodeEntries } from '../../zab/entry-codec.ts'
 import type { DurableChange } from '../../zab/facts.ts'
 import { NOTHING } from '../../zab/known-progress.ts'
 import { isSame, type Lineage, readLineage, storedLineage } from '../../zab/lineage.ts'
-import { type KeptEnd, type KeptRecord, type KeptSnapshot, keptConfig, snapshotRecord } from './kept-records.ts'
 import type { WitnessWrite } from '../service/service-api.ts'
+import {
+  configOfServerLog,
+  type ServerLogEnd,
+  type ServerLogRecord,
+  type ServerLogSnapshot,
+  snapshotRecord,
+} from './records.ts'
 
 /** The state in which a witness begins. */
 export interface WitnessStart {
@@ -38,7 +44,7 @@ interface Batch {
   asked: number
   /** Has it anything to store? If not, it only confirms. */
   changes: boolean
-  snapshot: KeptSnapshot | null
+  snapshot: ServerLogSnapshot | null
   /** Where the record before ends. */
   readonly from: Zxid
   /** The entries follow this zxid. Null: they follow the record before. */
@@ -186,7 +192,7 @@ export class WitnessLog implements TxnLog {
    * Replaces all that is at the server: with the next record, or at once if none waits. `snapshot`
    * is of the same log as this one, and ends where it ends now.
    */
-  replace(snapshot: KeptSnapshot): void {
+  replace(snapshot: ServerLogSnapshot): void {
     this.#batch = { ...this.#batch, snapshot, after: null, entries: [] }
     this.#stored().catch(() => undefined)
   }
@@ -274,12 +280,12 @@ export class WitnessLog implements TxnLog {
     }
   }
 
-  #recordOf({ snapshot, after, entries }: Batch): KeptRecord {
+  #recordOf({ snapshot, after, entries }: Batch): ServerLogRecord {
     const lineage = readLineage(this.#memory, this.#epoch)
     const common = lineage.findLastIndex((one) => this.#known.some((other) => isSame(one, other)))
     this.#known = lineage
     const config = this.#configs.at(-1) ?? null
-    const end: KeptEnd = {
+    const end: ServerLogEnd = {
       ensemble: this.#start.ensemble,
       epoch: this.#epoch,
       led: lineage.at(-1) ?? null,
@@ -290,7 +296,7 @@ export class WitnessLog implements TxnLog {
         replica: this.#start.replica,
         accepted: this.#accepted,
         committed: Math.min(this.#committed, this.#last) as Zxid,
-        config: keptConfig(config),
+        config: configOfServerLog(config),
         demoted: this.#demoted,
       },
     }

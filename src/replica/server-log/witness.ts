@@ -10,12 +10,12 @@ import { HIGHEST_FORMAT } from '../../zab/membership.ts'
 import type { Peer } from '../../zab/peer.ts'
 import { witnessOf } from '../../zab/witness.ts'
 import type { Platform } from '../api.ts'
-import { isPart } from './kept-log.ts'
-import { configOfWitness, type KeptEnd, readEnd } from './kept-records.ts'
 import { localLink } from '../links/local-link.ts'
-import { NoTree } from './no-tree.ts'
 import { Replica } from '../replica.ts'
 import type { WitnessWrite } from '../service/service-api.ts'
+import { NoTree } from './no-tree.ts'
+import { configOfWitness, readEnd, type ServerLogEnd } from './records.ts'
+import { isPart } from './server-log-sync.ts'
 import { WitnessLog, type WitnessStart } from './witness-log.ts'
 
 export interface WitnessParts {
@@ -187,7 +187,12 @@ export class Witness {
  * The state in which the witness begins, from the end of the server's log. Null: this page cannot
  * use it.
  */
-function startOf(peer: Readonly<Peer>, ensemble: EnsembleId, kept: KeptEnd, platform: Platform): WitnessStart | null {
+function startOf(
+  peer: Readonly<Peer>,
+  ensemble: EnsembleId,
+  kept: ServerLogEnd,
+  platform: Platform,
+): WitnessStart | null {
   const { role, history, lineage } = peer
   const { epoch, last, witness } = kept
   const voter = witnessOf(configOf(history))

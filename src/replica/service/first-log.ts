@@ -4,7 +4,7 @@ import type { FirstLog } from '../../storage/fork.ts'
 import type { Identity } from '../../storage/names.ts'
 import type { Recovered } from '../../storage/txn-log.ts'
 import { formatOfLog } from '../../zab/format.ts'
-import { foundingEntries } from '../../zab/membership.ts'
+import { bootstrapEntries } from '../../zab/membership.ts'
 import { deliverEntries } from '../delivery.ts'
 
 /**
@@ -27,7 +27,7 @@ export function makeFirstLog(
   const epoch = Math.max(parent.acceptedEpoch, parent.currentEpoch, epochOf(last)) + 1
   // The fork keeps the parent's format, because the tree may hold data that is written in it.
   const zxids = [makeZxid(epoch, 1), makeZxid(epoch, 2)] as const
-  const records = foundingEntries(child.ensemble, child.replica, zxids, formatOfLog(parent))
+  const records = bootstrapEntries(child.ensemble, child.replica, zxids, formatOfLog(parent))
   deliverEntries(server, records)
   const [config] = records
   let zxid: Zxid = zxids[1]

@@ -1,12 +1,12 @@
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { LinkBinding } from '../../base/link.ts'
-import type { KeptCopy } from '../../storage/copies.ts'
+import type { StoredCopy } from '../../storage/copies.ts'
 import type { Ancestry } from '../../storage/txn-log.ts'
 import type { ReplicaListener, ReplicaState } from '../api.ts'
-import type { KeptRecord } from '../server-log/kept-records.ts'
 import type { LinkChannels } from '../links/link-acceptor.ts'
-import type { ErrorData } from './reply.ts'
+import type { ServerLogRecord } from '../server-log/records.ts'
 import type { SnapshotProgress } from '../snapshot-progress.ts'
+import type { ErrorData } from './reply.ts'
 
 export interface StartOptions {
   /** The ensemble's name. */
@@ -125,8 +125,8 @@ export interface ReplicaService {
    * null if the read needs a session.
    */
   answerOffline(packets: readonly Uint8Array[]): Promise<readonly (Uint8Array | null)[]>
-  /** The trees that this browser has set aside, the newest first (see KeptCopies). */
-  copies(): Promise<readonly KeptCopy[]>
+  /** The trees that this browser has set aside, the newest first (see SetAsideStore). */
+  copies(): Promise<readonly StoredCopy[]>
   /** Reads from one of them, as `answerOffline` does. */
   answerFromCopy(copy: string, packets: readonly Uint8Array[]): Promise<readonly (Uint8Array | null)[]>
   /** Deletes one of them. */
@@ -134,21 +134,21 @@ export interface ReplicaService {
   /** Connects the page to the files of this browser (see files/port.ts). */
   connectFiles(port: MessagePort): Promise<void>
   /**
-   * Links the page to those with which it talks (see talk/talk.ts). `session`: its own, as 16
+   * Links the page to those with which it talks (see channels/endpoint.ts). `session`: its own, as 16
    * hexadecimal digits.
    */
-  connectTalk(port: MessagePort, session: string): Promise<void>
+  connectRelay(port: MessagePort, session: string): Promise<void>
   /**
    * The next part of the ensemble's log for a server that keeps it. `end`: where the server's log
    * ends (null: there is none). `anew`: its log is too long, so it begins again with a snapshot.
    * Waits until something is committed that the server lacks. Null: this replica does not lead.
    */
-  nextRecord(end: string | null, anew: boolean): Promise<KeptRecord | null>
+  nextRecord(end: string | null, fromSnapshot: boolean): Promise<ServerLogRecord | null>
   /**
    * Stores a copy of what a server keeps, because the leader's log replaces it there: one of the
    * two was restored from a backup. The copy is one of `copies`.
    */
-  setRecordsAside(records: readonly KeptRecord[]): Promise<void>
+  setRecordsAside(records: readonly ServerLogRecord[]): Promise<void>
   /** Has this replica no leader, and less than a server whose log has this end? */
   lacksRecords(end: string): Promise<boolean>
   /**
@@ -156,7 +156,7 @@ export interface ReplicaService {
    * ends, as if the browser had closed its database, and the next one has that log. False: this
    * replica has a leader, or knows something that the server lacks.
    */
-  takeRecords(records: readonly KeptRecord[]): Promise<boolean>
+  takeRecords(records: readonly ServerLogRecord[]): Promise<boolean>
   /**
    * Runs the voter that a server keeps, the witness, in this worker, beside the page's own replica.
    * `end`: where the server's log ends (null: there is none). Until `nextWrite` answers null, no
@@ -221,7 +221,7 @@ export interface WitnessWrite {
    * To be added to the server's log. Null: the server is only to confirm that this page still is
    * the last one that has written to it. It must do that after it was asked.
    */
-  readonly record: KeptRecord | null
+  readonly record: ServerLogRecord | null
 }
 
 /** Sent by the worker's own `postMessage` before `start` has answered. */

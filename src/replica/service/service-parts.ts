@@ -2,18 +2,18 @@ import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { ReplicaServer } from '../../sessions/orders.ts'
 import type { Claim } from '../../storage/claim.ts'
 import type { IntroducingLink } from '../../transport/peer-link.ts'
-import type { AdoptedLog, Adoption } from './adoption.ts'
 import type { ClientPipe, Platform, RunningReplica } from '../api.ts'
-import type { DeadSessionCloser } from './dead-session-closer.ts'
+import type { ChannelRelay } from '../channels/relay.ts'
 import type { Introducer } from '../links/introducer.ts'
-import type { KeptCopies } from './kept-copies.ts'
-import type { KeptLog } from '../server-log/kept-log.ts'
 import type { LinkAcceptor } from '../links/link-acceptor.ts'
 import type { Replica } from '../replica.ts'
-import type { HeldFiles, StartOptions, WorkerEvent } from './service-api.ts'
-import type { SiblingWatcher } from './sibling-watcher.ts'
-import type { TalkHost } from '../channels/talk-host.ts'
+import type { ServerLogSync } from '../server-log/server-log-sync.ts'
 import type { Witness } from '../server-log/witness.ts'
+import type { AdoptedLog, Adoption } from './adoption.ts'
+import type { DeadSessionCloser } from './dead-session-closer.ts'
+import type { HeldFiles, StartOptions, WorkerEvent } from './service-api.ts'
+import type { SetAsideStore } from './set-aside-copies.ts'
+import type { SiblingWatcher } from './sibling-watcher.ts'
 
 /** What the store of the tasks' files needs to know of the replica. */
 export interface FilesContext {
@@ -74,16 +74,16 @@ export interface Running {
   readonly closed: Promise<void> | undefined
   readonly platform: Platform
   readonly replica: Replica
-  readonly keptLog: KeptLog
+  readonly serverLog: ServerLogSync
   readonly witness: Witness
   readonly linkAcceptor: LinkAcceptor
   readonly introducer: Introducer
-  readonly copies: KeptCopies
+  readonly copies: SetAsideStore
   readonly siblings: SiblingWatcher
   readonly deadSessions: DeadSessionCloser
   readonly adoption: Adoption
   readonly files: TaskFiles | null
-  readonly talk: TalkHost
+  readonly relay: ChannelRelay
   readonly browser: string
   readonly release: () => Promise<void>
   readonly discard: () => Promise<void>

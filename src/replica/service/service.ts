@@ -1,33 +1,33 @@
 import { BUILD } from '../../base/build.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { type ReplicaId, sessionFromHex } from '../../base/ids.ts'
-import { sessionLock } from '../../base/life-locks.ts'
 import { TIMES } from '../../base/limits.ts'
 import type { LinkBinding } from '../../base/link.ts'
+import { sessionLock } from '../../base/liveness-locks.ts'
 import type { Claim } from '../../storage/claim.ts'
-import type { KeptCopy } from '../../storage/copies.ts'
+import type { StoredCopy } from '../../storage/copies.ts'
 import { type Locks, tryLock } from '../../storage/locks.ts'
 import { adoptionLock } from '../../storage/names.ts'
 import { type Port, portByteChannel } from '../../transport/port-byte-channel.ts'
-import { Adoption } from './adoption.ts'
 import type { ReplicaListener, ReplicaState } from '../api.ts'
+import { ChannelRelay } from '../channels/relay.ts'
 import { wasClosed } from '../closing.ts'
-import { DeadSessionCloser } from './dead-session-closer.ts'
 import { Introducer } from '../links/introducer.ts'
-import { KeptCopies } from './kept-copies.ts'
-import { KeptLog } from '../server-log/kept-log.ts'
-import type { KeptRecord } from '../server-log/kept-records.ts'
 import { LinkAcceptor, type LinkChannels } from '../links/link-acceptor.ts'
 import { ownHello } from '../links/own-hello.ts'
 import { Replica } from '../replica.ts'
+import type { ServerLogRecord } from '../server-log/records.ts'
+import { ServerLogSync } from '../server-log/server-log-sync.ts'
+import { Witness } from '../server-log/witness.ts'
+import { wakesPage } from '../ticker.ts'
+import { Adoption } from './adoption.ts'
+import { DeadSessionCloser } from './dead-session-closer.ts'
 import { errorData } from './reply.ts'
 import type { HeldFiles, ReplicaService, Started, StartOptions, WitnessWrite, WorkerEvent } from './service-api.ts'
 import type { ClaimedReplica, Running, ServiceParts } from './service-parts.ts'
+import { SetAsideStore } from './set-aside-copies.ts'
 import { abandonedSessions, hasPage, hasSibling, isOnlyReplica, SiblingWatcher } from './sibling-watcher.ts'
-import { TalkHost } from '../channels/talk-host.ts'
-import { wakesPage } from '../ticker.ts'
 import { isUnused } from './unused-ensemble.ts'
-import { Witness } from '../server-log/witness.ts'
 import { after } from './worker-platform.ts'
 
 /** The interval of the event `tick`, in milliseconds. */
@@ -93,10 +93,11 @@ export class Service implements ReplicaService {
     this.#running.introducer.say(to, text)
   }
 
-  async connectClient(port: MessagePort, from: 'page' | 'peer', talkPort?: MessagePort): Promise<void> {
-    const { replica, talk } = this.#running
+  async connectClient(port: MessagePort, from: 'page' | 'peer', relayPort?: MessagePort): Promise<void> {
+    const { replica, relay } = this.#running
     const pipe = this.#parts.pipe(port)
-    const served = talkPort === undefined ? pipe : talk.serveClient(pipe, portByteChannel(talkPort as unknown as Port))
+    const served =
+      relayPort === undefined ? pipe : relay.serveClient(pipe, portByteChannel(relayPort as unknown as Port))
     // Part of the answer, because a message over a port that has only just arrived may be lost.
     if (!replica.clientConnected(served, { from, address: '' }))
       throw new KeeperError('ConnectionLoss', 'This replica cannot handle requests at the moment.')
@@ -107,7 +108,7 @@ export class Service implements ReplicaService {
     return packets.map((packet) => replica.answerOffline(packet))
   }
 
-  async copies(): Promise<readonly KeptCopy[]> {
+  async copies(): Promise<readonly StoredCopy[]> {
     return this.#running.copies.list()
   }
 
@@ -125,26 +126,26 @@ export class Service implements ReplicaService {
     files.serve(port)
   }
 
-  async connectTalk(port: MessagePort, session: string): Promise<void> {
-    const { talk } = this.#running
+  async connectRelay(port: MessagePort, session: string): Promise<void> {
+    const { relay } = this.#running
     const id = sessionFromHex(session)
-    if (id !== null) talk.serve(portByteChannel(port as unknown as Port), id, false)
+    if (id !== null) relay.serve(portByteChannel(port as unknown as Port), id, false)
   }
 
-  async nextRecord(end: string | null, anew: boolean): Promise<KeptRecord | null> {
-    return this.#running.keptLog.next(end, anew)
+  async nextRecord(end: string | null, fromSnapshot: boolean): Promise<ServerLogRecord | null> {
+    return this.#running.serverLog.next(end, fromSnapshot)
   }
 
   async lacksRecords(end: string): Promise<boolean> {
-    return this.#running.keptLog.lacks(end)
+    return this.#running.serverLog.lacks(end)
   }
 
-  async setRecordsAside(records: readonly KeptRecord[]): Promise<void> {
-    await this.#running.keptLog.setAside(records)
+  async setRecordsAside(records: readonly ServerLogRecord[]): Promise<void> {
+    await this.#running.serverLog.setAside(records)
   }
 
-  async takeRecords(records: readonly KeptRecord[]): Promise<boolean> {
-    return this.#running.keptLog.take(records)
+  async takeRecords(records: readonly ServerLogRecord[]): Promise<boolean> {
+    return this.#running.serverLog.take(records)
   }
 
   async runWitness(end: string | null): Promise<boolean> {
@@ -203,9 +204,9 @@ export class Service implements ReplicaService {
   }
 
   async leave(session: string | null, returns: boolean): Promise<void> {
-    const { replica, talk, deadSessions, siblings, browser, platform, release } = this.#running
+    const { replica, relay, deadSessions, siblings, browser, platform, release } = this.#running
     siblings.stop()
-    talk.close()
+    relay.close()
     const id = session === null ? null : sessionFromHex(session)
     // A page that the browser may show again is to find its session. But if another page of this
     // browser runs, that one sees the session's lock free, and ends the session as after a crash.
@@ -233,8 +234,8 @@ export class Service implements ReplicaService {
   }
 
   async #end(): Promise<void> {
-    const { replica, talk, adoption } = this.#running
-    talk.close()
+    const { replica, relay, adoption } = this.#running
+    relay.close()
     await replica.close()
     await adoption.close()
   }
@@ -270,7 +271,7 @@ export class Service implements ReplicaService {
         post: this.#post,
       }) ?? null
     const hello = { ...ownHello(recovered, browser), phone: options.phone === true, files: files !== null, talk: true }
-    const talk = new TalkHost(self, incarnation, platform, server)
+    const relay = new ChannelRelay(self, incarnation, platform, server)
     const deadSessions = new DeadSessionCloser(replica, (session) => server.saidGoodbye?.(session))
     for (const { session, left } of former) deadSessions.add(session, left ? 'said goodbye' : 'crashed')
     const siblings = new SiblingWatcher(this.#parts.locks, ensemble, self, {
@@ -298,7 +299,7 @@ export class Service implements ReplicaService {
         replica.linkOpened(link)
         introducer.linkOpened(link)
         files?.linkOpened(link)
-        talk.linkOpened(link)
+        relay.linkOpened(link)
         if (link.about.browser === browser) this.#watchSiblings(siblings)
       },
       this.#post,
@@ -331,18 +332,18 @@ export class Service implements ReplicaService {
       closed,
       platform,
       replica,
-      keptLog: new KeptLog(replica, claim.log, ensemble, server, this.#parts.server, () =>
+      serverLog: new ServerLogSync(replica, claim.log, ensemble, server, this.#parts.server, () =>
         this.#post({ kind: 'notice', code: 'SetAside', message: OTHER_HISTORY, peer: null }),
       ),
       witness,
       linkAcceptor,
       introducer,
-      copies: new KeptCopies(indexedDB, options.ensemble, ensemble),
+      copies: new SetAsideStore(indexedDB, options.ensemble, ensemble),
       siblings,
       deadSessions,
       adoption,
       files,
-      talk,
+      relay,
       browser,
       release,
       discard,
@@ -350,7 +351,7 @@ export class Service implements ReplicaService {
     let ticks = 0
     this.#stops.push(
       () => files?.close(),
-      () => talk.close(),
+      () => relay.close(),
       () => siblings.stop(),
       platform.every(TICK_MS, () => {
         witness.look()
@@ -399,10 +400,10 @@ export class Service implements ReplicaService {
         if (this.#started !== null) this.#parts.leading(this.#started.replica)
       },
       notLeading: () => {
-        this.#started?.keptLog.wake()
+        this.#started?.serverLog.wake()
         this.#parts.notLeading()
       },
-      delivered: () => this.#started?.keptLog.wake(),
+      delivered: () => this.#started?.serverLog.wake(),
       progress: (snapshot) => this.#post({ kind: 'progress', snapshot }),
       notice: (code, message, peer = undefined) => {
         // The replica ends, and the event `ended` says why.
@@ -410,11 +411,11 @@ export class Service implements ReplicaService {
       },
       ended: (why) => {
         for (const stop of this.#stops.splice(0)) stop()
-        this.#started?.keptLog.wake()
+        this.#started?.serverLog.wake()
         this.#started?.witness.end('the page has ended')
         const error = why === null ? null : errorData(why)
         if (error?.code !== 'StorageFailed') return this.#post({ kind: 'ended', error })
-        if (this.#started?.keptLog.taken) return this.#post({ kind: 'ended', error, closed: true })
+        if (this.#started?.serverLog.taken) return this.#post({ kind: 'ended', error, closed: true })
         const { platform, closed } = this.#running
         void wasClosed(platform, closed).then((closed) => this.#post({ kind: 'ended', error, closed }))
       },

@@ -1,6 +1,6 @@
 import type { EnsembleId, ReplicaId, SessionId } from '../../base/ids.ts'
-import { type LifeLock, lifeLockOf } from '../../base/life-locks.ts'
-import { claimedBy, foundingLock, type Identity } from '../../storage/names.ts'
+import { type LivenessLock, livenessLockOf } from '../../base/liveness-locks.ts'
+import { bootstrapLock, claimedBy, type Identity } from '../../storage/names.ts'
 import type { Replica } from '../replica.ts'
 import type { FormerSession } from './service-api.ts'
 
@@ -14,7 +14,7 @@ export async function abandonedSessions(
   sessions: readonly FormerSession[],
 ): Promise<readonly (FormerSession & { readonly session: SessionId })[]> {
   const ours = sessions.flatMap((one) => {
-    const life = lifeLockOf(ensemble, one.lock)
+    const life = livenessLockOf(ensemble, one.lock)
     return life?.kind === 'session' ? [{ ...one, session: life.session }] : []
   })
   if (ours.length === 0) return []
@@ -41,7 +41,7 @@ export async function isOnlyReplica(
   { ensemble, replica }: Identity,
 ): Promise<boolean> {
   const taken = await takenLocks(locks).catch(() => null)
-  if (taken === null || taken.has(foundingLock(name))) return false
+  if (taken === null || taken.has(bootstrapLock(name))) return false
   return [...taken].every((lock = '') => {
     const other = claimedBy(lock)
     return other === null || other.ensemble !== ensemble || other.replica === replica
@@ -58,7 +58,7 @@ export interface SiblingListener {
    * This worker was granted the lock. So the worker of that replica is gone for certain, or no page
    * has that session any more. The session itself may go on.
    */
-  died(holder: LifeLock): void
+  died(holder: LivenessLock): void
 }
 
 /**
@@ -113,7 +113,7 @@ export class SiblingWatcher {
     for (const { name, mode } of held) {
       // A shared lock belongs to a watcher like this one, which is just learning of a death.
       if (name === undefined || mode !== 'exclusive' || name === this.#ignored || this.#watched.has(name)) continue
-      const holder = lifeLockOf(this.#ensemble, name)
+      const holder = livenessLockOf(this.#ensemble, name)
       if (holder !== null && !(holder.kind === 'replica' && holder.replica === this.#self)) this.#watch(name, holder)
     }
   }
@@ -129,7 +129,7 @@ export class SiblingWatcher {
     for (const watch of this.#watched.values()) watch.abort()
   }
 
-  #watch(name: string, holder: LifeLock): void {
+  #watch(name: string, holder: LivenessLock): void {
     const watch = new AbortController()
     const { signal } = watch
     this.#watched.set(name, watch)

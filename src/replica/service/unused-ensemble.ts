@@ -1,7 +1,7 @@
 import type { ReplicaId } from '../../base/ids.ts'
 import { type TxnBody, txnOf } from '../../jute/txns.ts'
 import type { Recovered } from '../../storage/txn-log.ts'
-import { votersOfEntry } from '../founding.ts'
+import { votersOfEntry } from '../bootstrap.ts'
 
 /** Txns that pages cause just by being open. */
 const CAUSED_BY_OPENING: ReadonlySet<TxnBody['kind']> = new Set([

@@ -52,8 +52,8 @@ export interface DispatcherOptions {
  * ensemble for all of them; elsewhere a server would close the connection if it were asked for too
  * much.
  */
-const TAKEN_UP_AT_ONCE = 32
-const READ_AT_ONCE = 4
+const START_CONCURRENCY = 32
+const READ_CONCURRENCY = 4
 
 /** How often the dispatcher looks for members of earlier builds, in milliseconds. */
 const LOOK_MS = 500
@@ -89,7 +89,7 @@ export class Dispatcher {
 
   constructor(context: DispatcherContext, options: DispatcherOptions = {}) {
     this.#context = context
-    this.#loads = new Loads(context.nodeAt === undefined ? READ_AT_ONCE : TAKEN_UP_AT_ONCE)
+    this.#loads = new Loads(context.nodeAt === undefined ? READ_CONCURRENCY : START_CONCURRENCY)
     this.#options = {
       keep: options.keep ?? null,
       depose: options.depose ?? false,

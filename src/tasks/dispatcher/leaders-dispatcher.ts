@@ -2,7 +2,7 @@ import type { PreparedListener } from '../../base/prepared-change.ts'
 import { Client } from '../../client/client.ts'
 import type { FramePipe } from '../../client/frame-pipe.ts'
 import { memoryPipe } from '../../client/memory-pipe.ts'
-import { chance } from '../../recipes/context.ts'
+import { randomFraction } from '../../recipes/context.ts'
 import type { AppliedNode, QueueContext } from '../queue-context.ts'
 import { Dispatcher } from './dispatcher.ts'
 
@@ -45,7 +45,7 @@ export class LeadersDispatcher {
         replica.clientConnected(replicaEnd, { from: 'worker', address: '' })
         return ownEnd
       },
-      { clock, random: () => chance(random), keptByHost: true },
+      { clock, random: () => randomFraction(random), keptByHost: true },
     )
     const followPrepared = replica.followPrepared.bind(replica)
     const nodeAt = replica.nodeAt.bind(replica)

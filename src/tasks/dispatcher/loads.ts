@@ -9,17 +9,17 @@ interface Waiting {
  * then come first, the others in the order in which they ask.
  */
 export class Loads {
-  readonly #atOnce: number
+  readonly #concurrency: number
   #running = 0
   readonly #waiting: Waiting[] = []
 
-  constructor(atOnce: number) {
-    this.#atOnce = atOnce
+  constructor(concurrency: number) {
+    this.#concurrency = concurrency
   }
 
   /** Calls `load` when it is its turn. Settles as `load` does. */
   async run<T>(load: () => Promise<T>, isUrgent: () => boolean): Promise<T> {
-    if (this.#running < this.#atOnce) this.#running++
+    if (this.#running < this.#concurrency) this.#running++
     else await new Promise<void>((begin) => this.#waiting.push({ isUrgent, begin }))
     try {
       return await load()

@@ -100,7 +100,7 @@ export class QueueDispatcher {
       !this.#isInCharge &&
       changes.some(({ kind, path }) => (kind === 'delete' && path === lead) || (kind === 'create' && path === ctl))
     )
-      this.#wakeSignal.ring()
+      this.#wakeSignal.wake()
     return false
   }
 
@@ -113,14 +113,14 @@ export class QueueDispatcher {
       if (place === 'poke') this.#poked = zxid
       else if (place === 'config' || place === 'schedule') this.#changed.add(path)
     }
-    this.#wakeSignal.ring()
+    this.#wakeSignal.wake()
     // The main loop ends this term. The next one reads all times anew.
     if (this.#isClockSet()) return false
     state.tick(term.now())
     const batches = this.#assign(term, state.nextAssigns())
     for (const batch of batches) {
       batch.then((isDone) => {
-        if (!isDone) this.#wakeSignal.ring()
+        if (!isDone) this.#wakeSignal.wake()
       }, this.#fail)
     }
     return batches.length > 0
@@ -140,7 +140,7 @@ export class QueueDispatcher {
 
   readonly #fail = (error: unknown): void => {
     this.#failure ??= { error }
-    this.#wakeSignal.ring()
+    this.#wakeSignal.wake()
   }
 
   /** Changes may be missing: the next term reads everything anew. */
@@ -153,7 +153,7 @@ export class QueueDispatcher {
    */
   async stop(): Promise<void> {
     this.#stopped.abort()
-    this.#wakeSignal.ring()
+    this.#wakeSignal.wake()
     await this.#running
   }
 
@@ -228,7 +228,7 @@ export class QueueDispatcher {
 
   /** Waits until something wakes it, at most `ms` milliseconds. */
   async #waitAtMost(ms: number): Promise<void> {
-    const cancel = this.#context.clock.after(Math.max(0, ms), () => this.#wakeSignal.ring())
+    const cancel = this.#context.clock.after(Math.max(0, ms), () => this.#wakeSignal.wake())
     await this.#wakeSignal.wait()
     cancel()
   }

@@ -2,7 +2,7 @@ import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import type { PreparedChange } from '../../base/prepared-change.ts'
 import { ZXID_NONE } from '../../base/zxid.ts'
 import type { Op, Stat } from '../../client/api.ts'
-import { chance } from '../../recipes/context.ts'
+import { randomFraction } from '../../recipes/context.ts'
 import { readNodes } from '../../recipes/nodes.ts'
 import { readNode } from '../nodes.ts'
 import type { DispatcherContext } from '../queue-context.ts'
@@ -23,7 +23,7 @@ import type { DispatcherState } from './state.ts'
 import { StoredRates } from './stored-rates.ts'
 
 /** How many tasks a dispatcher in the leader's process takes in within one turn. */
-const TAKEN_AT_ONCE = 256
+const LOAD_BATCH_SIZE = 256
 
 /**
  * The term of one dispatcher in one queue. It reads the queue's znodes into the state, and commits
@@ -126,7 +126,7 @@ export class Term {
     for (const [at, id] of ids.entries()) {
       this.#takeTask(id, nodeAt(this.#paths.record(id)))
       // The leader has other work, too: this waits for one turn.
-      if ((at + 1) % TAKEN_AT_ONCE === 0) await readNode(client, this.#paths.ctl)
+      if ((at + 1) % LOAD_BATCH_SIZE === 0) await readNode(client, this.#paths.ctl)
     }
   }
 
@@ -270,7 +270,7 @@ export class Term {
     if (node === null || record === null || isTerminal(record)) return this.readTask(id)
     // It was retried by hand meanwhile.
     if (ending.kind === 'Replaced' && replacedBy(record) === null) return this.readTask(id)
-    const ended = endedBy(ending, record, chance(this.#context.random))
+    const ended = endedBy(ending, record, randomFraction(this.#context.random))
     const ops = transitions.end(this.#paths, this.#number, id, lease, node.stat.version, ended)
     // Before the commit: with it the task waits again, and must not go back to this worker. By the
     // time of the reply the worker may have written its node again.

@@ -107,7 +107,7 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
       } catch (error) {
         failure ??= { error }
       }
-      wakeSignal.ring()
+      wakeSignal.wake()
     }
     states.forEach((state, at) => {
       if (state === 'open') void follow(at)

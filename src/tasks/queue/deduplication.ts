@@ -181,8 +181,8 @@ async function overtake(
   for (const one of earlier) {
     if (one === null || one.record.dedup !== dedup) continue
     const { id, record, stat } = one
-    const goesOn = mode === 'debounce' && !isTerminal(record) && (await runs(one, facts))
-    const marked = goesOn || record.state === 'failed' ? withoutFurtherAttempts(record, newest) : null
+    const continues = mode === 'debounce' && !isTerminal(record) && (await runs(one, facts))
+    const marked = continues || record.state === 'failed' ? withoutFurtherAttempts(record, newest) : null
     // An assignment does not write the record. So if the task is given to a worker after `runs` and
     // before this transaction, it is cancelled although it runs.
     const after = marked ?? (isTerminal(record) ? null : cancelled(record, newest))

@@ -8,7 +8,7 @@ import type { QueuePaths } from '../queue-paths.ts'
 import { QueueFacts } from './task-report.ts'
 
 /** How many deletions are under way at once. */
-const AT_ONCE = 500
+const BATCH_SIZE = 500
 /** How often it begins again because tasks are added meanwhile. */
 const ROUNDS_MAX = 20
 /** How many open workers the error names. */
@@ -65,7 +65,7 @@ export async function deleteQueue(context: QueueContext, paths: QueuePaths): Pro
 }
 
 async function deleteAll(client: ZnodeClient, nodes: readonly string[]): Promise<void> {
-  for (let from = 0; from < nodes.length; from += AT_ONCE) {
-    await Promise.all(nodes.slice(from, from + AT_ONCE).map((path) => deleteNode(client, path)))
+  for (let from = 0; from < nodes.length; from += BATCH_SIZE) {
+    await Promise.all(nodes.slice(from, from + BATCH_SIZE).map((path) => deleteNode(client, path)))
   }
 }

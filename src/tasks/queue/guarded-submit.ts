@@ -10,7 +10,7 @@ import { type FailedOp, failedOp, submit } from '../transitions.ts'
 import { storeFiles, type TransferOptions } from '../values/files.ts'
 import type { OutgoingValue } from '../values/outgoing.ts'
 import { type DedupRule, planKey } from './deduplication.ts'
-import type { Turn } from './turns.ts'
+import type { Turn } from './write-order.ts'
 
 /**
  * A task that is added under conditions: other tasks must exist, its id or its deduplication key

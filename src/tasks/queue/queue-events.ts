@@ -30,9 +30,9 @@ export async function* queueEvents(
   paths: QueuePaths,
   signal?: AbortSignal,
 ): AsyncGenerator<QueueEvent, void, undefined> {
-  const told = new Map<string, Told>()
+  const emitted = new Map<string, Emitted>()
   const { client } = context
-  const live = (session: QueueContext) => changes(session, paths, told, session.client !== client, signal)
+  const live = (session: QueueContext) => changes(session, paths, emitted, session.client !== client, signal)
   yield* eventsAcrossSessions(context, live, signal)
   if (signal?.aborted) throw abortError(signal)
 }
@@ -44,7 +44,7 @@ export async function* queueEvents(
 async function* changes(
   { client }: QueueContext,
   paths: QueuePaths,
-  told: Map<string, Told>,
+  emitted: Map<string, Emitted>,
   resync: boolean,
   signal?: AbortSignal,
 ): AsyncGenerator<QueueEvent, void, undefined> {
@@ -62,7 +62,7 @@ async function* changes(
     if (place.kind !== 'record') continue
     const { id } = place
     if (type === 'NodeDeleted') {
-      told.delete(id)
+      emitted.delete(id)
       yield { kind: 'collected', id }
       continue
     }
@@ -70,7 +70,7 @@ async function* changes(
     const record = readRecord(node?.data ?? null)
     // The task was deleted meanwhile, and the notice of that follows.
     if (node === null || record === null) continue
-    const known = told.get(id)
+    const known = emitted.get(id)
     const { mzxid } = node.stat
     // ZooKeeper servers before 3.9 do not say which change a notice is about.
     const isKnown = zxid > 0
@@ -80,21 +80,21 @@ async function* changes(
       // The task has changed again, and the notice of that follows. All that is known of this
       // change is whether it has added the task.
       if (type !== 'NodeCreated') continue
-      told.set(id, { attempt: 0, upTo: zxid })
+      emitted.set(id, { attempt: 0, upTo: zxid })
       yield { kind: 'waiting', id, name, attempt: 0, progress: undefined }
       continue
     }
     // Kept after the end of the task, too, because it may be retried.
-    told.set(id, { attempt, upTo: mzxid })
+    emitted.set(id, { attempt, upTo: mzxid })
     // The first change of a task that was added before this stream began counts as progress,
     // because it is not known which attempt it had.
     if (type === 'NodeCreated' && state !== 'wait') {
       // The page that added it has run it at once.
       yield { kind: 'waiting', id, name, attempt, progress: undefined }
     }
-    const goesOn = type === 'NodeDataChanged' && (known === undefined || known.attempt === attempt)
+    const continues = type === 'NodeDataChanged' && (known === undefined || known.attempt === attempt)
     yield {
-      kind: state === 'wait' ? (goesOn ? 'progress' : 'waiting') : state,
+      kind: state === 'wait' ? (continues ? 'progress' : 'waiting') : state,
       id,
       name,
       attempt,
@@ -104,7 +104,7 @@ async function* changes(
 }
 
 /** What was told of a task: its attempt, and up to which transaction. */
-interface Told {
+interface Emitted {
   readonly attempt: number
   readonly upTo: Zxid
 }

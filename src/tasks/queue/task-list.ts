@@ -10,7 +10,7 @@ import { OPEN, type Wanted } from './task-query.ts'
 import { QueueFacts, reportOf } from './task-report.ts'
 
 /** How many buckets are read at once, and how many tasks: few at first, later more. */
-const BUCKETS_AT_ONCE = 16
+const BUCKET_CONCURRENCY = 16
 const READ_FIRST = 32
 const READ_MAX = 1024
 
@@ -76,8 +76,8 @@ async function* idsOf(
     yield [...ids]
     return
   }
-  for (let from = 0; from < BUCKETS; from += BUCKETS_AT_ONCE) {
-    const some = Array.from({ length: BUCKETS_AT_ONCE }, (_, i) => paths.bucket(from + i))
+  for (let from = 0; from < BUCKETS; from += BUCKET_CONCURRENCY) {
+    const some = Array.from({ length: BUCKET_CONCURRENCY }, (_, i) => paths.bucket(from + i))
     yield (await Promise.all(some.map((bucket) => childrenOf(client, bucket)))).flat()
   }
 }

@@ -27,7 +27,7 @@ import { checkInteger, checkLabels, checkTaskName, checkWord, type Labels } from
 import type { QueueContext } from '../queue-context.ts'
 import { QueuePaths } from '../queue-paths.ts'
 import { nonceOfCall } from '../records/call-order.ts'
-import { offerFilesLabel, requireFilesLabel } from '../records/earlier-builds.ts'
+import { offerFilesLabel, requireFilesLabel } from '../records/capabilities.ts'
 import type { MissedTimes, OverlapRule, ScheduleTimes } from '../records/schedule.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { SLOTS_MAX } from '../records/worker-record.ts'
@@ -54,7 +54,7 @@ import { putSchedule } from './schedules.ts'
 import { checkInput, type TaskSchemas, withSchemas } from './schemas.ts'
 import { Submitter } from './submitter.ts'
 import { QueuedTask } from './task-handle.ts'
-import { type Turn, Turns } from './turns.ts'
+import { type Turn, WriteOrder } from './write-order.ts'
 
 export interface TaskQueueOptions<M extends TaskMap<M>> {
   /** The names of the tasks that this page may add. Default: any. */
@@ -89,7 +89,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   readonly #schemas: Schemas
   readonly #submitter: Submitter
   readonly #capacity: QueueCapacity
-  readonly #turns = new Turns()
+  readonly #turns = new WriteOrder()
   readonly #workers = new Set<TaskWorker>()
   readonly #doneTasks: DoneTasks
   readonly #inPage: PageQueue

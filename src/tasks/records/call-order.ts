@@ -9,6 +9,6 @@ export const nonceOfCall = (nonce: string, call: number): string => `${nonce}-${
 /** The number of the call. 0: an earlier build has added the task; then the ids say the order. */
 export function callOf(nonce: string): number {
   const cut = nonce.lastIndexOf('-')
-  // `parseInt` ends at the mark that follows: see earlier-builds.ts.
+  // `parseInt` ends at the mark that follows: see capabilities.ts.
   return cut < 0 ? 0 : Number.parseInt(nonce.slice(cut + 1), 36) || 0
 }

@@ -21,7 +21,7 @@ export function replacedBy({ requires }: { readonly requires: Labels }): string 
 /** The record without further attempts. Null: its labels leave no space for one more. */
 export function withoutFurtherAttempts(record: TaskRecord, by: string): TaskRecord | null {
   const { requires, retry, maxCrashes } = record
-  // One more label may be needed for its values: see earlier-builds.ts.
+  // One more label may be needed for its values: see capabilities.ts.
   if (Object.keys(requires).length + 2 > LABELS_MAX) return null
   return {
     ...record,

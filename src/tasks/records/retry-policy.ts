@@ -90,11 +90,11 @@ function optionsOf<T extends object>(given: T | undefined, known: WrongNames<T>,
 }
 
 /**
- * Milliseconds until the next attempt, after `fails` failures (1 or more). `chance`, in [0, 1),
+ * Milliseconds until the next attempt, after `fails` failures (1 or more). `random`, in [0, 1),
  * sets the random part.
  */
-export function retryDelay(policy: RetryPolicy, fails: number, chance: number): number {
+export function retryDelay(policy: RetryPolicy, fails: number, random: number): number {
   const grown = policy.delay * policy.growth ** Math.min(fails - 1, 60)
   const delay = Math.min(grown, policy.growth === 1 ? policy.delay : policy.delayMax)
-  return Math.round(delay * (1 + policy.jitter * chance))
+  return Math.round(delay * (1 + policy.jitter * random))
 }

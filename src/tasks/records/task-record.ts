@@ -3,12 +3,12 @@
  *
  * Begin here: a task has one TaskRecord for its whole life. The other files have the records of
  * workers, of schedules and of the queue's configuration, and parts of a task's record. Pages of
- * several builds share a queue; earlier-builds.ts says what records need for that.
+ * several builds share a queue; capabilities.ts says what records need for that.
  */
 import { concat, fromUtf8, utf8 } from '../../base/bytes.ts'
 import type { Labels } from '../names.ts'
 import { isBeyondJson, storedText, type Value } from '../values/value.ts'
-import { requireValuesLabel } from './earlier-builds.ts'
+import { requireValuesLabel } from './capabilities.ts'
 import { readFailure } from './failure.ts'
 import { Fields, malformed } from './fields.ts'
 import type { RetryPolicy } from './retry-policy.ts'
@@ -48,7 +48,7 @@ export interface TaskRecord {
   readonly name: string
   /**
    * Drawn by the page that adds the task. By this it recognizes its own record after a lost reply.
-   * The end says which values the page can read: see earlier-builds.ts.
+   * The end says which values the page can read: see capabilities.ts.
    */
   readonly nonce: string
   /** Tasks with lower numbers run first. */

@@ -1,7 +1,7 @@
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { isLabels, type Labels } from '../names.ts'
-import { offerValuesLabel } from './earlier-builds.ts'
+import { offerValuesLabel } from './capabilities.ts'
 
 /** What a worker says about itself in its ephemeral node. */
 export interface WorkerRecord {

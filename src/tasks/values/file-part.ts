@@ -47,18 +47,18 @@ export const isFileKind = (as: string): boolean => as === 'File' || as === 'Blob
 
 /** In bytes. A larger file is read from the store as it is used. */
 const COPIED_MAX: number = 64 * 1024 * 1024
-const COPIED_AT_ONCE: number = 8 * 1024 * 1024
+const COPY_CONCURRENCY: number = 8 * 1024 * 1024
 
 /**
  * The store deletes a file with its task, and a Blob that it has given can no longer be read then.
  * The page may want the content for longer, so it gets a copy, which the browser keeps like any
  * Blob.
  */
-export async function lastingCopy(content: Blob): Promise<Blob> {
+export async function durableCopy(content: Blob): Promise<Blob> {
   if (content.size > COPIED_MAX) return content
   const pieces: Blob[] = []
-  for (let at = 0; at < content.size; at += COPIED_AT_ONCE) {
-    pieces.push(new Blob([await content.slice(at, at + COPIED_AT_ONCE).arrayBuffer()]))
+  for (let at = 0; at < content.size; at += COPY_CONCURRENCY) {
+    pieces.push(new Blob([await content.slice(at, at + COPY_CONCURRENCY).arrayBuffer()]))
   }
   return new Blob(pieces)
 }

@@ -6,7 +6,7 @@ import { settleOutcome } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { readRecord } from '../records/task-record.ts'
-import { type FilePart, fileName, isFileKind, lastingCopy, readPart, restoreFile } from './file-part.ts'
+import { durableCopy, type FilePart, fileName, isFileKind, readPart, restoreFile } from './file-part.ts'
 import type { OutgoingValue, UnstoredFile } from './outgoing.ts'
 import { fromValue, hasFiles, splitFiles, type Value } from './value.ts'
 import { fromText } from './value-text.ts'
@@ -67,7 +67,7 @@ export async function storeFiles(
     }
   }
   try {
-    const refs = (await forEachAtOnce(files, signal, keep)).map(({ ref }) => ref)
+    const refs = (await mapConcurrently(files, signal, keep)).map(({ ref }) => ref)
     return {
       value: sent.value(refs),
       ops: kept.flatMap(({ ops }) => ops),
@@ -142,10 +142,10 @@ export async function fetchValue(context: QueueContext, value: Value, options: F
     report(ALL)
     // A File or Blob may outlive the stored file, so it gets a copy. Bytes are read into memory
     // anyway.
-    return restoreFile(part, isFileKind(part.as) ? await lastingCopy(content) : content, part.type)
+    return restoreFile(part, isFileKind(part.as) ? await durableCopy(content) : content, part.type)
   }
   try {
-    return fromText(splitFiles(value).text, await forEachAtOnce(parts, signal, open))
+    return fromText(splitFiles(value).text, await mapConcurrently(parts, signal, open))
   } catch (error) {
     const [file] = missing
     if (file === undefined || !hasCode(error, 'Timeout', 'Aborted')) throw error
@@ -162,7 +162,7 @@ function refuseToFetch(): never {
 }
 
 /** Does the same for all items at once. The first failure ends the others. */
-async function forEachAtOnce<T, R>(
+async function mapConcurrently<T, R>(
   all: readonly T[],
   signal: AbortSignal | undefined,
   act: (one: T, at: number, stop: AbortSignal) => Promise<R>,

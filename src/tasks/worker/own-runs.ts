@@ -2,12 +2,12 @@ import { KeeperError } from '../../base/errors.ts'
 import type { Op } from '../../client/api.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, type QueuePaths } from '../queue-paths.ts'
-import { readsEveryValue } from '../records/earlier-builds.ts'
+import { readsEveryValue } from '../records/capabilities.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import type { Handler, TaskContext } from '../task-types.ts'
 import { doneRecord } from '../transitions.ts'
 import { fromValue, toValue } from '../values/value.ts'
-import { endsAtOnce, type QuickTasks } from './quick-tasks.ts'
+import { type QuickTasks, settlesImmediately } from './quick-tasks.ts'
 import { RunRight } from './run-right.ts'
 import { GivenBackError } from './unfit-error.ts'
 
@@ -83,7 +83,7 @@ export class OwnRuns {
     const late = lateContext(id, this.#wid)
     const handling = (async () => handler(fromValue(record.value), late.context))()
     const took = this.#context.clock.now() - began
-    const done = (await endsAtOnce(handling)) ? this.#doneRecord(id, record, await handling) : null
+    const done = (await settlesImmediately(handling)) ? this.#doneRecord(id, record, await handling) : null
     if (late.isMissed() || done === null || took > SLOW_MS) quick.surprised(name, late.isMissed())
     else quick.endedAtOnce(name, took)
     if (late.isMissed()) return null

@@ -28,7 +28,7 @@ export class QuickTasks {
 
   /** A handler has held up the page for `ms` milliseconds, and gives its result by `running`. */
   async began(name: string, ms: number, running: Promise<unknown>): Promise<void> {
-    if (ms < QUICK_MS && (await endsAtOnce(running))) this.endedAtOnce(name, ms)
+    if (ms < QUICK_MS && (await settlesImmediately(running))) this.endedAtOnce(name, ms)
   }
 
   /** A run has held up the page for `ms` milliseconds, and was over then. */
@@ -51,7 +51,7 @@ export class QuickTasks {
  * Does the promise resolve without waiting for anything but other promises? Microtasks are counted,
  * because a busy page takes long for each.
  */
-export async function endsAtOnce(running: Promise<unknown>): Promise<boolean> {
+export async function settlesImmediately(running: Promise<unknown>): Promise<boolean> {
   let end: boolean | null = null
   running.then(
     () => {

@@ -1,5 +1,5 @@
 import type { Clock } from '../../client/clock.ts'
-import { readsEveryValue } from '../records/earlier-builds.ts'
+import { readsEveryValue } from '../records/capabilities.ts'
 import { textOf } from '../records/failure.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { type Reader, toJsonPart } from '../values/value.ts'

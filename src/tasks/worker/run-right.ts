@@ -76,13 +76,13 @@ export class RunRight {
 
   /**
    * Resolves at once if the right is there, or cannot be had now. Otherwise this takes a write,
-   * with which the page gets the right or proves that it still has it. `anew`: in any case. Then
+   * with which the page gets the right or proves that it still has it. `refresh`: in any case. Then
    * the page has seen all leases that it was given before the call.
    */
-  async obtain(anew = false): Promise<void> {
+  async obtain(refresh = false): Promise<void> {
     const { client, clock } = this.#context
-    if (anew) await this.#asking
-    if ((this.isThere && !anew) || client.state !== 'connected' || this.#unsubscribe.signal.aborted) return
+    if (refresh) await this.#asking
+    if ((this.isThere && !refresh) || client.state !== 'connected' || this.#unsubscribe.signal.aborted) return
     // A deletion that is repeated would take away the next right's node.
     if (this.#deletions > 0 || clock.now() - this.#refusedAt < ASK_AGAIN_AFTER) return
     this.#asking ??= this.#ask().finally(() => {

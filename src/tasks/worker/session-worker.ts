@@ -9,7 +9,7 @@ import { childrenOf } from '../../recipes/nodes.ts'
 import { sessionIsOver, untilAnswered, untilConnected } from '../../recipes/retry.ts'
 import { checkNumber } from '../names.ts'
 import { ensureQueue, REPAIRS_MAX, readNode } from '../nodes.ts'
-import type { PageLife, QueueContext } from '../queue-context.ts'
+import type { PageLifecycle, QueueContext } from '../queue-context.ts'
 import { leaseName, parseLease, type QueuePaths, type TaskLease } from '../queue-paths.ts'
 import { encodeWorker, type WorkerRecord } from '../records/worker-record.ts'
 import * as transitions from '../transitions.ts'
@@ -105,7 +105,7 @@ export class SessionWorker implements AsyncDisposable {
     const { signal } = worker.#stop
     context.page?.onChange(() => worker.#update(), { signal })
     plan.offer.onChange(() => worker.#update(), { signal })
-    const page = context.page as (PageLife & LeavingPage) | undefined
+    const page = context.page as (PageLifecycle & LeavingPage) | undefined
     worker.#leaving = page?.watchLeaving?.(signal)
     worker.#update()
     return worker

@@ -1,7 +1,7 @@
 import { hasCode } from '../../base/errors.ts'
 import { ZXID_NONE, type Zxid } from '../../base/zxid.ts'
 import type { Op, Stat } from '../../client/api.ts'
-import { chance } from '../../recipes/context.ts'
+import { randomFraction } from '../../recipes/context.ts'
 import { sleep } from '../../recipes/deadline.ts'
 import type { NodeData } from '../../recipes/nodes.ts'
 import { sessionIsOver, untilAnswered, untilConnected } from '../../recipes/retry.ts'
@@ -9,7 +9,7 @@ import { readNode } from '../nodes.ts'
 import { dispatcherTime } from '../queue/dispatcher-time.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, type QueuePaths, type TaskLease } from '../queue-paths.ts'
-import { readsEveryValue } from '../records/earlier-builds.ts'
+import { readsEveryValue } from '../records/capabilities.ts'
 import { failureOf, isInstance } from '../records/failure.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { thisEdition } from '../records/unfit.ts'
@@ -299,7 +299,7 @@ export class TaskRun {
   #failure(error: unknown): Outcome {
     const failure = failureOf(error)
     const final = isInstance(error, NonRetryable) || failure.name === 'NonRetryable'
-    const random = chance(this.#context.random)
+    const random = randomFraction(this.#context.random)
     return {
       record: (before) => transitions.failedRecord(before, this.#by, failure, final, random),
       also: [],

@@ -48,7 +48,7 @@ window.openFiles = async (options) => {
   const { port1, port2 } = new MessageChannel()
   await service.connectFiles(transfer(port2, [port2]))
   const files = filesBehind(port1)
-  let goesOn = false
+  let continues = false
   window.page = {
     keeper,
     files,
@@ -63,8 +63,8 @@ window.openFiles = async (options) => {
     async writes() {
       const took: number[] = []
       const start = performance.now()
-      goesOn = true
-      for (; goesOn; await new Promise((resolve) => setTimeout(resolve, 50))) {
+      continues = true
+      for (; continues; await new Promise((resolve) => setTimeout(resolve, 50))) {
         if ((performance.now() - start) % (BURST + REST) > BURST) continue
         const began = performance.now()
         await keeper.create('/written', null, { ifMissing: true })
@@ -74,7 +74,7 @@ window.openFiles = async (options) => {
       return took.sort((a, b) => a - b)[took.length >> 1] ?? 0
     },
     stop() {
-      goesOn = false
+      continues = false
     },
     async isWhole(ref) {
       const file = await files.open(ref)

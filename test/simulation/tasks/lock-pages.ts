@@ -7,8 +7,8 @@ import type { FencingToken } from '../../../src/recipes/hold.ts'
 import { Locks } from '../../../src/recipes/locks.ts'
 import { ensureNode } from '../../../src/recipes/nodes.ts'
 import { Semaphore } from '../../../src/recipes/semaphore.ts'
-import type { Chance } from '../chance.ts'
 import type { Scene } from '../fault-injector.ts'
+import type { Random } from '../random.ts'
 import { Violation } from '../violation.ts'
 import type { World } from '../world.ts'
 import { ACTS, auditLocks, SEMAPHORE, VOTES, writeAct } from './lock-audit.ts'
@@ -40,7 +40,7 @@ const NAMES = ['a', 'b'] as const
 export class LockPages {
   readonly #scene: Scene
   readonly #world: World
-  readonly #chance: Chance
+  readonly #random: Random
   /** The pages, with promises that resolve when they have finished. */
   readonly #pages = new Map<SimulatedPage, Promise<unknown>>()
   #isCalm = false
@@ -52,7 +52,7 @@ export class LockPages {
   constructor(scene: Scene) {
     this.#scene = scene
     this.#world = scene.world
-    this.#chance = scene.world.chance('locks')
+    this.#random = scene.world.random('locks')
   }
 
   get done(): Readonly<Record<string, number>> {
@@ -77,13 +77,13 @@ export class LockPages {
    */
   #openPage(): void {
     if (this.#isCalm) return
-    const page = openPage(this.#scene, this.#chance, this.#chance.pick(this.#scene.timeouts))
+    const page = openPage(this.#scene, this.#random, this.#random.pick(this.#scene.timeouts))
     const life = Promise.all([this.#ask(page), this.#ask(page)]).catch((error: unknown) => this.#broken(error))
     this.#pages.set(page, life)
     void life.then(() => {
       if (!this.#pages.delete(page)) return
       page.client.close().catch(() => undefined)
-      this.#world.after(this.#chance.int(10, 500), null, () => this.#openPage())
+      this.#world.after(this.#random.int(10, 500), null, () => this.#openPage())
     })
   }
 
@@ -91,9 +91,9 @@ export class LockPages {
     const { client, clock } = page
     for (const name of [...NAMES, 'boss', SEMAPHORE.name]) await ensureNode(client, `${ACTS}/${name}`)
     while (!this.#isCalm && client.state !== 'lost') {
-      await sleep(clock, this.#chance.exp(150))
+      await sleep(clock, this.#random.exp(150))
       // Connections mostly fail while there are requests, so that replies get lost.
-      if (this.#chance.is(0.15)) this.#world.after(this.#chance.exp(2 * this.#scene.latency()), null, () => page.drop())
+      if (this.#random.is(0.15)) this.#world.after(this.#random.exp(2 * this.#scene.latency()), null, () => page.drop())
       try {
         await this.#request(page)
       } catch (error) {
@@ -103,25 +103,25 @@ export class LockPages {
   }
 
   async #request(page: SimulatedPage): Promise<void> {
-    const is = (p: number): boolean => this.#chance.is(p)
+    const is = (p: number): boolean => this.#random.is(p)
     const locks = new Locks(page)
-    const name = this.#chance.pick(NAMES)
-    const lossPolicy = this.#chance.pick(['suspended', 'lost'] as const)
-    const limits = { lossPolicy, ...(is(0.3) ? { timeout: this.#chance.int(0, 2000) } : {}) }
-    const kind = this.#chance.int(0, 9)
+    const name = this.#random.pick(NAMES)
+    const lossPolicy = this.#random.pick(['suspended', 'lost'] as const)
+    const limits = { lossPolicy, ...(is(0.3) ? { timeout: this.#random.int(0, 2000) } : {}) }
+    const kind = this.#random.int(0, 9)
     if (kind === 0) {
       this.#votesTried++
       await new Counter(page, VOTES).add(1)
       this.#votes++
     } else if (kind === 1) {
       this.#seen.revoked++
-      await locks.revoke(name, { grace: this.#chance.pick([0, 100]) })
+      await locks.revoke(name, { grace: this.#random.pick([0, 100]) })
     } else if (kind === 2) {
       this.#seen.stolen++
       await locks.request(name, { steal: true, ...limits }, (hold) => this.#writeWhileHeld(page, name, false, hold))
     } else if (kind === 3) {
       const { permits } = SEMAPHORE
-      const most = this.#chance.pick([1, 1, permits])
+      const most = this.#random.pick([1, 1, permits])
       await using hold = await new Semaphore(page, SEMAPHORE.name, permits).acquire({ ...limits, permits: most })
       await this.#writeWhileHeld(page, SEMAPHORE.name, true, hold)
     } else if (kind === 4) {
@@ -132,7 +132,7 @@ export class LockPages {
       await using all = await locks.acquireAll(NAMES, limits)
       for (const hold of all.holds) await this.#writeWhileHeld(page, hold.name, false, hold)
     } else {
-      const mode = this.#chance.pick(['exclusive', 'shared'] as const)
+      const mode = this.#random.pick(['exclusive', 'shared'] as const)
       await using hold = await locks.acquire(name, { mode, ...limits })
       await this.#writeWhileHeld(page, name, mode === 'shared', hold)
     }
@@ -145,9 +145,9 @@ export class LockPages {
     { token, signal, guard }: Held,
   ): Promise<void> {
     this.#seen.held++
-    const ignoresSignal = this.#chance.is(0.5)
+    const ignoresSignal = this.#random.is(0.5)
     const data = writeAct({ path: token.path, shared, fence: token.zxid })
-    for (let i = this.#chance.int(1, 4); i > 0 && (ignoresSignal || !signal.aborted); i--) {
+    for (let i = this.#random.int(1, 4); i > 0 && (ignoresSignal || !signal.aborted); i--) {
       try {
         await page.client.multi([guard(), { op: 'setData', path: `${ACTS}/${what}`, data }])
         this.#seen.acts++
@@ -156,23 +156,23 @@ export class LockPages {
         this.#seen.refused++
         if (page.client.state === 'lost') return
       }
-      await sleep(page.clock, this.#chance.exp(60))
+      await sleep(page.clock, this.#random.exp(60))
     }
   }
 
   #causeFaults(): void {
     if (this.#isCalm) return
-    const page = this.#pages.size > 0 ? this.#chance.pick([...this.#pages.keys()]) : null
-    const draw = this.#chance.real()
+    const page = this.#pages.size > 0 ? this.#random.pick([...this.#pages.keys()]) : null
+    const draw = this.#random.real()
     if (page !== null && draw < 0.35) {
       page.freeze()
-      this.#world.after(this.#chance.exp(4000), null, () => page.thaw())
+      this.#world.after(this.#random.exp(4000), null, () => page.thaw())
     } else if (page !== null && draw < 0.5) {
       this.#pages.delete(page)
       page.crash()
-      this.#world.after(this.#chance.int(10, 500), null, () => this.#openPage())
+      this.#world.after(this.#random.int(10, 500), null, () => this.#openPage())
     } else page?.drop()
-    this.#world.after(this.#chance.exp(1500), null, () => this.#causeFaults())
+    this.#world.after(this.#random.exp(1500), null, () => this.#causeFaults())
   }
 
   /**

@@ -1,8 +1,8 @@
 import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import type { TaskContext, TaskType } from '../../../src/tasks/task-types.ts'
 import { fromValue } from '../../../src/tasks/values/value.ts'
-import type { Chance } from '../chance.ts'
 import type { Scene } from '../fault-injector.ts'
+import type { Random } from '../random.ts'
 import { Violation } from '../violation.ts'
 import { type Audit, QUEUE } from './audit.ts'
 import { openPage, type SimulatedPage } from './simulated-page.ts'
@@ -27,7 +27,7 @@ interface Start {
  */
 export class OwnPages {
   readonly #scene: Scene
-  readonly #chance: Chance
+  readonly #random: Random
   readonly #broken: (error: unknown) => void
   readonly #starts: Start[] = []
   /** The tasks whose `add` has resolved, with what `result()` has given, if it has. */
@@ -44,7 +44,7 @@ export class OwnPages {
 
   constructor(scene: Scene, broken: (error: unknown) => void) {
     this.#scene = scene
-    this.#chance = scene.world.chance('own')
+    this.#random = scene.world.random('own')
     this.#broken = broken
   }
 
@@ -55,7 +55,7 @@ export class OwnPages {
   }
 
   #open(timeout: number): SimulatedPage {
-    return openPage(this.#scene, this.#chance, timeout)
+    return openPage(this.#scene, this.#random, timeout)
   }
 
   #pause(ms: number): Promise<void> {
@@ -65,10 +65,10 @@ export class OwnPages {
   async #hold(): Promise<void> {
     const queue = new TaskQueue<OwnJobs>(this.#open(600_000), QUEUE)
     while (!this.#isCalm) {
-      await this.#pause(this.#chance.exp(1500))
-      await (this.#chance.is(0.5) ? queue.pause() : queue.configure({ concurrency: this.#chance.int(1, 3) }))
+      await this.#pause(this.#random.exp(1500))
+      await (this.#random.is(0.5) ? queue.pause() : queue.configure({ concurrency: this.#random.int(1, 3) }))
       this.#isHeld = true
-      await this.#pause(this.#chance.exp(300))
+      await this.#pause(this.#random.exp(300))
       this.#isHeld = false
       await queue.configure({ paused: undefined, concurrency: undefined })
     }
@@ -77,25 +77,25 @@ export class OwnPages {
   /** A page until it crashes or its session is over. Then another one follows. */
   #live(): void {
     if (this.#isCalm) return
-    const page = this.#open(this.#chance.pick(this.#scene.timeouts))
+    const page = this.#open(this.#random.pick(this.#scene.timeouts))
     let isOver = false
     const end = (): void => {
-      if (!isOver) this.#scene.world.after(this.#chance.int(10, 500), null, () => this.#live())
+      if (!isOver) this.#scene.world.after(this.#random.int(10, 500), null, () => this.#live())
       isOver = true
     }
     const cause = (): void => {
       if (isOver || this.#isCalm) return page.thaw()
-      const draw = this.#chance.real()
+      const draw = this.#random.real()
       if (draw < 0.4) {
         page.freeze()
-        this.#scene.world.after(this.#chance.exp(2500), null, () => page.thaw())
+        this.#scene.world.after(this.#random.exp(2500), null, () => page.thaw())
       } else if (draw < 0.7) {
         page.crash()
         return end()
       } else page.drop()
-      this.#scene.world.after(this.#chance.exp(1500), null, cause)
+      this.#scene.world.after(this.#random.exp(1500), null, cause)
     }
-    this.#scene.world.after(this.#chance.exp(1500), null, cause)
+    this.#scene.world.after(this.#random.exp(1500), null, cause)
     this.#add(page, () => isOver).then(end, (error: unknown) => {
       this.#broken(error)
       end()
@@ -104,7 +104,7 @@ export class OwnPages {
 
   async #add(page: SimulatedPage, isOver: () => boolean): Promise<void> {
     const queue = new TaskQueue<OwnJobs>(page, QUEUE)
-    const worker = await queue.worker({ quick: this.#handler(page) }, { slots: this.#chance.int(1, 3) })
+    const worker = await queue.worker({ quick: this.#handler(page) }, { slots: this.#random.int(1, 3) })
     let hasEnded = false
     const ended = (): void => {
       hasEnded = true
@@ -119,10 +119,10 @@ export class OwnPages {
           () => undefined,
         )
       })
-      if (this.#chance.is(0.6)) await adding
+      if (this.#random.is(0.6)) await adding
       else adding.catch(this.#broken)
-      // Between two bursts, a replica with a short log can catch up: see `entriesMin` in life.ts.
-      await this.#pause(this.#chance.exp(this.#chance.is(0.1) ? 3000 : 25))
+      // Between two bursts, a replica with a short log can catch up: see `entriesMin` in run.ts.
+      await this.#pause(this.#random.exp(this.#random.is(0.1) ? 3000 : 25))
     }
   }
 
@@ -131,10 +131,10 @@ export class OwnPages {
     return (...[, { id }]) => {
       this.#starts.push({ id, at: this.#scene.recordedLog.stamp().at, isHeld: this.#isHeld })
       const run = ++this.#runs
-      const draw = this.#chance.real()
+      const draw = this.#random.real()
       if (draw < 0.04) throw new Error('bad draw')
       if (draw > 0.08) return run
-      return new Promise((resolve) => page.clock.after(this.#chance.exp(100), () => resolve(run)))
+      return new Promise((resolve) => page.clock.after(this.#random.exp(100), () => resolve(run)))
     }
   }
 

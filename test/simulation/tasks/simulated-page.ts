@@ -2,10 +2,10 @@ import type { Client } from '../../../src/client/client.ts'
 import type { Clock } from '../../../src/client/clock.ts'
 import type { FramePipe } from '../../../src/client/frame-pipe.ts'
 import type { QueueContext } from '../../../src/tasks/queue-context.ts'
-import type { Chance } from '../chance.ts'
 import { connectTo } from '../client-pipe.ts'
 import type { Scene } from '../fault-injector.ts'
 import type { Node } from '../node.ts'
+import type { Random } from '../random.ts'
 import type { World } from '../world.ts'
 import { type Release, TODAY } from './releases.ts'
 
@@ -30,7 +30,7 @@ export interface SimulatedPage extends QueueContext {
  */
 export function openPage(
   { world, nodes, latency }: Scene,
-  chance: Chance,
+  random: Random,
   sessionTimeout: number,
   hosts: () => readonly Node[] = () => nodes,
   ahead: () => number = () => 0,
@@ -60,7 +60,7 @@ export function openPage(
   const connect = async (): Promise<FramePipe> => {
     const there = hosts().filter((node) => node.alive)
     if (there.length === 0 || gone || frozen) throw new Error('no replica is there')
-    const raw = await connectTo(world, chance.pick(there), latency)
+    const raw = await connectTo(world, random.pick(there), latency)
     const pipe: FramePipe = {
       onframe: null,
       onclose: null,
@@ -77,8 +77,8 @@ export function openPage(
   }
   // Without the additions to ZooKeeper's protocol, the outcome of a write is unknown if its reply
   // is lost.
-  const plain = chance.is(0.5)
-  const client = release.Client.connect(connect, { clock, random: () => chance.real(), sessionTimeout, plain })
+  const plain = random.is(0.5)
+  const client = release.Client.connect(connect, { clock, random: () => random.real(), sessionTimeout, plain })
   const drop = (): void => {
     const pipe = present
     pipe?.close()
@@ -93,7 +93,7 @@ export function openPage(
   return {
     client,
     clock,
-    random: (into) => into.set(chance.bytes(into.length)),
+    random: (into) => into.set(random.bytes(into.length)),
     wallTime: () => wallOf(world) + ahead(),
     drop,
     freeze: () => {

@@ -99,8 +99,8 @@ export const TASK_MUTANTS: readonly Mutant[] = [
     400,
     edit(
       'queue/deduplication',
-      "const marked = goesOn || record.state === 'failed' ?",
-      "const marked = goesOn ? record : record.state === 'failed' ?",
+      "const marked = continues || record.state === 'failed' ?",
+      "const marked = continues ? record : record.state === 'failed' ?",
     ),
   ),
   tasks(

@@ -1,9 +1,9 @@
 import type { PreparedListener } from '../../../src/base/prepared-change.ts'
 import type { Dispatcher } from '../../../src/tasks/dispatcher/dispatcher.ts'
 import type { AddOptions, TaskContext, TaskHandle, TaskType } from '../../../src/tasks/task-types.ts'
-import type { Chance } from '../chance.ts'
 import type { Scene } from '../fault-injector.ts'
 import type { Node } from '../node.ts'
+import type { Random } from '../random.ts'
 import { Violation } from '../violation.ts'
 import type { World } from '../world.ts'
 import { audit, QUEUE, SCHEDULE, WON } from './audit.ts'
@@ -47,10 +47,10 @@ const codeOf = (error: unknown): string => String(Object(error).code)
 export class TaskPages {
   readonly #scene: Scene
   readonly #world: World
-  readonly #chance: Chance
+  readonly #random: Random
   readonly #clocks: WrongClocks
   /** In some lives, tabs of the previous release add tasks, run them, or lead. */
-  readonly #releases: Chance
+  readonly #releases: Random
   readonly #isMixed: boolean
   readonly #addsWith: Release
   readonly #ledger = new Ledger()
@@ -87,11 +87,11 @@ export class TaskPages {
   constructor(scene: Scene) {
     this.#scene = scene
     this.#world = scene.world
-    this.#chance = scene.world.chance('tasks')
+    this.#random = scene.world.random('tasks')
     this.#clocks = new WrongClocks(scene.world)
-    this.#releases = scene.world.chance('releases')
+    this.#releases = scene.world.random('releases')
     const broken = (error: unknown): void => this.#broken(error)
-    this.#own = scene.world.chance('has own').is(0.5) ? new OwnPages(scene, broken) : null
+    this.#own = scene.world.random('has own').is(0.5) ? new OwnPages(scene, broken) : null
     this.#isMixed = this.#releases.is(0.4)
     this.#addsWith = this.#release(0.25)
   }
@@ -118,11 +118,11 @@ export class TaskPages {
 
   #open(
     hosts: () => readonly Node[] = () => this.#scene.nodes,
-    timeout = this.#chance.pick(this.#scene.timeouts),
+    timeout = this.#random.pick(this.#scene.timeouts),
     ahead = this.#clocks.ofPage(),
     release = TODAY,
   ): SimulatedPage {
-    return openPage(this.#scene, this.#chance, timeout, hosts, ahead, release)
+    return openPage(this.#scene, this.#random, timeout, hosts, ahead, release)
   }
 
   #release(earlier: number): Release {
@@ -162,17 +162,17 @@ export class TaskPages {
       const settled = added.catch(() => undefined)
       this.#waiting.add(settled)
       void settled.then(() => this.#waiting.delete(settled))
-      if (this.#chance.is(0.5)) await added
+      if (this.#random.is(0.5)) await added
       else added.catch((error: unknown) => this.#broken(error))
-      if (this.#chance.is(0.05)) page.drop()
-      await this.#pause(this.#chance.exp(80))
+      if (this.#random.is(0.05)) page.drop()
+      await this.#pause(this.#random.exp(80))
     }
   }
 
   #options(i: number): AddOptions {
-    const is = (p: number): boolean => this.#chance.is(p)
-    const pick = <T>(from: readonly T[]): T => this.#chance.pick(from)
-    const int = (from: number, to: number): number => this.#chance.int(from, to)
+    const is = (p: number): boolean => this.#random.is(p)
+    const pick = <T>(from: readonly T[]): T => this.#random.pick(from)
+    const int = (from: number, to: number): number => this.#random.int(from, to)
     const earlier = this.#added.slice(-5).map(({ task }) => task.id)
     return {
       id: `t${i}`,
@@ -206,8 +206,8 @@ export class TaskPages {
     )
     this.#waiting.add(wait)
     void wait.then(() => this.#waiting.delete(wait))
-    if (this.#chance.is(0.08)) {
-      this.#world.after(this.#chance.int(0, 1500), null, () => {
+    if (this.#random.is(0.08)) {
+      this.#world.after(this.#random.int(0, 1500), null, () => {
         task.cancel('no more').catch((error: unknown) => this.#broken(error))
       })
     }
@@ -221,7 +221,7 @@ export class TaskPages {
     const page = this.#open(undefined, undefined, undefined, release)
     this.#pages.add(page)
     const next = (): void => {
-      if (this.#pages.delete(page)) this.#world.after(this.#chance.int(10, 500), null, () => this.#work())
+      if (this.#pages.delete(page)) this.#world.after(this.#random.int(10, 500), null, () => this.#work())
     }
     const over = (error: unknown): void => {
       this.#broken(error)
@@ -229,8 +229,8 @@ export class TaskPages {
     }
     // Some tabs are of an earlier release, whose schema refuses some tasks. Others cannot load
     // their code for a while. When the faults end, new tabs can do everything.
-    const isOld = !this.#isCalm && this.#chance.is(0.2)
-    const loadsAt = this.#isCalm || this.#chance.is(0.7) ? 0 : page.clock.now() + this.#chance.exp(5000)
+    const isOld = !this.#isCalm && this.#random.is(0.2)
+    const loadsAt = this.#isCalm || this.#random.is(0.7) ? 0 : page.clock.now() + this.#random.exp(5000)
     const run = async (input: number, context: TaskContext): Promise<number> => {
       this.#seen.runs++
       if (isOld && input % 2 === 0) this.#unfit(release, 'its schema is another one', false)
@@ -238,14 +238,14 @@ export class TaskPages {
       const { id, attempt, token } = context
       if (this.#isCalm && id.startsWith(`${SCHEDULE}@`)) this.#onScheduledRun()
       context.alsoCommit([{ op: 'create', path: `${WON}/${id}-`, data: String(attempt), mode: 'persistentSequential' }])
-      const writes = this.#chance.real()
+      const writes = this.#random.real()
       if (writes < 0.2) await context.saveCheckpoint(attempt).catch(() => undefined)
-      await new Promise<void>((resolve) => page.clock.after(this.#chance.exp(150), resolve))
+      await new Promise<void>((resolve) => page.clock.after(this.#random.exp(150), resolve))
       if (writes > 0.9) throw new Error('bad draw')
       this.#ledger.write(id, token.zxid, attempt)
       return attempt
     }
-    const opening = new release.TaskQueue<Jobs>(page, QUEUE).worker({ work: run }, { slots: this.#chance.int(1, 4) })
+    const opening = new release.TaskQueue<Jobs>(page, QUEUE).worker({ work: run }, { slots: this.#random.int(1, 4) })
     opening.then((worker) => worker.ended.then(next, over), over)
   }
 
@@ -256,19 +256,19 @@ export class TaskPages {
 
   #causeFaults(): void {
     if (this.#isCalm) return
-    const page = this.#pages.size > 0 ? this.#chance.pick([...this.#pages]) : null
-    const draw = this.#chance.real()
+    const page = this.#pages.size > 0 ? this.#random.pick([...this.#pages]) : null
+    const draw = this.#random.real()
     if (page !== null && draw < 0.35) {
       this.#seen.frozen++
       page.freeze()
-      this.#world.after(this.#chance.exp(4000), null, () => page.thaw())
+      this.#world.after(this.#random.exp(4000), null, () => page.thaw())
     } else if (page !== null && draw < 0.5) {
       this.#seen.crashed++
       this.#pages.delete(page)
       page.crash()
-      this.#world.after(this.#chance.int(10, 500), null, () => this.#work())
+      this.#world.after(this.#random.int(10, 500), null, () => this.#work())
     } else page?.drop()
-    this.#world.after(this.#chance.exp(1200), null, () => this.#causeFaults())
+    this.#world.after(this.#random.exp(1200), null, () => this.#causeFaults())
   }
 
   /**
@@ -287,7 +287,7 @@ export class TaskPages {
         if (known.boot !== node.boot) known.page.crash()
         // Otherwise it goes on for a while, as with a leader that does not know yet that it no
         // longer leads.
-        else if (this.#chance.is(0.5))
+        else if (this.#random.is(0.5))
           void known.dispatcher
             .stop()
             .then(() => known.page.client.close())
@@ -300,7 +300,7 @@ export class TaskPages {
       const release = this.#release(0.5)
       const page = this.#open(() => (node.boot === boot ? [node] : []), 6000, ahead, release)
       // Now and then as with a ZooKeeper server, which does not report what it prepares.
-      const replica = this.#chance.is(0.8) ? node.replica : null
+      const replica = this.#random.is(0.8) ? node.replica : null
       const followPrepared = (below: string, listener: PreparedListener): void =>
         replica?.followPrepared(below, listener)
       const place = replica === null ? release.watchQueues(page) : { ...page, followPrepared, nodeAt: replica.nodeAt }
@@ -312,7 +312,7 @@ export class TaskPages {
       })
       this.#dispatchers.set(node, dispatching)
     }
-    this.#world.after(this.#chance.int(50, 400), null, () => this.#dispatch())
+    this.#world.after(this.#random.int(50, 400), null, () => this.#dispatch())
   }
 
   /** The faults end. Every wait must still end. */

@@ -1,4 +1,4 @@
-import type { Chance } from '../chance.ts'
+import type { Random } from '../random.ts'
 import type { World } from '../world.ts'
 
 const SECOND = 1000
@@ -12,20 +12,20 @@ const AHEAD = [0, 0, 2 * SECOND, -2 * SECOND, HOUR, -HOUR, 24 * HOUR] as const
  */
 export class WrongClocks {
   readonly #world: World
-  readonly #chance: Chance
+  readonly #random: Random
   readonly #areWrong: boolean
   readonly #replicas = new Map<number, () => number>()
 
   constructor(world: World) {
     this.#world = world
-    this.#chance = world.chance('clocks')
-    this.#areWrong = this.#chance.is(0.5)
+    this.#random = world.random('clocks')
+    this.#areWrong = this.#random.is(0.5)
   }
 
   #draw(): () => number {
     if (!this.#areWrong) return () => 0
-    const ahead = this.#chance.pick(AHEAD)
-    const setAt = this.#chance.is(0.3) ? this.#world.now + this.#chance.int(0, 20 * SECOND) : Number.POSITIVE_INFINITY
+    const ahead = this.#random.pick(AHEAD)
+    const setAt = this.#random.is(0.3) ? this.#world.now + this.#random.int(0, 20 * SECOND) : Number.POSITIVE_INFINITY
     return () => (this.#world.now < setAt ? ahead : 0)
   }
 

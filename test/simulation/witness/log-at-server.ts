@@ -1,9 +1,9 @@
 import { Lifetime } from '../../../src/base/lifetime.ts'
-import type { ServerLog } from '../../../src/member/server-log/kept-log.ts'
 import { NotKept } from '../../../src/member/server-log/sealed-log.ts'
-import type { KeptRecord } from '../../../src/replica/server-log/kept-records.ts'
+import type { ServerLog } from '../../../src/member/server-log/server-log-chunk.ts'
+import type { ServerLogRecord } from '../../../src/replica/server-log/records.ts'
 import type { Node } from '../node.ts'
-import type { KeepingServer, Refused } from './keeping-server.ts'
+import type { LogServer, Refused } from './log-server.ts'
 import { type ServerPath, Wire } from './server-path.ts'
 
 /** No record has this name. */
@@ -72,7 +72,7 @@ export class LogAtServer implements ServerLog {
     this.#demand(await this.#ask((server, wire) => server.hold(wire, this.#last, this.#path.world.now)))
   }
 
-  async append(record: KeptRecord, heard: ((asked: number) => Promise<number>) | null = null): Promise<void> {
+  async append(record: ServerLogRecord, heard: ((asked: number) => Promise<number>) | null = null): Promise<void> {
     const sent = this.#sent.then(async () => {
       let latest = record.snapshot && heard !== null ? await heard(0) : 0
       for (let part = 1; record.snapshot && part < this.#snapshotParts; part++) {
@@ -89,13 +89,13 @@ export class LogAtServer implements ServerLog {
   }
 
   /** At the server: the record names the one that this connection has sent before. */
-  #add(server: KeepingServer, wire: Wire, record: KeptRecord): number | Refused {
+  #add(server: LogServer, wire: Wire, record: ServerLogRecord): number | Refused {
     const added = server.add(wire, this.#last, record, this.#path.world.now)
     this.#last = typeof added === 'number' ? added : NONE
     return added
   }
 
-  read = (): Promise<readonly KeptRecord[]> => this.#ask(({ state }) => state.records)
+  read = (): Promise<readonly ServerLogRecord[]> => this.#ask(({ state }) => state.records)
 
   close(): void {
     if (this.life.isOver) return
@@ -109,7 +109,7 @@ export class LogAtServer implements ServerLog {
     throw new NotKept(refused)
   }
 
-  async #ask<T>(answer: (server: KeepingServer, wire: Wire) => T): Promise<T> {
+  async #ask<T>(answer: (server: LogServer, wire: Wire) => T): Promise<T> {
     const said = new Promise<T>((resolve) => {
       const wire = this.#wire
       wire?.ask(

@@ -1,8 +1,8 @@
 import type { EnsembleId } from '../../../src/base/ids.ts'
-import { readLog, writeLog } from '../../../src/member/server-log/kept-log.ts'
-import { LogKeeping, type RecordedReplica } from '../../../src/member/server-log/log-keeping.ts'
+import { LogReplicator, type RecordedReplica } from '../../../src/member/server-log/replicator.ts'
+import { readLog, writeLog } from '../../../src/member/server-log/server-log-chunk.ts'
 import type { StateChange } from '../../../src/replica/api.ts'
-import { KeptLog } from '../../../src/replica/server-log/kept-log.ts'
+import { ServerLogSync } from '../../../src/replica/server-log/server-log-sync.ts'
 import { Witness } from '../../../src/replica/server-log/witness.ts'
 import type { ReplicaServer } from '../../../src/sessions/orders.ts'
 import type { SecretKeys } from '../../../src/signaling/secret-keys.ts'
@@ -35,8 +35,8 @@ export class PageAtServer {
   isLost = false
   readonly #node: Node
   readonly #parts: PageParts
-  readonly #log: KeptLog
-  readonly #keeping: LogKeeping
+  readonly #log: ServerLogSync
+  readonly #keeping: LogReplicator
 
   constructor(node: Node, parts: PageParts) {
     const { replica, server, log } = node
@@ -48,7 +48,7 @@ export class PageAtServer {
     this.#node = node
     this.#parts = parts
     this.witness = new Witness({ ensemble, main: replica, server, browser, platform })
-    this.#log = new KeptLog(replica, log, ensemble, server, makeServer, setAside)
+    this.#log = new ServerLogSync(replica, log, ensemble, server, makeServer, setAside)
     const servers = new SignalServers(path.urls, {
       connect: (url) => new SignalSocket(path, node, url),
       after: (ms, then) => {
@@ -58,13 +58,13 @@ export class PageAtServer {
           on = false
         }
       },
-      random: () => world.chance('backoff').real(),
+      random: () => world.random('backoff').real(),
     })
     const clock = {
       now: platform.now,
       wait: (ms: number) => new Promise<undefined>((resolve) => world.after(ms, node, () => resolve(undefined))),
     }
-    this.#keeping = new LogKeeping({
+    this.#keeping = new LogReplicator({
       servers,
       key: {} as SecretKeys,
       ensemble,
@@ -101,7 +101,7 @@ export class PageAtServer {
     const { say } = this.#parts
     const [log, witness] = [this.#log, this.witness]
     return {
-      nextRecord: (end, anew) => log.next(end, anew),
+      nextRecord: (end, fromSnapshot) => log.next(end, fromSnapshot),
       setRecordsAside: (records) => log.setAside(records),
       lacksRecords: async (end) => log.lacks(end),
       takeRecords: async (records) => {

@@ -1,17 +1,17 @@
 import type { EnsembleId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
-import { readEnd } from '../../../src/replica/server-log/kept-records.ts'
-import { foundingEntries } from '../../../src/zab/membership.ts'
-import type { Chance } from '../chance.ts'
+import { readEnd } from '../../../src/replica/server-log/records.ts'
+import { bootstrapEntries } from '../../../src/zab/membership.ts'
 import type { Checkers } from '../checkers.ts'
 import { emptyDisk } from '../disk.ts'
 import { Network } from '../network.ts'
 import { Node } from '../node.ts'
 import type { NumberServer } from '../number-server.ts'
+import type { Random } from '../random.ts'
 import { RandomFaults } from '../random-faults.ts'
 import { Violation } from '../violation.ts'
 import { World } from '../world.ts'
-import { KeepingServer, type KeptState, Names } from './keeping-server.ts'
+import { type KeptState, LogServer, Names } from './log-server.ts'
 import { PageAtServer } from './page.ts'
 import type { ServerPath, Wire } from './server-path.ts'
 import { isServed, stateOf, votersAt, votesAlone, votesThere } from './states.ts'
@@ -62,7 +62,7 @@ export class Scene {
   readonly pages = new Map<Node, PageAtServer>()
   readonly urls: readonly string[]
   /** The process that runs at each address. */
-  readonly servers = new Map<string, KeepingServer>()
+  readonly servers = new Map<string, LogServer>()
   readonly #rules: Rules
   readonly #network: Network
   readonly #faults: RandomFaults
@@ -86,14 +86,14 @@ export class Scene {
   #broken: unknown = null
   #requests = 0n
   /** The process that answers this page at this address. */
-  at: ServerPath['at'] = (_, url) => this.servers.get(url) as KeepingServer
+  at: ServerPath['at'] = (_, url) => this.servers.get(url) as LogServer
 
   constructor(seed: number, only: readonly string[] | null, rules: Rules) {
     this.seed = seed
     this.#rules = rules
     const world = new World(seed, seed % 2 === 1)
     this.world = world
-    const shape = world.chance('shape')
+    const shape = world.random('shape')
     this.#size = shape.pick([1, 2, 2, 3, 3, 4])
     const toServer = shape.pick([1, 5, 30, 100])
     this.#sameBrowser = shape.is(0.2)
@@ -110,12 +110,12 @@ export class Scene {
       rules.stored(before, after, wire)
       this.#spring(after, wire.node)
     }
-    for (const url of this.urls) this.servers.set(url, new KeepingServer(url, names, stored))
+    for (const url of this.urls) this.servers.set(url, new LogServer(url, names, stored))
     this.#path = {
       world,
       urls: this.urls,
       at: (node, url) => this.at(node, url),
-      latency: () => 1 + world.chance('server').exp(toServer),
+      latency: () => 1 + world.random('server').exp(toServer),
       reaches: (node, url) => (this.#silent.get(url) ?? 0) === 0 && !this.#cutOff.has(node),
     }
   }
@@ -166,63 +166,63 @@ export class Scene {
   }
 
   /** Adds a fault, which some lives have `perSecond` times a second. */
-  fault(name: string, perSecond: number, what: (node: Node, chance: Chance) => void): void {
-    this.#faults.every(name, this.world.chance('rates').is(0.6) ? perSecond : 0, (chance) => {
-      if (!this.calm && this.nodes.length > 0) what(chance.pick(this.nodes), chance)
+  fault(name: string, perSecond: number, what: (node: Node, random: Random) => void): void {
+    this.#faults.every(name, this.world.random('rates').is(0.6) ? perSecond : 0, (random) => {
+      if (!this.calm && this.nodes.length > 0) what(random.pick(this.nodes), random)
     })
   }
 
   /** The faults that pages, networks and honest servers have. */
   causeFaults(): void {
-    this.fault('crash', 0.3, (node, chance) => this.end(node, chance, 'crash', 1000))
-    this.fault('leave', 0.3, (node, chance) => this.end(node, chance, 'leave', 1000))
-    this.fault('freeze', 0.3, (node, chance) => this.freeze(node, 200 + chance.exp(3000)))
+    this.fault('crash', 0.3, (node, random) => this.end(node, random, 'crash', 1000))
+    this.fault('leave', 0.3, (node, random) => this.end(node, random, 'leave', 1000))
+    this.fault('freeze', 0.3, (node, random) => this.freeze(node, 200 + random.exp(3000)))
     this.fault('stepDown', 0.2, (node) => node.replica?.stepDown('asked'))
     this.fault('hide', 0.2, (node) => node.hide(!node.hidden))
-    this.fault('apart', 0.3, (node, chance) => this.#part(node, chance.pick(this.nodes), 200 + chance.exp(3000)))
-    this.fault('offline', 0.3, (node, chance) => this.#cutFromServers(node, 200 + chance.exp(3000)))
+    this.fault('apart', 0.3, (node, random) => this.#part(node, random.pick(this.nodes), 200 + random.exp(3000)))
+    this.fault('offline', 0.3, (node, random) => this.#cutFromServers(node, 200 + random.exp(3000)))
     // Its page goes on to read and write, and may believe that it leads.
-    this.fault('network', 0.3, (node, chance) => {
-      const ms = 2000 + chance.exp(4000)
+    this.fault('network', 0.3, (node, random) => {
+      const ms = 2000 + random.exp(4000)
       this.#cutFromServers(node, ms)
       for (const other of this.nodes) this.#part(node, other, ms)
     })
     // The server has a record, and its page does not learn that in time, or ever.
-    this.fault('ambush', 0.3, (_, chance) => {
-      const ms = 1500 + chance.exp(2000)
-      const strike = chance.pick([
+    this.fault('ambush', 0.3, (_, random) => {
+      const ms = 1500 + random.exp(2000)
+      const strike = random.pick([
         (node: Node) => this.freeze(node, ms),
-        (node: Node) => this.end(node, chance, 'crash', 1000),
+        (node: Node) => this.end(node, random, 'crash', 1000),
         (node: Node) => this.#cutFromServers(node, ms),
       ])
-      this.#ambush = { of: chance.pick(['promise', 'any']), strike }
+      this.#ambush = { of: random.pick(['promise', 'any']), strike }
     })
-    this.fault('silent', 0.1, (_, chance) => {
-      const url = chance.pick(this.urls)
+    this.fault('silent', 0.1, (_, random) => {
+      const url = random.pick(this.urls)
       this.say(`the server ${url} is silent`)
       this.#silent.set(url, (this.#silent.get(url) ?? 0) + 1)
-      this.world.after(200 + chance.exp(2000), null, () => {
+      this.world.after(200 + random.exp(2000), null, () => {
         this.#silent.set(url, Math.max(0, (this.#silent.get(url) ?? 0) - 1))
       })
     })
     // It gives its vote to pages, which then need each other.
-    this.fault('full', 0.1, (_, chance) => {
-      const server = this.servers.get(chance.pick(this.urls)) as KeepingServer
+    this.fault('full', 0.1, (_, random) => {
+      const server = this.servers.get(random.pick(this.urls)) as LogServer
       this.say(`the server ${server.url} is full`)
       this.wasFull = true
       server.full = true
-      this.world.after(1000 + chance.exp(3000), null, () => {
+      this.world.after(1000 + random.exp(3000), null, () => {
         server.full = false
       })
     })
-    this.fault('restart', 0.1, (_, chance) => this.restart(this.servers.get(chance.pick(this.urls)) as KeepingServer))
+    this.fault('restart', 0.1, (_, random) => this.restart(this.servers.get(random.pick(this.urls)) as LogServer))
   }
 
   /**
    * The server's process ends, and another one begins with its folder, or with `state`. What it has
    * confirmed is on its disk.
    */
-  restart(server: KeepingServer, state?: KeptState, twin?: KeepingServer): void {
+  restart(server: LogServer, state?: KeptState, twin?: LogServer): void {
     this.say(`the server ${server.url} is started again`)
     server.ended = true
     this.servers.set(server.url, server.again(state, twin))
@@ -245,9 +245,9 @@ export class Scene {
   /**
    * W1: all others crash, close, or fall silent, and this page writes, if a server has the vote.
    */
-  async demandAlone(alone: Node, chance: Chance): Promise<void> {
+  async demandAlone(alone: Node, random: Random): Promise<void> {
     const isKnown = this.nodes.every(votesThere)
-    await this.#leaveAlone(alone, chance)
+    await this.#leaveAlone(alone, random)
     // A server that was restored does not know that it has given the vote away.
     const hasVote = [...this.servers.values()].some(votesAlone) && (isKnown || !this.isDoubtful)
     if (!hasVote) return this.count('alone-without-vote')
@@ -270,17 +270,17 @@ export class Scene {
     this.say(`${alone.id} writes after ${took} ms`)
   }
 
-  async #leaveAlone(alone: Node, chance: Chance): Promise<void> {
+  async #leaveAlone(alone: Node, random: Random): Promise<void> {
     if (alone.frozen) this.thaw(alone)
-    await this.pass(chance.pick([0, 0, 1000, 5000]))
+    await this.pass(random.pick([0, 0, 1000, 5000]))
     this.say(`only ${alone.id} is left`)
     for (const node of this.nodes) {
       if (node === alone) continue
-      const how = chance.pick(['crash', 'leave', 'freeze'] as const)
+      const how = random.pick(['crash', 'leave', 'freeze'] as const)
       if (how === 'freeze') this.freeze(node, null)
-      else this.end(node, chance, how, null)
+      else this.end(node, random, how, null)
     }
-    await this.pass(chance.pick([30, 3000]))
+    await this.pass(random.pick([30, 3000]))
     this.start(alone)
     // Faults that have begun end by themselves.
     await this.until(30_000, () => [...this.#silent.values()].every((n) => n === 0) && !this.#cutOff.has(alone))
@@ -310,7 +310,7 @@ export class Scene {
     this.pages.set(node, page)
   }
 
-  end(node: Node, chance: Chance, how: 'crash' | 'leave', away: number | null): void {
+  end(node: Node, random: Random, how: 'crash' | 'leave', away: number | null): void {
     if (!node.alive || node.frozen) return
     this.say(`${how} ${node.id}`)
     if (how === 'leave') node.replica?.leave()
@@ -318,10 +318,10 @@ export class Scene {
     this.world.after(how === 'leave' ? 20 : 0, null, () => {
       if (node.boot === boot) {
         this.#network.crashed(node.id, () => 50)
-        node.crash(chance)
+        node.crash(random)
         this.#rules.crashed?.(node)
       }
-      if (away !== null) this.world.after(20 + chance.exp(away), null, () => this.start(node))
+      if (away !== null) this.world.after(20 + random.exp(away), null, () => this.start(node))
     })
   }
 
@@ -355,17 +355,17 @@ export class Scene {
   #join(): void {
     const { world } = this
     const id = (this.nodes.length + 1) as ReplicaId
-    const founding = id === 1 ? foundingEntries(ENSEMBLE, id, [makeZxid(0, 1), makeZxid(0, 2)]) : []
+    const founding = id === 1 ? bootstrapEntries(ENSEMBLE, id, [makeZxid(0, 1), makeZxid(0, 2)]) : []
     const node: Node = new Node({
       world,
       disk: emptyDisk(ENSEMBLE, id, founding),
-      diskFaults: { latency: world.chance('shape').pick([1, 3, 15]), stall: 0, failure: 0 },
+      diskFaults: { latency: world.random('shape').pick([1, 3, 15]), stall: 0, failure: 0 },
       checkers: this.#rules.checkers,
       recordedLog: null,
       browser: this.#sameBrowser ? 'one' : `b${id}`,
-      voters: world.chance('shape').pick([1, 3] as const),
-      snapshotEvery: world.chance('snapshots').pick([5, 50, 5000]),
-      historyEntriesMax: world.chance('memory').pick([3, 30, 20_000]),
+      voters: world.random('shape').pick([1, 3] as const),
+      snapshotEvery: world.random('snapshots').pick([5, 50, 5000]),
+      historyEntriesMax: world.random('memory').pick([3, 30, 20_000]),
       observersMax: 8,
       deployedAt: 0,
       lasting: false,
@@ -394,14 +394,14 @@ export class Scene {
       for (const b of there.slice(i + 1))
         if (!this.#network.connected(a.id, b.id) && !this.#network.isCut(a.id, b.id))
           this.#network.connect(a, b, (station, link) => (station as Node).linkOpened(link))
-    this.world.after(this.world.chance('mesh').int(50, 300), null, () => this.#dial())
+    this.world.after(this.world.random('mesh').int(50, 300), null, () => this.#dial())
   }
 
   /** Asks any page for a write, or for what the life makes of it. */
-  asks: (node: Node, chance: Chance) => void = (node) => this.request(node)
+  asks: (node: Node, random: Random) => void = (node) => this.request(node)
 
   #write(): void {
-    const writes = this.world.chance('writes')
+    const writes = this.world.random('writes')
     const node = this.nodes.length > 0 ? writes.pick(this.nodes) : undefined
     if (node !== undefined && !node.frozen) this.asks(node, writes)
     // Now and then nothing is written for a moment.

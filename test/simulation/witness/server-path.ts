@@ -1,14 +1,14 @@
 import type { ServerSocket } from '../../../src/signaling/server-connection.ts'
 import type { Node } from '../node.ts'
 import type { World } from '../world.ts'
-import type { KeepingServer } from './keeping-server.ts'
+import type { LogServer } from './log-server.ts'
 
 /** How pages reach signaling servers. */
 export interface ServerPath {
   readonly world: World
   readonly urls: readonly string[]
   /** The process that answers this page at this address now. */
-  at(node: Node, url: string): KeepingServer
+  at(node: Node, url: string): LogServer
   /** Milliseconds that a message needs. */
   latency(): number
   /** Does a message between this page and the server arrive now? */
@@ -24,7 +24,7 @@ const AGAIN_MS = 200
  * through.
  */
 export class Wire {
-  readonly server: KeepingServer
+  readonly server: LogServer
   readonly #path: ServerPath
   readonly node: Node
   readonly #boot: number
@@ -51,7 +51,7 @@ export class Wire {
   }
 
   /** Asks the server. The page has the answer after two ways. */
-  ask<T>(answer: (server: KeepingServer) => T, then: (said: T) => void): void {
+  ask<T>(answer: (server: LogServer) => T, then: (said: T) => void): void {
     this.#toServer.push(() => {
       if (this.server.ended) return
       const said = answer(this.server)

@@ -1,9 +1,9 @@
-import { configOfWitness, readEnd } from '../../../src/replica/server-log/kept-records.ts'
+import { configOfWitness, readEnd } from '../../../src/replica/server-log/records.ts'
 import { configOf, configZxid } from '../../../src/zab/history.ts'
 import { decodeConfig, votersOf } from '../../../src/zab/membership.ts'
 import { votesAtServer } from '../../../src/zab/witness.ts'
 import type { Node } from '../node.ts'
-import type { KeepingServer, KeptState } from './keeping-server.ts'
+import type { KeptState, LogServer } from './log-server.ts'
 import type { PageAtServer } from './page.ts'
 
 /** Has the page a committed record that gives a witness the only vote? */
@@ -27,7 +27,7 @@ export function votersAt({ records }: KeptState): string {
 }
 
 /** Has this server the only vote, by its own log? */
-export function votesAlone({ end }: KeepingServer): boolean {
+export function votesAlone({ end }: LogServer): boolean {
   const witness = end === null ? undefined : readEnd(end).witness
   const config = witness === undefined ? null : configOfWitness(witness)
   return config !== null && votersOf(decodeConfig(config.bytes)).every((id) => id === witness?.replica)

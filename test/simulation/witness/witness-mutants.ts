@@ -68,15 +68,23 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'replica/witness',
-    edits: [replica('server-log/kept-log', 'committed: shownBy(kept), aside: common', 'committed: last, aside: common')],
+    edits: [
+      replica(
+        'server-log/server-log-sync',
+        'committed: shownBy(kept), aside: common',
+        'committed: last, aside: common',
+      ),
+    ],
   },
   {
     name: 'witness-epoch-without-its-history',
     why: 'a page enters the epoch of a witness without all that the epoch began with, and votes with that',
     harness: 'test',
     budget: 1,
-    shownBy: 'replica/kept-records',
-    edits: [replica('server-log/kept-records', 'Math.max(committedIn(end), begun)', 'Math.max(committedIn(end), 0 * begun)')],
+    shownBy: 'replica/server-log-records',
+    edits: [
+      replica('server-log/records', 'Math.max(committedIn(end), begun)', 'Math.max(committedIn(end), 0 * begun)'),
+    ],
   },
   {
     name: 'witness-writes-to-another-server',
@@ -84,7 +92,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'member/two-servers',
-    edits: [member('server-log/log-keeping', 'if (this.#hasWitness) return false', '')],
+    edits: [member('server-log/replicator', 'if (this.#hasWitness) return false', '')],
   },
   {
     name: 'only-vote-given-slowly',
@@ -122,7 +130,11 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     budget: 200,
     edits: [
       replica('server-log/witness', 'if (!isPart(peer, kept)) return null', ''),
-      replica('server-log/kept-log', 'isNeeded(witness)) return !isPart(peer, kept)', 'isNeeded(witness)) return false'),
+      replica(
+        'server-log/server-log-sync',
+        'isNeeded(witness)) return !isPart(peer, kept)',
+        'isNeeded(witness)) return false',
+      ),
     ],
   },
   {
@@ -145,8 +157,8 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'witness',
     budget: 200,
     edits: [
-      replica('server-log/kept-log', 'if (taken.aside) {', 'if (taken.aside && peer.halted) {'),
-      replica('server-log/kept-log', 'taken.aside ? copy : undefined', 'undefined'),
+      replica('server-log/server-log-sync', 'if (taken.aside) {', 'if (taken.aside && peer.halted) {'),
+      replica('server-log/server-log-sync', 'taken.aside ? copy : undefined', 'undefined'),
     ],
   },
   {
@@ -154,33 +166,39 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     why: 'a leader replaces what a server had of another history, and no page has that any more',
     harness: 'test',
     budget: 1,
-    shownBy: 'member/kept-log',
-    edits: [member('server-log/kept-log', 'if (waited) await replica.setRecordsAside(await log.read())', 'if (waited) void 0')],
+    shownBy: 'member/server-log',
+    edits: [
+      member(
+        'server-log/server-log-chunk',
+        'if (waited) await replica.setRecordsAside(await log.read())',
+        'if (waited) void 0',
+      ),
+    ],
   },
   {
     name: 'witness-vote-lost-in-silence',
     why: 'the server has lost the only vote, and no page says so',
     harness: 'witness',
     budget: 200,
-    edits: [member('server-log/kept-log', 'voter !== needed) vote?.lost()', 'voter !== needed) return')],
+    edits: [member('server-log/server-log-chunk', 'voter !== needed) vote?.lost()', 'voter !== needed) return')],
   },
   {
     name: 'kept-epochs-left-out',
     why: 'a record does not name all epochs whose entries it has, so a log of another history may count as equal',
     harness: 'test',
     budget: 1,
-    shownBy: 'replica/kept-log',
-    edits: [replica('server-log/kept-log', '{ ...end, begun }', '{ ...end, begun: begun.slice(-1) }')],
+    shownBy: 'replica/server-log-sync',
+    edits: [replica('server-log/server-log-sync', '{ ...end, begun }', '{ ...end, begun: begun.slice(-1) }')],
   },
   {
     name: 'kept-log-too-old-to-compare',
     why: 'a log that ends before what memory holds is replaced without a copy, also one of another history',
     harness: 'test',
     budget: 1,
-    shownBy: 'replica/kept-log',
+    shownBy: 'replica/server-log-sync',
     edits: [
       replica(
-        'server-log/kept-log',
+        'server-log/server-log-sync',
         'isUnknown && (isHeld || end.last <= history.base)',
         '(isUnknown && isHeld) || end.last <= history.base',
       ),

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { ReplicaId, SessionId } from '../../../src/base/ids.ts'
-import { TalkHost } from '../../../src/replica/channels/talk-host.ts'
+import { ChannelRelay } from '../../../src/replica/channels/relay.ts'
 import { memoryLinkPair } from '../../memory-link.ts'
 import { VirtualTime } from '../replica/virtual-time.ts'
 import { messages, Page, type Tab, World } from './world.ts'
@@ -50,7 +50,7 @@ test('a client that loses its permission is out within seconds', async () => {
 
 test('a replica that cannot check permissions, as that of a gateway, serves no client', async () => {
   const time = new VirtualTime()
-  const host = new TalkHost(1 as ReplicaId, 1, time.platform(), null)
+  const host = new ChannelRelay(1 as ReplicaId, 1, time.platform(), null)
   const [here, there] = memoryLinkPair()
   const ended: string[] = []
   here.onclose = (reason) => ended.push(reason)

@@ -17,19 +17,19 @@ describe('pages with a direct link', () => {
     const sentAt = new Map<number, number>()
     there.onmessage = ({ data }) => took.push(world.time.now() - (sentAt.get(data) as number))
     let sent = 0
-    const talk = async (count: number): Promise<void> => {
+    const endpoint = async (count: number): Promise<void> => {
       for (let i = 0; i < count; i++) {
         sentAt.set(++sent, world.time.now())
         here.postMessage(sent)
         await world.time.advance(7)
       }
     }
-    await talk(10)
+    await endpoint(10)
     const cut = world.direct(a, b, () => 2)
-    await talk(150)
+    await endpoint(150)
     expect(took.slice(-50).every((ms) => ms < 5)).toBe(true)
     cut()
-    await talk(100)
+    await endpoint(100)
     await world.time.advance(1000)
     expect(took[0]).toBeGreaterThanOrEqual(40)
     expect(took.at(-1)).toBeGreaterThanOrEqual(40)
@@ -45,18 +45,18 @@ describe('pages with a direct link', () => {
     const [here, there] = [a.page.channel<number>(), b.page.channel<number>()]
     await world.time.advance(2000)
     let sent = 0
-    const talk = async (count: number): Promise<void> => {
+    const endpoint = async (count: number): Promise<void> => {
       for (let i = 0; i < count; i++) {
         here.postMessage(++sent)
         here.share(sent)
         await world.time.advance(5)
       }
     }
-    await talk(20)
+    await endpoint(20)
     const late = c.page.channel<number>()
-    await talk(200)
+    await endpoint(200)
     late.close()
-    await talk(200)
+    await endpoint(200)
     await world.time.advance(500)
     const all = Array.from({ length: sent }, (_, at) => at + 1)
     expect(messages(there.heard)).toEqual(all)

@@ -1,10 +1,10 @@
 import type { LinkId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
+import type { Endpoint } from '../../../src/channels/endpoint.ts'
 import type { StateChange } from '../../../src/client/api.ts'
 import { Channel } from '../../../src/keeper/channels/channel.ts'
+import { RelayConnection } from '../../../src/keeper/channels/relay-connection.ts'
 import { RemoteCalls } from '../../../src/keeper/channels/remote-calls.ts'
-import { Talker } from '../../../src/keeper/channels/talker.ts'
-import { TalkHost } from '../../../src/replica/channels/talk-host.ts'
-import type { Talk } from '../../../src/channels/talk.ts'
+import { ChannelRelay } from '../../../src/replica/channels/relay.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import type { IntroducingLink } from '../../../src/transport/peer-link.ts'
 import { memoryLinkPair } from '../../memory-link.ts'
@@ -19,12 +19,12 @@ export interface Heard {
 /** A member with its page. All members share a virtual time. */
 export class Tab {
   readonly id: ReplicaId
-  readonly host: TalkHost
+  readonly host: ChannelRelay
   readonly page: Page
   readonly links = new Map<Tab, { readonly ends: readonly ByteChannel[]; lost: boolean }>()
   constructor(world: World, id: number) {
     this.id = id as ReplicaId
-    this.host = new TalkHost(this.id, 1, world.time.platform(), {
+    this.host = new ChannelRelay(this.id, 1, world.time.platform(), {
       mayUse: (...asked) => world.mayUse(...asked),
     })
     this.page = new Page(world, this.host, BigInt(100 + id))
@@ -34,11 +34,11 @@ export class Tab {
 /** What a page with this session has: one connection to the host that serves it. */
 export class Page {
   readonly session: SessionId
-  readonly talker: Talker
+  readonly connection: RelayConnection
   readonly calls: () => RemoteCalls
   readonly deaf: unknown[] = []
   readonly refused: string[] = []
-  host: TalkHost
+  host: ChannelRelay
   /** This page's ends of links to others that are not in use yet. */
   readonly direct = new Map<ReplicaId, ByteChannel>()
   /** Tells whether the page is hidden. */
@@ -47,7 +47,7 @@ export class Page {
   #ticked: () => void = () => undefined
   #ticks: (() => void) | null = null
   #listener: (change: StateChange) => void = () => undefined
-  constructor(world: World, host: TalkHost, session: bigint, isLimited = false) {
+  constructor(world: World, host: ChannelRelay, session: bigint, isLimited = false) {
     this.session = session as SessionId
     this.host = host
     const sessions = {
@@ -57,7 +57,7 @@ export class Page {
         this.#listener = listener
       },
     }
-    this.talker = new Talker({
+    this.connection = new RelayConnection({
       sessions: sessions as never,
       clock: { now: () => world.time.now(), after: (ms, then) => world.time.after(ms + world.timersLate, then) },
       connect: async (_, ticked) => {
@@ -81,7 +81,7 @@ export class Page {
     })
     let calls: RemoteCalls | null = null
     this.calls = () => {
-      calls ??= new RemoteCalls(this.talker)
+      calls ??= new RemoteCalls(this.connection)
       return calls
     }
   }
@@ -92,8 +92,8 @@ export class Page {
   }
 
   /** Does something to what the page knows, as only a faulty page would. */
-  say(act: (talk: Talk) => void): void {
-    this.talker.turn(act)
+  say(act: (endpoint: Endpoint) => void): void {
+    this.connection.turn(act)
   }
 
   sessionEnds(): void {
@@ -101,7 +101,7 @@ export class Page {
   }
 
   channel<M = unknown, S = unknown>(name = 'room'): Channel<M, S> & { readonly heard: Heard[] } {
-    const channel = new Channel<M, S>(name, async (user) => this.talker.open(`/${name}`, user))
+    const channel = new Channel<M, S>(name, async (user) => this.connection.open(`/${name}`, user))
     const heard: Heard[] = []
     channel.addEventListener('message', ({ data, from }) => heard.push({ kind: 'message', page: from, data }))
     for (const kind of ['join', 'leave'] as const)
@@ -156,9 +156,9 @@ export class World {
     }
   }
 
-  #end(peer: Tab, talk: ByteChannel | null): IntroducingLink {
+  #end(peer: Tab, endpoint: ByteChannel | null): IntroducingLink {
     const id = ++this.#links as LinkId
-    const further = talk === null ? {} : { talk }
+    const further = endpoint === null ? {} : { endpoint }
     const about = { incarnation: 1, browser: '', format: 1 }
     return { id, peer: peer.id, about, further, sent: 0, received: 0, onclose: null } as never
   }

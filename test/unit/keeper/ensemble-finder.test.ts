@@ -4,11 +4,11 @@ import { KeeperError } from '../../../src/base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import type { KeeperEvents } from '../../../src/keeper/api.ts'
 import type { Start } from '../../../src/keeper/joining/ensemble-finder.ts'
-import { enter } from '../../../src/keeper/joining/enter.ts'
+import { joinEnsemble } from '../../../src/keeper/joining/join-ensemble.ts'
 import { checkOpenOptions } from '../../../src/keeper/options.ts'
 import type { WorkerHost } from '../../../src/keeper/tab/worker-host.ts'
 import type { SignalingSetup } from '../../../src/member/signaling-setup.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
 import { PlainSignaling } from '../../../src/signaling/plain-signaling.ts'
 import type { SecretKeys } from '../../../src/signaling/secret-keys.ts'
 import { SecretMismatchDetector } from '../../../src/signaling/secret-mismatch.ts'
@@ -116,7 +116,14 @@ function page(
   })
   const { fork } = more
   const given = fork === undefined ? options : { ...options, fork }
-  return { calls, notices, disk, own, line, enter: () => enter(setup, given, start, (notice) => notices.push(notice)) }
+  return {
+    calls,
+    notices,
+    disk,
+    own,
+    line,
+    joinEnsemble: () => joinEnsemble(setup, given, start, (notice) => notices.push(notice)),
+  }
 }
 
 /** A member that answers after `ms` milliseconds. */
@@ -137,7 +144,7 @@ const theirs = 'f'.repeat(32) as EnsembleId
 async function expectWaiting(by: SignalServer, more: { create?: 'never' }, why: string): Promise<void> {
   const giveUp = new AbortController()
   const one = page(by, { ...more, signal: giveUp.signal })
-  const entering = one.enter()
+  const entering = one.joinEnsemble()
   entering.catch(() => undefined)
   const told = { code: 'FounderNeeded', message: expect.stringContaining(why) }
   await expect.poll(() => one.notices, { timeout: 9000 }).toEqual([told])
@@ -150,14 +157,14 @@ describe('a page that knows nothing', () => {
     const by = await server()
     await member(by, theirs)
     const one = page(by)
-    expect((await one.enter())[1].ensemble).toBe(theirs)
+    expect((await one.joinEnsemble())[1].ensemble).toBe(theirs)
     expect([one.calls, by.health.granted]).toEqual([['never', 'join'], 0])
   })
 
   it('founds by a grant and confirms it, if no member answers', async () => {
     const by = await server()
     const one = page(by)
-    expect((await one.enter())[1].ensemble).toBe(one.own)
+    expect((await one.joinEnsemble())[1].ensemble).toBe(one.own)
     expect(one.calls).toEqual(['never', 'auto'])
     expect(await one.line.mayFound('t', '1'.repeat(32))).toMatchObject({ kind: 'denied', reason: 'founded' })
   })
@@ -166,7 +173,7 @@ describe('a page that knows nothing', () => {
     const by = await server()
     await member(by, theirs)
     const one = page(by, { create: 'always' })
-    expect((await one.enter())[1].ensemble).toBe(one.own)
+    expect((await one.joinEnsemble())[1].ensemble).toBe(one.own)
     expect([one.calls, by.health.granted]).toEqual([['always'], 0])
   })
 
@@ -181,7 +188,7 @@ describe('a page that knows nothing', () => {
         await expect.poll(() => back.mayFound('t', '1'.repeat(32))).toMatchObject({ reason: 'founded' })
       },
     })
-    expect((await one.enter())[1].ensemble).toBe(theirs)
+    expect((await one.joinEnsemble())[1].ensemble).toBe(theirs)
     expect([one.calls, by.health.granted]).toEqual([['never', 'auto', 'discard', 'terminate', 'join'], 1])
   })
 
@@ -191,7 +198,7 @@ describe('a page that knows nothing', () => {
 
   it('tells why a server refuses: it has just started, or another page founds', async () => {
     const young = page(await server(4500))
-    expect((await young.enter())[1].ensemble).toBe(young.own)
+    expect((await young.joinEnsemble())[1].ensemble).toBe(young.own)
     expect(young.notices).toEqual([{ code: 'FounderNeeded', message: expect.stringContaining('has just started') }])
     const by = await server()
     const other = servers(by)
@@ -218,14 +225,14 @@ describe('a page that knows nothing', () => {
       () => undefined,
     )
     await detector.enter()
-    await expect(page(by, { tag: '1'.repeat(32) }).enter()).rejects.toMatchObject({ code: 'WrongSecret' })
+    await expect(page(by, { tag: '1'.repeat(32) }).joinEnsemble()).rejects.toMatchObject({ code: 'WrongSecret' })
     expect(by.health.granted).toBe(0)
   })
 
   it('rejects if another page looks for members with another secret, and does not call that a member', async () => {
     const by = await server()
     const refused = { code: 'WrongSecret', message: expect.stringMatching(/^Others use the name "e" with another/) }
-    const both = ['1', '2'].map((digit) => page(by, { tag: digit.repeat(32) }).enter())
+    const both = ['1', '2'].map((digit) => page(by, { tag: digit.repeat(32) }).joinEnsemble())
     for (const entering of both) await expect(entering).rejects.toMatchObject(refused)
     expect(by.health.granted).toBe(0)
   })
@@ -237,7 +244,7 @@ describe('a page that has a replica', () => {
     await member(by, theirs)
     const one = page(by)
     one.disk.ensemble = one.own
-    expect((await one.enter())[1].ensemble).toBe(one.own)
+    expect((await one.joinEnsemble())[1].ensemble).toBe(one.own)
     expect(one.calls).toEqual(['never'])
   })
 
@@ -247,7 +254,7 @@ describe('a page that has a replica', () => {
     await expect.poll(() => others.confirm('another topic', null, theirs)).toEqual({ kind: 'confirmed' })
     const one = page(by)
     Object.assign(one.disk, { ensemble: one.own, unused: true })
-    expect((await one.enter())[1].ensemble).toBe(one.own)
+    expect((await one.joinEnsemble())[1].ensemble).toBe(one.own)
     expect(one.calls).toEqual(['never'])
   })
 
@@ -255,7 +262,7 @@ describe('a page that has a replica', () => {
     const giveUp = new AbortController()
     const one = page(await server(), { signal: giveUp.signal })
     Object.assign(one.disk, { ensemble: one.own, unused: true })
-    const entering = one.enter()
+    const entering = one.joinEnsemble()
     entering.catch(() => undefined)
     await expect.poll(() => one.calls).toEqual(['never'])
     giveUp.abort()
@@ -268,7 +275,7 @@ describe('a page that has a replica', () => {
     await member(by, theirs)
     const one = page(by)
     Object.assign(one.disk, { ensemble: one.own, empty: true })
-    expect((await one.enter())[1].ensemble).toBe(one.own)
+    expect((await one.joinEnsemble())[1].ensemble).toBe(one.own)
     expect(one.calls).toEqual(['never'])
   })
 
@@ -277,12 +284,12 @@ describe('a page that has a replica', () => {
     await member(by, theirs)
     const one = page(by)
     Object.assign(one.disk, { ensemble: one.own, unused: true })
-    expect((await one.enter())[1].ensemble).toBe(theirs)
+    expect((await one.joinEnsemble())[1].ensemble).toBe(theirs)
     expect(one.calls).toEqual(['never', 'discard', 'terminate', 'join'])
     const two = page(by)
     Object.assign(two.disk, { ensemble: two.own, unused: true })
     await member(by, two.own, 300)
-    expect((await two.enter())[1].ensemble).toBe(two.own)
+    expect((await two.joinEnsemble())[1].ensemble).toBe(two.own)
     expect(two.calls).toEqual(['never'])
   })
 
@@ -290,10 +297,10 @@ describe('a page that has a replica', () => {
     const by = await server()
     const one = page(by)
     one.disk.barred = true
-    await expect(one.enter()).rejects.toMatchObject({ code: 'WrongSecret', message: 'held under another one' })
+    await expect(one.joinEnsemble()).rejects.toMatchObject({ code: 'WrongSecret', message: 'held under another one' })
     expect([one.calls, by.health.granted]).toEqual([['never'], 0])
     await member(by, theirs)
-    expect((await one.enter())[1].ensemble).toBe(theirs)
+    expect((await one.joinEnsemble())[1].ensemble).toBe(theirs)
     expect(one.calls).toEqual(['never', 'never', 'join'])
   })
 
@@ -301,9 +308,9 @@ describe('a page that has a replica', () => {
     const by = await server()
     const one = page(by)
     Object.assign(one.disk, { ensemble: one.own, unused: true })
-    expect((await one.enter())[1].ensemble).toBe(one.own)
+    expect((await one.joinEnsemble())[1].ensemble).toBe(one.own)
     await member(by, theirs)
-    expect((await one.enter())[1].ensemble).toBe(theirs)
+    expect((await one.joinEnsemble())[1].ensemble).toBe(theirs)
     expect(one.calls).toEqual(['never', 'never', 'discard', 'terminate', 'join'])
   })
 })
@@ -316,7 +323,7 @@ describe('a page that ended while it founded, before its grant was final', () =>
     expect(await founder.confirm('t', '2'.repeat(32), theirs)).toEqual({ kind: 'confirmed' })
     const one = page(by)
     Object.assign(one.disk, { ensemble: one.own, unused: true })
-    const entering = one.enter()
+    const entering = one.joinEnsemble()
     await expect.poll(() => one.notices, { timeout: 9000 }).toMatchObject([{ code: 'FounderNeeded' }])
     await member(by, theirs)
     expect((await entering)[1].ensemble).toBe(theirs)
@@ -328,13 +335,13 @@ describe('a page that makes a fork', () => {
   it('waits until its last worker has released the parent', async () => {
     const one = page(await server(), { fork: theirs })
     one.disk.held = 2
-    await one.enter()
+    await one.joinEnsemble()
     expect(one.calls).toEqual(['fork', 'fork', 'fork'])
   })
 
   it('does not wait for ever', async () => {
     const one = page(await server(), { fork: theirs })
     one.disk.held = Number.POSITIVE_INFINITY
-    await expect(one.enter()).rejects.toMatchObject({ code: 'StillRunning' })
+    await expect(one.joinEnsemble()).rejects.toMatchObject({ code: 'StillRunning' })
   })
 })

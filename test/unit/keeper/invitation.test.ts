@@ -1,7 +1,13 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { EnsembleId } from '../../../src/base/ids.ts'
-import { invitationLink, invite, joining, readInvitation, writeInvitation } from '../../../src/keeper/joining/invitation.ts'
+import {
+  invitationLink,
+  invite,
+  joining,
+  readInvitation,
+  writeInvitation,
+} from '../../../src/keeper/joining/invitation.ts'
 
 const id = '0123456789abcdef'.repeat(2) as EnsembleId
 const invitation = {

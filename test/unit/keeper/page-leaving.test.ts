@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { whileShown } from '../../../src/keeper/page/page-leaving.ts'
+import { whileShown } from '../../../src/keeper/page/leaving.ts'
 
 afterEach(() => vi.unstubAllGlobals())
 

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { utf8 } from '../../../src/base/bytes.ts'
-import type { OwnCopy } from '../../../src/keeper/api.ts'
 import { offerCopies, type SetAsideCopies } from '../../../src/keeper/admin/set-aside.ts'
-import { KeptCopies } from '../../../src/replica/service/kept-copies.ts'
+import type { OwnCopy } from '../../../src/keeper/api.ts'
+import { SetAsideStore } from '../../../src/replica/service/set-aside-copies.ts'
 import { OPEN_ACL } from '../../../src/tree/acl.ts'
 import { browser } from '../storage/browser.ts'
 import { A, create, Machine } from '../tree/ensemble.ts'
@@ -11,7 +11,7 @@ import { A, create, Machine } from '../tree/ensemble.ts'
 async function pageWithCopies() {
   const { claim, databases } = browser()
   const { log, recovered, release } = await claim()
-  const copies = new KeptCopies(databases, 'shop', recovered.ensemble)
+  const copies = new SetAsideStore(databases, 'shop', recovered.ensemble)
   const held: SetAsideCopies = {
     copies: () => copies.list(),
     answerFromCopy: (id, packets) => copies.answer(id, packets),

@@ -1,8 +1,8 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
-import { checkOpenOptions } from '../../../src/keeper/options.ts'
 import type { PageSignaling } from '../../../src/keeper/joining/page-signaling.ts'
+import { checkOpenOptions } from '../../../src/keeper/options.ts'
 import { Tab } from '../../../src/keeper/tab/tab.ts'
 import type { WorkerHost } from '../../../src/keeper/tab/worker-host.ts'
 import type { WorkerEvent } from '../../../src/replica/service/service-api.ts'
@@ -89,7 +89,7 @@ test('a page is there for thin clients from when its replica serves, and no more
   const late = pageOf(async () => [])
   late.host.onevent(serving)
   late.leave(true)
-  await import('../../../src/keeper/later-code.ts')
+  await import('../../../src/keeper/background-chunk.ts')
   await new Promise((resolve) => setTimeout(resolve))
   expect(late.joined).toEqual([])
 })

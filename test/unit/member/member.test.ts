@@ -3,10 +3,10 @@ import * as polyfill from 'node-datachannel/polyfill'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { WebSocket } from 'ws'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
+import { InProcessMember } from '../../../src/member/in-process-member.ts'
 import { type NativeWebRtc, nativeConnectionsBy } from '../../../src/member/links/native-connection.ts'
 import { setUpNetworkSignaling } from '../../../src/member/network-signaling.ts'
-import { ServerMember } from '../../../src/member/server-member.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
 import type { RunningReplica } from '../../../src/replica/api.ts'
 import { Introducer } from '../../../src/replica/links/introducer.ts'
 import type { Introductions } from '../../../src/signaling/introductions.ts'
@@ -14,7 +14,7 @@ import type { Introductions } from '../../../src/signaling/introductions.ts'
 const OURS = 'a'.repeat(32) as EnsembleId
 const openConnection = nativeConnectionsBy({ ...library, ...polyfill } as NativeWebRtc)
 let signal: SignalServer
-const members: ServerMember[] = []
+const members: InProcessMember[] = []
 
 beforeEach(async () => {
   signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 } })
@@ -39,9 +39,9 @@ async function join(id: number, ensemble = OURS, connect = openConnection) {
   const reached = vi.spyOn(setup.introductions as Introductions, 'reached')
   const replica = { linkOpened: () => undefined, peerGone: vi.fn() } as unknown as RunningReplica
   const recovered = { ensemble, replica: id as ReplicaId, incarnation: 1 }
-  const keptLog = { next: async () => null, setAside: async () => undefined }
-  const about = { recovered, browser: `node-${id}`, files: null, saidGoodbye: () => undefined, keptLog }
-  const member = new ServerMember({ setup, ...about, openConnection: connect, iceServers: [], notice }, replica)
+  const serverLog = { next: async () => null, setAside: async () => undefined }
+  const about = { recovered, browser: `node-${id}`, files: null, saidGoodbye: () => undefined, serverLog }
+  const member = new InProcessMember({ setup, ...about, openConnection: connect, iceServers: [], notice }, replica)
   members.push(member)
   await member.join()
   return { member, notices, setup, reached, replica }

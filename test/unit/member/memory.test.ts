@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { EnsembleId } from '../../../src/base/ids.ts'
-import { openLog, type ServerLog, writeLog } from '../../../src/member/server-log/kept-log.ts'
-import type { RecordedReplica } from '../../../src/member/server-log/log-keeping.ts'
+import type { RecordedReplica } from '../../../src/member/server-log/replicator.ts'
+import { openLog, type ServerLog, writeLog } from '../../../src/member/server-log/server-log-chunk.ts'
 import { type VotingReplica, voteWith } from '../../../src/member/server-log/server-vote.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
-import type { KeptRecord } from '../../../src/replica/server-log/kept-records.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
+import type { ServerLogRecord } from '../../../src/replica/server-log/records.ts'
 import { deriveSecretKeys } from '../../../src/signaling/secret-keys.ts'
 import { stillHeld } from '../replica/garbage.ts'
 
@@ -47,10 +47,10 @@ async function openAtServer(): Promise<ServerLog> {
 
 /** Gives RECORDS records. When it is asked for one more, it counts those that are still held. */
 class Records {
-  readonly given: WeakRef<KeptRecord>[] = []
+  readonly given: WeakRef<ServerLogRecord>[] = []
   held = Number.NaN
 
-  async next(snapshot = this.given.length === 0): Promise<KeptRecord | null> {
+  async next(snapshot = this.given.length === 0): Promise<ServerLogRecord | null> {
     if (this.given.length === RECORDS) {
       this.held = await stillHeld(this.given)
       return null
@@ -64,7 +64,7 @@ class Records {
 test('a leader keeps no records that a server has stored', async () => {
   const records = new Records()
   const replica = { ...REPLICA, nextRecord: () => records.next() }
-  await writeLog(await openAtServer(), replica, { anew: false, offersVote: false })
+  await writeLog(await openAtServer(), replica, { fromSnapshot: false, offersVote: false })
   expect(records.held).toBeLessThan(3)
 })
 

@@ -5,8 +5,8 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { concat, utf8 } from '../../../src/base/bytes.ts'
 import { SealedLog } from '../../../src/member/server-log/sealed-log.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
-import type { KeptRecord } from '../../../src/replica/server-log/kept-records.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
+import type { ServerLogRecord } from '../../../src/replica/server-log/records.ts'
 import { deriveSecretKeys, type SecretKeys } from '../../../src/signaling/secret-keys.ts'
 
 const ensemble = 'e'.repeat(32)
@@ -36,7 +36,7 @@ async function open(of: string | null = ensemble, key = keys.log, browser?: Uint
   return log
 }
 
-const record = (text: string, snapshot = false): KeptRecord => ({
+const record = (text: string, snapshot = false): ServerLogRecord => ({
   snapshot,
   end: `end of ${text.slice(0, 10)}`,
   content: [utf8(text)],

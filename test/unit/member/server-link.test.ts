@@ -2,11 +2,11 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { utf8 } from '../../../src/base/bytes.ts'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
-import { setUpNetworkSignaling } from '../../../src/member/network-signaling.ts'
+import { InProcessMember } from '../../../src/member/in-process-member.ts'
 import { ServerLink } from '../../../src/member/links/server-link.ts'
-import { ServerMember } from '../../../src/member/server-member.ts'
+import { setUpNetworkSignaling } from '../../../src/member/network-signaling.ts'
 import type { OpenConnection } from '../../../src/mesh/connection.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
 import type { RunningReplica } from '../../../src/replica/api.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import type { IntroducingLink } from '../../../src/transport/peer-link.ts'
@@ -14,7 +14,7 @@ import { type Port, portByteChannel } from '../../../src/transport/port-byte-cha
 
 const OURS = 'a'.repeat(32) as EnsembleId
 let signal: SignalServer
-const members: ServerMember[] = []
+const members: InProcessMember[] = []
 const ended: (() => void)[] = []
 
 beforeEach(async () => {
@@ -42,10 +42,10 @@ async function join(id: number, openConnection: OpenConnection | null = null) {
     peerGone: () => undefined,
   } as unknown as RunningReplica
   const recovered = { ensemble: OURS, replica: id as ReplicaId, incarnation: 1 }
-  const keptLog = { next: async () => null, setAside: async () => undefined }
-  const about = { recovered, browser: `node-${id}`, files: null, saidGoodbye: () => undefined, keptLog }
+  const serverLog = { next: async () => null, setAside: async () => undefined }
+  const about = { recovered, browser: `node-${id}`, files: null, saidGoodbye: () => undefined, serverLog }
   const notice = (message: string): void => void notices.push(message)
-  const member = new ServerMember({ setup, ...about, openConnection, iceServers: [], notice }, replica)
+  const member = new InProcessMember({ setup, ...about, openConnection, iceServers: [], notice }, replica)
   members.push(member)
   await member.join()
   return { member, notices, links }

@@ -5,15 +5,15 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { witnessId } from '../../../src/base/witness-id.ts'
-import { LogKeeping, type RecordedReplica } from '../../../src/member/server-log/log-keeping.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
-import type { KeptRecord } from '../../../src/replica/server-log/kept-records.ts'
+import { LogReplicator, type RecordedReplica } from '../../../src/member/server-log/replicator.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
+import type { ServerLogRecord } from '../../../src/replica/server-log/records.ts'
 import type { WitnessWrite } from '../../../src/replica/service/service-api.ts'
 import { deriveSecretKeys, type SecretKeys } from '../../../src/signaling/secret-keys.ts'
 
 /*
  * When a page uses the vote at a signaling server. The replica is a list of texts here; the real
- * one is in test/unit/replica and test/browser/keeping.spec.ts.
+ * one is in test/unit/replica and test/browser/server-log.spec.ts.
  */
 
 const ensemble = 'e'.repeat(32) as EnsembleId
@@ -33,7 +33,7 @@ afterEach(async () => {
   await rm(folder, { recursive: true, force: true })
 })
 
-const record = (n: number, voted: boolean): KeptRecord => ({
+const record = (n: number, voted: boolean): ServerLogRecord => ({
   snapshot: n === 1,
   end: JSON.stringify(voted ? { last: n, witness: { replica: witness } } : { last: n }),
   content: [new Uint8Array(100)],
@@ -54,7 +54,7 @@ class Page implements RecordedReplica {
   #writes = 0
   /** The record of each write that has one. */
   readonly #records = new Map<number, number>()
-  readonly keeping: LogKeeping
+  readonly keeping: LogReplicator
   readonly timer: NodeJS.Timeout
   hurry = false
   silent = false
@@ -74,7 +74,7 @@ class Page implements RecordedReplica {
         page.hurry = hurry
       },
     }
-    this.keeping = new LogKeeping({ servers, key, ensemble, replica: this, now: () => performance.now() })
+    this.keeping = new LogReplicator({ servers, key, ensemble, replica: this, now: () => performance.now() })
     this.timer = setInterval(() => this.keeping.ticked(() => this.alone), 50)
     pages.push(this)
   }
@@ -85,7 +85,7 @@ class Page implements RecordedReplica {
     clearInterval(this.timer)
     this.keeping.close()
   }
-  async nextRecord(end: string | null): Promise<KeptRecord | null> {
+  async nextRecord(end: string | null): Promise<ServerLogRecord | null> {
     const at = end === null ? 0 : JSON.parse(end).last
     while (at >= this.last) await new Promise((resolve) => setTimeout(resolve, 5))
     return record(at + 1, false)
@@ -94,8 +94,8 @@ class Page implements RecordedReplica {
   async lacksRecords(end: string): Promise<boolean> {
     return JSON.parse(end).last > this.last
   }
-  async takeRecords(records: readonly KeptRecord[]): Promise<boolean> {
-    this.last = JSON.parse((records.at(-1) as KeptRecord).end).last
+  async takeRecords(records: readonly ServerLogRecord[]): Promise<boolean> {
+    this.last = JSON.parse((records.at(-1) as ServerLogRecord).end).last
     this.did.push(`took ${this.last}`)
     return true
   }

@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { isWitness } from '../../../src/base/witness-id.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
 import { deriveSecretKeys } from '../../../src/signaling/secret-keys.ts'
 import { ENSEMBLE, link } from '../replica/tabs.ts'
-import { KeptDevice, RealTime } from './kept-devices.ts'
+import { KeptDevice, RealTime } from './server-log-devices.ts'
 
 /* The product's replicas, and a signaling server that keeps their log and has the vote. */
 

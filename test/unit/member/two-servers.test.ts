@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { EnsembleId } from '../../../src/base/ids.ts'
-import { LogKeeping, type LogKeepingParts, type PageVoter } from '../../../src/member/server-log/log-keeping.ts'
+import { LogReplicator, type LogReplicatorParts, type PageVoter } from '../../../src/member/server-log/replicator.ts'
 
 test('a page votes at a second server only when it has ended its vote at the first one', async () => {
   // The worker's witness may have ended by itself, and then it would begin another one.
@@ -16,7 +16,7 @@ test('a page votes at a second server only when it has ended its vote at the fir
       writeLog: (_: null, replica: { readonly vote: PageVoter }) => new Promise(() => voters.push(replica.vote)),
     }),
   }
-  const keeping = new LogKeeping(parts as unknown as LogKeepingParts)
+  const keeping = new LogReplicator(parts as unknown as LogReplicatorParts)
   keeping.changed({ role: 'leading', serving: true, electorate: [] })
   keeping.ticked(() => true)
   await expect.poll(() => voters.length).toBe(2)

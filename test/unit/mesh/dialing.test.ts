@@ -6,7 +6,7 @@ import { DIALING } from '../../../src/mesh/dialing-limits.ts'
 
 const LOW = 10 as ReplicaId
 const HIGH = 20 as ReplicaId
-const chance = () => 0.5
+const random = () => 0.5
 const dialled = (orders: readonly MeshOrder[]) => orders.filter((order) => order.kind === 'dial')
 const attemptOf = (orders: readonly MeshOrder[]): number => {
   const order = orders.find(({ kind }) => kind === 'dial' || kind === 'accept')
@@ -16,21 +16,21 @@ const attemptOf = (orders: readonly MeshOrder[]): number => {
 
 describe('dialling', () => {
   it('is done by the member with the larger id, as soon as the other one announces itself', () => {
-    expect(new Dialing(HIGH, chance).announced(LOW, 1, true, 0).map(({ kind }) => kind)).toEqual(['answer', 'dial'])
-    expect(new Dialing(LOW, chance).announced(HIGH, 1, true, 0).map(({ kind }) => kind)).toEqual(['answer'])
-    expect(new Dialing(HIGH, chance).announced(LOW, 1, false, 0).map(({ kind }) => kind)).toEqual(['dial'])
+    expect(new Dialing(HIGH, random).announced(LOW, 1, true, 0).map(({ kind }) => kind)).toEqual(['answer', 'dial'])
+    expect(new Dialing(LOW, random).announced(HIGH, 1, true, 0).map(({ kind }) => kind)).toEqual(['answer'])
+    expect(new Dialing(HIGH, random).announced(LOW, 1, false, 0).map(({ kind }) => kind)).toEqual(['dial'])
   })
 
   it('does not answer its own announcement', () => {
-    expect(new Dialing(HIGH, chance).announced(HIGH, 1, true, 0)).toEqual([])
+    expect(new Dialing(HIGH, random).announced(HIGH, 1, true, 0)).toEqual([])
   })
 
   it('ignores signals of an earlier incarnation', () => {
-    const mesh = new Dialing(HIGH, chance)
+    const mesh = new Dialing(HIGH, random)
     const attempt = attemptOf(mesh.announced(LOW, 7, false, 0))
     expect(mesh.announced(LOW, 6, true, 1)).toEqual([])
     expect(mesh.current(LOW, attempt)).toBe(true)
-    const low = new Dialing(LOW, chance)
+    const low = new Dialing(LOW, random)
     const taken = attemptOf(low.stepArrived(HIGH, 7, 3, 0))
     expect(low.stepArrived(HIGH, 6, 4, 1)).toEqual([])
     expect(low.current(HIGH, taken)).toBe(true)
@@ -38,7 +38,7 @@ describe('dialling', () => {
   })
 
   it('dials once, however often the other one announces itself', () => {
-    const mesh = new Dialing(HIGH, chance)
+    const mesh = new Dialing(HIGH, random)
     const attempt = attemptOf(mesh.announced(LOW, 1, false, 0))
     expect(dialled([...mesh.announced(LOW, 1, false, 1), ...mesh.ticked(2)])).toEqual([])
     mesh.opened(LOW, attempt, 3)
@@ -47,7 +47,7 @@ describe('dialling', () => {
   })
 
   it('ignores new members beyond the limit', () => {
-    const mesh = new Dialing(HIGH, chance)
+    const mesh = new Dialing(HIGH, random)
     for (let id = 100; id < 100 + DIALING.peersMax; id++) mesh.announced(id as ReplicaId, 1, false, 0)
     expect(mesh.announced(LOW, 1, true, 0)).toEqual([])
   })
@@ -55,7 +55,7 @@ describe('dialling', () => {
 
 describe('attempts', () => {
   it('are accepted by the member with the smaller id, if they are newer', () => {
-    const mesh = new Dialing(LOW, chance)
+    const mesh = new Dialing(LOW, random)
     expect(mesh.stepArrived(HIGH, 1, 7, 0)).toEqual([{ kind: 'accept', peer: HIGH, attempt: 7 }])
     expect(mesh.stepArrived(HIGH, 1, 7, 0)).toEqual([])
     expect(mesh.stepArrived(HIGH, 1, 6, 0)).toEqual([])
@@ -64,7 +64,7 @@ describe('attempts', () => {
   })
 
   it('are not accepted again after they have closed', () => {
-    const mesh = new Dialing(LOW, chance)
+    const mesh = new Dialing(LOW, random)
     mesh.stepArrived(HIGH, 1, 7, 0)
     mesh.closed(HIGH, 7, false, 1)
     expect(mesh.stepArrived(HIGH, 1, 7, 2)).toEqual([])
@@ -72,14 +72,14 @@ describe('attempts', () => {
   })
 
   it('of the member with the smaller id are never accepted', () => {
-    const mesh = new Dialing(HIGH, chance)
+    const mesh = new Dialing(HIGH, random)
     const mine = attemptOf(mesh.announced(LOW, 1, false, 0))
     expect(mesh.stepArrived(LOW, 1, mine + 1, 0)).toEqual([])
     expect(mesh.current(LOW, mine)).toBe(true)
   })
 
   it('that do not connect in time are closed, and tried again after a pause', () => {
-    const mesh = new Dialing(HIGH, chance)
+    const mesh = new Dialing(HIGH, random)
     const first = attemptOf(mesh.announced(LOW, 1, false, 0))
     const late = mesh.ticked(DIALING.connectWithin)
     expect(late).toContainEqual({ kind: 'close', peer: LOW, attempt: first, reason: 'not connected in time' })
@@ -91,7 +91,7 @@ describe('attempts', () => {
 
 describe('after a failure', () => {
   it('waits longer each time, up to a limit', () => {
-    const mesh = new Dialing(HIGH, chance)
+    const mesh = new Dialing(HIGH, random)
     let now = 0
     let attempt = attemptOf(mesh.announced(LOW, 1, false, now))
     const pauses: number[] = []
@@ -129,7 +129,7 @@ describe('after a failure', () => {
   })
 
   it('begins with short pauses again after a link that stayed open', () => {
-    const mesh = new Dialing(HIGH, chance)
+    const mesh = new Dialing(HIGH, random)
     let attempt = attemptOf(mesh.announced(LOW, 1, false, 0))
     for (let i = 0; i < 5; i++) {
       mesh.closed(LOW, attempt, false, i * 5000)
@@ -141,7 +141,7 @@ describe('after a failure', () => {
   })
 
   it('waits for the longest pause after a refusal', () => {
-    const mesh = new Dialing(HIGH, chance)
+    const mesh = new Dialing(HIGH, random)
     mesh.closed(LOW, attemptOf(mesh.announced(LOW, 1, false, 0)), true, 0)
     expect(dialled(mesh.ticked(DIALING.backoffMax / 2 - 1))).toEqual([])
     expect(dialled(mesh.ticked(DIALING.backoffMax))).toHaveLength(1)
@@ -150,14 +150,14 @@ describe('after a failure', () => {
 
 describe('a member that is gone', () => {
   it('stays gone when a goodbye of an earlier incarnation comes later', () => {
-    const mesh = new Dialing(HIGH, chance)
+    const mesh = new Dialing(HIGH, random)
     mesh.gone(LOW, 3, 'bye')
     mesh.gone(LOW, 1, 'its worker is gone')
     expect(mesh.announced(LOW, 3, false, 1)).toEqual([])
   })
 
   it('is disconnected, and ignored in that incarnation', () => {
-    const mesh = new Dialing(HIGH, chance)
+    const mesh = new Dialing(HIGH, random)
     const attempt = attemptOf(mesh.announced(LOW, 3, false, 0))
     expect(mesh.gone(LOW, 3, 'bye')).toEqual([{ kind: 'close', peer: LOW, attempt, reason: 'bye' }])
     expect(
@@ -167,7 +167,7 @@ describe('a member that is gone', () => {
   })
 
   it('does not end its next incarnation', () => {
-    const mesh = new Dialing(HIGH, chance)
+    const mesh = new Dialing(HIGH, random)
     mesh.announced(LOW, 3, false, 0)
     const orders = mesh.announced(LOW, 4, false, 1)
     expect(orders.map(({ kind }) => kind)).toEqual(['close', 'dial'])
@@ -176,7 +176,7 @@ describe('a member that is gone', () => {
   })
 
   it('is forgotten when it was silent for long', () => {
-    const mesh = new Dialing(HIGH, chance)
+    const mesh = new Dialing(HIGH, random)
     const attempt = attemptOf(mesh.announced(LOW, 1, false, 0))
     mesh.closed(LOW, attempt, false, 1)
     expect(dialled(mesh.ticked(DIALING.forgetAfter))).toEqual([])
@@ -185,7 +185,7 @@ describe('a member that is gone', () => {
 })
 
 it('announces itself from time to time', () => {
-  const mesh = new Dialing(HIGH, chance)
+  const mesh = new Dialing(HIGH, random)
   const told = (now: number) => mesh.ticked(now).some(({ kind }) => kind === 'announce')
   expect(told(0)).toBe(true)
   expect(told(250)).toBe(false)
@@ -193,7 +193,7 @@ it('announces itself from time to time', () => {
 })
 
 it('announces itself rarely as an observer that is served, if many members are known', () => {
-  const mesh = new Dialing(HIGH, chance)
+  const mesh = new Dialing(HIGH, random)
   const status = { stands: 'observes', voters: [LOW], leader: LOW, parent: 99 as ReplicaId, wantedBy: null } as const
   let now = 0
   const meet = (count: number): void => {
@@ -216,11 +216,11 @@ it('announces itself rarely as an observer that is served, if many members are k
 })
 
 it('dials at once when signals reach others again', () => {
-  const mesh = new Dialing(HIGH, chance)
+  const mesh = new Dialing(HIGH, random)
   mesh.closed(LOW, attemptOf(mesh.announced(LOW, 1, false, 0)), true, 0)
   expect(dialled(mesh.ticked(1000))).toEqual([])
   expect(mesh.reached(2000).map(({ kind }) => kind)).toEqual(['announce', 'dial'])
-  const low = new Dialing(LOW, chance)
+  const low = new Dialing(LOW, random)
   low.statusChanged({ stands: 'observes', voters: [], leader: null, parent: null, wantedBy: null, serving: false }, 0)
   const asks = (orders: readonly MeshOrder[]) => orders.some(({ kind }) => kind === 'askToDial')
   expect(asks(low.announced(HIGH, 1, false, 0, 'votes'))).toBe(true)
@@ -279,7 +279,7 @@ it('connects every two members by one attempt, whatever signals are lost, late o
 })
 
 it('an announcement is routine only if it is a repeated one of a member that is served and lacks no link', () => {
-  const mesh = new Dialing(HIGH, chance)
+  const mesh = new Dialing(HIGH, random)
   const status = { stands: 'leads', voters: [HIGH], leader: HIGH, parent: null, wantedBy: null, serving: true } as const
   const announced = (round: number) => mesh.ticked(round * 13_000).filter(({ kind }) => kind === 'announce')
   mesh.statusChanged(status, 0)

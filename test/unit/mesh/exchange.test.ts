@@ -44,7 +44,7 @@ async function page(answer: Taken = 'unknown', { webRtc = true } = {}) {
           }
         : null,
       now: () => clock.now,
-      chance: () => 0.5,
+      random: () => 0.5,
     },
     {
       addLink: async (peer) => void done.push(`link to ${peer}`),

@@ -43,7 +43,7 @@ async function page(beforeJoin: (mesh: Mesh) => void = () => undefined) {
         return { signal: () => undefined, close: () => void done.push('closed') }
       },
       now: () => clock.now,
-      chance: () => 0.5,
+      random: () => 0.5,
     },
     {
       addLink: async () => undefined,

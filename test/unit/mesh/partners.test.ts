@@ -3,10 +3,10 @@ import type { ReplicaId } from '../../../src/base/ids.ts'
 import { LIMITS } from '../../../src/base/limits.ts'
 import { Dialing, type MeshOrder } from '../../../src/mesh/dialing.ts'
 import { DIALING } from '../../../src/mesh/dialing-limits.ts'
-import { type Candidate, type MemberStatus, partnersOf, type Standing } from '../../../src/mesh/partners.ts'
+import { type MemberStatus, type PartnerCandidate, partnersOf, type Standing } from '../../../src/mesh/partners.ts'
 
 const id = (n: number) => n as ReplicaId
-const other = (n: number, stands: Standing | null, more: Partial<Candidate> = {}): Candidate => ({
+const other = (n: number, stands: Standing | null, more: Partial<PartnerCandidate> = {}): PartnerCandidate => ({
   id: id(n),
   stands,
   open: false,
@@ -25,7 +25,7 @@ const me = (more: Partial<MemberStatus> = {}): MemberStatus => ({
 })
 const VOTERS = [other(1, 'votes'), other(2, 'votes'), other(3, 'leads')]
 const many = Array.from({ length: LIMITS.observersMax }, (_, i) => other(10 + i, 'observes'))
-const chosen = (status: MemberStatus, others: readonly Candidate[], searched = 0) =>
+const chosen = (status: MemberStatus, others: readonly PartnerCandidate[], searched = 0) =>
   [...partnersOf(status, others, searched)].sort((a, b) => a - b)
 
 describe('a voter needs links', () => {

@@ -46,7 +46,7 @@ async function dialer(iceServers: MeshOptions['iceServers'] = () => []) {
         return { signal: (step) => void steps.push(step), close: () => undefined }
       },
       now: () => now,
-      chance: () => 0.5,
+      random: () => 0.5,
     },
     {
       addLink: async () => undefined,

@@ -27,7 +27,7 @@ async function connector() {
     iceServers: () => [],
     openConnection: () => ({ signal: () => undefined, close: () => void closed++ }),
     after: (ms, then) => clock.after(ms, then),
-    chance: () => 0,
+    random: () => 0,
   })
   await made.join()
   const answer = (kind: 'here' | 'full', from: number): void =>

@@ -3,10 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { isWitness } from '../../../src/base/witness-id.ts'
-import { LevelStore } from '../../../src/node/leveldb/level-store.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
+import { LevelStore } from '../../../src/node/leveldb/store.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
 import { deriveSecretKeys } from '../../../src/signaling/secret-keys.ts'
-import { KeptDevice, RealTime } from '../member/kept-devices.ts'
+import { KeptDevice, RealTime } from '../member/server-log-devices.ts'
 import { ENSEMBLE } from '../replica/tabs.ts'
 
 afterEach(() => vi.restoreAllMocks())
@@ -36,7 +36,7 @@ test('the disk of a server that has the vote is full: the page is told so, and i
       () => false,
     )
     await expect.poll(() => ann.tab.notices, { timeout: 10_000 }).toContain('refused: failed')
-    // The server has opened its folder again by then: see KeptFolder.
+    // The server has opened its folder again by then: see LogFolder.
     await expect.poll(() => ann.tab.notices, { timeout: 20_000 }).toContain('refused: null')
     await written
     const client = ann.tab.client()

@@ -5,11 +5,11 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { Client } from '../../../src/client/client.ts'
 import { Gateway, type GatewayOptions } from '../../../src/node/gateway/gateway.ts'
-import { openLevelLog } from '../../../src/node/leveldb/level-txn-log.ts'
 import { nodeClock } from '../../../src/node/gateway/node-platform.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
+import { openLevelLog } from '../../../src/node/leveldb/txn-log.ts'
 import { connectTcp } from '../../../src/node/net/tcp-pipe.ts'
-import { founding } from '../../../src/replica/founding.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
+import { bootstrapLog } from '../../../src/replica/bootstrap.ts'
 import { encodeConfig } from '../../../src/zab/membership.ts'
 
 const HERE = { host: '127.0.0.1', port: 0 }
@@ -31,7 +31,7 @@ afterEach(async () => {
 async function leaveMembersLog(): Promise<void> {
   const voters = [SELF, 2 as ReplicaId, 3 as ReplicaId]
   const config = encodeConfig({ ensemble: ENSEMBLE, voters, oldVoters: null })
-  const entries = founding(ENSEMBLE, SELF).map((entry) =>
+  const entries = bootstrapLog(ENSEMBLE, SELF).map((entry) =>
     entry.kind === 'config' ? { ...entry, bytes: config } : entry,
   )
   const { log } = await openLevelLog(data, { newIdentity: () => ({ ensemble: ENSEMBLE, replica: SELF, entries }) })

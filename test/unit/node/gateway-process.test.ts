@@ -6,8 +6,8 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import { Client } from '../../../src/client/client.ts'
 import { Gateway } from '../../../src/node/gateway/gateway.ts'
 import { nodeClock } from '../../../src/node/gateway/node-platform.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
 import { connectTcp } from '../../../src/node/net/tcp-pipe.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
 import { GatewayProcess, WITHOUT_WEBRTC } from './gateway-process.ts'
 
 const HERE = { host: '127.0.0.1', port: 0 }

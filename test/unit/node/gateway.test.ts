@@ -7,9 +7,9 @@ import { Client } from '../../../src/client/client.ts'
 import { answerWord } from '../../../src/node/gateway/four-letter-words.ts'
 import { Gateway } from '../../../src/node/gateway/gateway.ts'
 import { nodeClock } from '../../../src/node/gateway/node-platform.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
-import { connectTcp } from '../../../src/node/net/tcp-pipe.ts'
 import { Traffic } from '../../../src/node/gateway/traffic.ts'
+import { connectTcp } from '../../../src/node/net/tcp-pipe.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
 
 const HOST = '127.0.0.1'
 const data = mkdtempSync(join(tmpdir(), 'tabkeeper-gateway-'))

@@ -5,10 +5,10 @@ import { join } from 'node:path'
 import { afterAll, expect, it } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { makeZxid, type Zxid } from '../../../src/base/zxid.ts'
-import { createLog } from '../../../src/node/leveldb/level-recover.ts'
-import { LevelStore, logKey } from '../../../src/node/leveldb/level-store.ts'
-import { claimLevelLog, openLevelLog } from '../../../src/node/leveldb/level-txn-log.ts'
-import { SignalMemory } from '../../../src/node/signal/signal-memory.ts'
+import { createLog } from '../../../src/node/leveldb/recover.ts'
+import { LevelStore, logKey } from '../../../src/node/leveldb/store.ts'
+import { claimLevelLog, openLevelLog } from '../../../src/node/leveldb/txn-log.ts'
+import { EnsembleRegistry } from '../../../src/node/signal/registry.ts'
 import { encodeConfig } from '../../../src/zab/membership.ts'
 import { run, txnLogContract } from '../../conformance/txn-log.contract.ts'
 
@@ -28,7 +28,7 @@ afterAll(async () => {
 /** Opens the log in another process. Returns its incarnation there, or the error code. */
 function openElsewhere(at: string): string {
   const program = `
-    import { openLevelLog } from './src/node/leveldb/level-txn-log.ts'
+    import { openLevelLog } from './src/node/leveldb/txn-log.ts'
     const refuse = () => { throw new Error('it is founded already') }
     const result = await openLevelLog(${JSON.stringify(at)}, { newIdentity: refuse }).then(
       async ({ log, recovered }) => { await log.close(); return recovered.incarnation },
@@ -55,14 +55,14 @@ txnLogContract('LevelDB', async () => {
 
 it("the directory of a signaling server is refused, and stays that server's", async () => {
   const at = directory()
-  const memory = await SignalMemory.open(at)
+  const memory = await EnsembleRegistry.open(at)
   await memory.remember('a topic', 'a'.repeat(32))
   await memory.close()
   await expect(openLevelLog(at, { newIdentity })).rejects.toMatchObject({
     code: 'StorageFailed',
     message: expect.stringContaining('choose an empty directory'),
   })
-  const again = await SignalMemory.open(at)
+  const again = await EnsembleRegistry.open(at)
   expect([...again.known.keys()]).toEqual(['a topic'])
   await again.close()
 })

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Gateway } from '../../../src/node/gateway/gateway.ts'
 import { WebSocketProxy } from '../../../src/node/proxy/proxy.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
 
 const HERE = { host: '127.0.0.1', port: 0 }
 /** This directory is never created, because all of these options are refused first. */

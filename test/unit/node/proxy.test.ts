@@ -4,7 +4,7 @@ import WebSocket from 'ws'
 import { Client } from '../../../src/client/client.ts'
 import { type PipeSocket, webSocketPipe } from '../../../src/client/web-socket-pipe.ts'
 import { type ProxyOptions, WebSocketProxy } from '../../../src/node/proxy/proxy.ts'
-import { refusedForGood } from './refused-for-good.ts'
+import { refusedForGood } from './refused-permanently.ts'
 
 const HOST = '127.0.0.1'
 let zookeeper: Server

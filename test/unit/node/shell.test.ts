@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { PassThrough, Readable } from 'node:stream'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
-import { parseAddress, parseAddresses } from '../../../src/node/net/address.ts'
 import { runCommand } from '../../../src/node/commands.ts'
 import { Gateway } from '../../../src/node/gateway/gateway.ts'
+import { parseAddress, parseAddresses } from '../../../src/node/net/address.ts'
 import { runShell } from '../../../src/node/shell/shell.ts'
-import { wordsOf } from '../../../src/node/shell/shell-words.ts'
+import { tokenize } from '../../../src/node/shell/tokenize.ts'
 
 const data = mkdtempSync(join(tmpdir(), 'tabkeeper-shell-'))
 let gateway: Gateway
@@ -177,7 +177,7 @@ test.each([
   [`'a "b' "" c\\ d`, ['a "b', '', 'c d']],
   ['', []],
 ])('splits %j into words', (line, words) => {
-  expect(wordsOf(line)).toEqual(words)
+  expect(tokenize(line)).toEqual(words)
 })
 
 test('parses addresses', () => {

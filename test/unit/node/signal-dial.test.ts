@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from 'vitest'
 import { signalDial } from '../../../src/node/gateway/signal-dial.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
 
 const HERE = { host: '127.0.0.1', port: 0 }
 let server: SignalServer | undefined

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { RateLimit } from '../../../src/node/net/rate-limit.ts'
-import { GRANT_TERMS, Grants } from '../../../src/node/signal/signal-grants.ts'
+import { GRANT_TERMS, Grants } from '../../../src/node/signal/grants.ts'
 
 const TERMS = { youth: 1000, lease: 100, keep: 10_000, topicsMax: 2 }
 const [one, two] = ['a'.repeat(32), 'b'.repeat(32)]

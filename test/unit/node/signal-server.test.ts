@@ -3,10 +3,10 @@ import { createServer, type IncomingHttpHeaders, type IncomingMessage, type Serv
 import type { AddressInfo } from 'node:net'
 import { afterEach, describe, expect, test } from 'vitest'
 import WebSocket from 'ws'
-import { addressInHeader } from '../../../src/node/net/address.ts'
 import { runCommand } from '../../../src/node/commands.ts'
-import { attachSignal, SignalServer } from '../../../src/node/signal/signal-server.ts'
-import { refusedForGood } from './refused-for-good.ts'
+import { addressInHeader } from '../../../src/node/net/address.ts'
+import { attachSignal, SignalServer } from '../../../src/node/signal/server.ts'
+import { refusedForGood } from './refused-permanently.ts'
 
 const HOST = '127.0.0.1'
 const ends: (() => unknown)[] = []

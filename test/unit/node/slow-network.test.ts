@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { Client } from '../../../src/client/client.ts'
 import { nodeClock } from '../../../src/node/gateway/node-platform.ts'
-import { SignalServer } from '../../../src/node/signal/signal-server.ts'
 import { connectTcp } from '../../../src/node/net/tcp-pipe.ts'
+import { SignalServer } from '../../../src/node/signal/server.ts'
 import { GatewayProcess, WITHOUT_WEBRTC } from './gateway-process.ts'
 
 test('a member takes up the data over a slow network without beginning again', async () => {

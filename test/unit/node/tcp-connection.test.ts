@@ -2,8 +2,8 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect, test } from 'vitest'
 import { LIMITS } from '../../../src/base/limits.ts'
 import { CountedPipe } from '../../../src/node/gateway/tcp-connection.ts'
-import { TcpPipe } from '../../../src/node/net/tcp-pipe.ts'
 import { Traffic } from '../../../src/node/gateway/traffic.ts'
+import { TcpPipe } from '../../../src/node/net/tcp-pipe.ts'
 
 /** The bytes that a socket reads at once, which are all processed. */
 const CHUNK = 64 * 1024

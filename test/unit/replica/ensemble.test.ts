@@ -138,7 +138,7 @@ test('a replica whose log was claimed by another worker ends, and reports why', 
   await during(time, client.create('/a', 'x'))
   await time.until(() => third.ended)
   expect((await ghost.inspect()).role).toBe('stopped')
-  expect(third.notices.join()).toMatch(/StorageFailed.*claimed anew/)
+  expect(third.notices.join()).toMatch(/StorageFailed.*claimed fromSnapshot/)
 })
 
 test('a peer that sends nonsense loses its link, and the others go on', async () => {
@@ -205,11 +205,11 @@ test.each([50, 300, 500, 900])(
     await during(time, first.replica.close())
     await time.advance(5000)
     const leads = async ({ replica }: Tab): Promise<boolean> => (await replica.inspect()).role === 'leading'
-    const goesOn = await leads(second)
+    const continues = await leads(second)
     await during(time, second.replica.close())
     first.reopen()
     await time.advance(3000)
-    expect(await leads(first)).toBe(!goesOn)
+    expect(await leads(first)).toBe(!continues)
   },
 )
 

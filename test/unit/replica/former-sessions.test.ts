@@ -1,7 +1,7 @@
 import { MessageChannel } from 'node:worker_threads'
 import { expect, it } from 'vitest'
 import { sessionToHex } from '../../../src/base/ids.ts'
-import { sessionLock } from '../../../src/base/life-locks.ts'
+import { sessionLock } from '../../../src/base/liveness-locks.ts'
 import { Client } from '../../../src/client/client.ts'
 import { memoryPipe } from '../../../src/client/memory-pipe.ts'
 import { Service } from '../../../src/replica/service/service.ts'

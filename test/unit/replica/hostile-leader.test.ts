@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
-import { foundingEntries } from '../../../src/zab/membership.ts'
+import { bootstrapEntries } from '../../../src/zab/membership.ts'
 import type { Message } from '../../../src/zab/messages.ts'
 import { memoryLinkPair } from '../../memory-link.ts'
 import { ENSEMBLE, helloOf, Tab } from './tabs.ts'
@@ -23,7 +23,7 @@ test('a leader that sends an unreadable snapshot loses its learner, which has st
     cut = true
   }
   const at = makeZxid(1, 3)
-  const [config] = foundingEntries(ENSEMBLE, LEADER, [makeZxid(0, 1), makeZxid(0, 2)])
+  const [config] = bootstrapEntries(ENSEMBLE, LEADER, [makeZxid(0, 1), makeZxid(0, 2)])
   link.onmessages = (messages) => {
     for (const message of messages) link.send(answerTo(message))
   }

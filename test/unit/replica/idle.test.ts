@@ -1,6 +1,6 @@
 import { afterEach, expect, test, vi } from 'vitest'
-import { wakesPage } from '../../../src/replica/ticker.ts'
 import { workerPlatform } from '../../../src/replica/service/worker-platform.ts'
+import { wakesPage } from '../../../src/replica/ticker.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { MemoryTxnLog } from '../../memory-txn-log.ts'
 import { link, Tab, threeVoters } from './tabs.ts'
@@ -118,7 +118,7 @@ test('an observer whose disk stops answering ends after a minute, too', async ()
   expect(observer.notices).toEqual(['StorageFailed: no write has ended for a minute'])
 })
 
-test("a worker's slow timers ring together, never early, and not after they were stopped", () => {
+test("a worker's slow timers wake together, never early, and not after they were stopped", () => {
   vi.useFakeTimers({ now: 0 })
   const { every } = workerPlatform()
   const [often, seldom, quick]: [number[], number[], number[]] = [[], [], []]

@@ -2,8 +2,8 @@ import type { KeeperError } from '../../../src/base/errors.ts'
 import type { ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { makeZxid, nextZxid, type Zxid } from '../../../src/base/zxid.ts'
 import { encodeRequest, type Request } from '../../../src/jute/protocol.ts'
+import { bootstrapLog, demandReadable, votersOfEntry as votersOf } from '../../../src/replica/bootstrap.ts'
 import { makeFirstLog } from '../../../src/replica/service/first-log.ts'
-import { demandReadable, founding, votersOfEntry as votersOf } from '../../../src/replica/founding.ts'
 import { Server } from '../../../src/sessions/server.ts'
 import type { MakeFirstLog } from '../../../src/storage/fork.ts'
 import { OPEN_ACL } from '../../../src/tree/acl.ts'
@@ -15,8 +15,8 @@ import { browser as pagesOf } from '../storage/browser.ts'
 export const clock = { now: 1000, wall: 1_700_000_000_000 }
 export const begin: MakeFirstLog = (parent, child) => makeFirstLog(parent, child, new Server(), clock)
 
-/** The pages of one browser, with the founding records and checks of the product. */
-export const browser = () => pagesOf({ founding, votersOf, demandReadable })
+/** The pages of one browser, with the bootstrapLog records and checks of the product. */
+export const browser = () => pagesOf({ bootstrapLog, votersOf, demandReadable })
 
 const SESSION = 77n as SessionId
 const create = (path: string, flags = 0): Request => ({ kind: 'create', path, data: null, acl: OPEN_ACL, flags })

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { ReplicaId, SessionId } from '../../../src/base/ids.ts'
-import { sessionLock } from '../../../src/base/life-locks.ts'
+import { sessionLock } from '../../../src/base/liveness-locks.ts'
 import { isOnlyReplica, SiblingWatcher } from '../../../src/replica/service/sibling-watcher.ts'
 import { type HeldLock, tryLock } from '../../../src/storage/locks.ts'
 import { MemoryLocks } from '../storage/locks.ts'

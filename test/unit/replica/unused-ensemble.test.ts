@@ -3,11 +3,11 @@ import type { EnsembleId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import { encodeTxn, type TxnBody } from '../../../src/jute/txns.ts'
 import { isUnused } from '../../../src/replica/service/unused-ensemble.ts'
-import { encodeConfig, foundingEntries } from '../../../src/zab/membership.ts'
+import { bootstrapEntries, encodeConfig } from '../../../src/zab/membership.ts'
 
 const ensemble = 'a'.repeat(32) as EnsembleId
 const [self, other] = [1, 2] as [ReplicaId, ReplicaId]
-const founding = foundingEntries(ensemble, self, [makeZxid(0, 1), makeZxid(0, 2)])
+const founding = bootstrapEntries(ensemble, self, [makeZxid(0, 1), makeZxid(0, 2)])
 const txn = (body: TxnBody) => ({
   zxid: makeZxid(1, 1),
   kind: 'txn' as const,

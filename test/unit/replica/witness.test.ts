@@ -1,18 +1,18 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { isWitness } from '../../../src/base/witness-id.ts'
 import type { Zxid } from '../../../src/base/zxid.ts'
-import { KeptLog } from '../../../src/replica/server-log/kept-log.ts'
-import { configOfWitness, readEnd, readRecords } from '../../../src/replica/server-log/kept-records.ts'
+import { configOfWitness, readEnd, readRecords } from '../../../src/replica/server-log/records.ts'
+import { ServerLogSync } from '../../../src/replica/server-log/server-log-sync.ts'
 import { Server } from '../../../src/sessions/server.ts'
 import { configOf } from '../../../src/zab/history.ts'
 import { type Config, decodeConfig } from '../../../src/zab/membership.ts'
 import { witnessOf } from '../../../src/zab/witness.ts'
 import { MemoryTxnLog } from '../../memory-txn-log.ts'
-import { KeepingServer, WitnessPage } from './keeping-server.ts'
+import { LogServer, WitnessPage } from './log-server.ts'
 import { ENSEMBLE, link, linkAll, Tab } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
 
-function pageOf(time: VirtualTime, id: number, keeper: KeepingServer) {
+function pageOf(time: VirtualTime, id: number, keeper: LogServer) {
   const server = new Server()
   const tab = new Tab(time, id, { server })
   return { tab, page: new WitnessPage(tab.replica, server, keeper, time) }
@@ -21,7 +21,7 @@ function pageOf(time: VirtualTime, id: number, keeper: KeepingServer) {
 /** The first page, which leads, and a server that keeps its log by now. */
 async function begun() {
   const time = new VirtualTime()
-  const keeper = new KeepingServer()
+  const keeper = new LogServer()
   const { tab, page } = pageOf(time, 1, keeper)
   await time.advance(500)
   page.write()
@@ -29,7 +29,7 @@ async function begun() {
 }
 
 /** By which configuration the witness votes. */
-function configAt({ end }: KeepingServer): Config | null {
+function configAt({ end }: LogServer): Config | null {
   const { witness } = readEnd(end as string)
   const config = witness === undefined ? null : configOfWitness(witness)
   return config && decodeConfig(config.bytes)
@@ -55,7 +55,7 @@ function slowDisk({ id }: Tab): () => void {
 }
 
 /** A page of another device, which has taken over all that the server has. */
-async function joined(time: VirtualTime, keeper: KeepingServer) {
+async function joined(time: VirtualTime, keeper: LogServer) {
   let server = new Server()
   const tab = new Tab(time, 2, {
     get server() {
@@ -65,7 +65,13 @@ async function joined(time: VirtualTime, keeper: KeepingServer) {
   })
   for (let left = 5; ; left--) {
     expect(left).toBeGreaterThan(0)
-    const log = new KeptLog(tab.replica, { keepCopy: async () => undefined }, ENSEMBLE, server, () => new Server())
+    const log = new ServerLogSync(
+      tab.replica,
+      { keepCopy: async () => undefined },
+      ENSEMBLE,
+      server,
+      () => new Server(),
+    )
     if (!log.lacks(keeper.end as string)) return { tab, page: new WitnessPage(tab.replica, server, keeper, time) }
     await log.take(keeper.records)
     tab.reopen()
@@ -74,7 +80,7 @@ async function joined(time: VirtualTime, keeper: KeepingServer) {
 
 test('the witness of a server follows the leader in whose worker it runs, and its log is at the server', async () => {
   const time = new VirtualTime()
-  const keeper = new KeepingServer()
+  const keeper = new LogServer()
   const { tab, page } = pageOf(time, 1, keeper)
   expect(page.run()).toBe(false)
   await time.advance(500)

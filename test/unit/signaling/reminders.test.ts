@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { GRANT_TERMS, Grants } from '../../../src/node/signal/signal-grants.ts'
-import { parseSignalMessage } from '../../../src/node/signal/signal-messages.ts'
+import { GRANT_TERMS, Grants } from '../../../src/node/signal/grants.ts'
+import { parseSignalMessage } from '../../../src/node/signal/messages.ts'
 import type { ServerSocket } from '../../../src/signaling/server-connection.ts'
 import { SignalServers } from '../../../src/signaling/signal-servers.ts'
 

@@ -1,7 +1,7 @@
 import { queryObjects } from 'node:v8'
 import { expect, test } from 'vitest'
-import { FilesLife } from '../../simulation/files/life.ts'
-import { live } from '../../simulation/life.ts'
+import { FilesRun } from '../../simulation/files/run.ts'
+import { live } from '../../simulation/run.ts'
 import { World } from '../../simulation/world.ts'
 
 // One process plays thousands of lives, and each would keep some 5 MB or more. What Node holds
@@ -13,6 +13,6 @@ test('a life with tasks leaves nothing in memory', async () => {
 })
 
 test('a life with files leaves nothing in memory', async () => {
-  expect(await new FilesLife(1).live()).toMatchObject({ failure: null })
-  await expect.poll(() => queryObjects(FilesLife)).toBe(0)
+  expect(await new FilesRun(1).live()).toMatchObject({ failure: null })
+  await expect.poll(() => queryObjects(FilesRun)).toBe(0)
 })

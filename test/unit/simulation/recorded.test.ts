@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { live } from '../../simulation/life.ts'
+import { live } from '../../simulation/run.ts'
 
 /** A checker that gets no events finds no errors, so this test counts what it gets. */
 it('simulations with clients contain every kind of request and event that the checker of histories judges', async () => {

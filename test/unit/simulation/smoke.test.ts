@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { live } from '../../simulation/life.ts'
+import { live } from '../../simulation/run.ts'
 
 const seeds = Array.from({ length: 20 }, (_, i) => i + 1)
 

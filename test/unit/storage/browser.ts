@@ -10,7 +10,7 @@ import { MemoryLocks } from './locks.ts'
 
 /** Pages of one browser, which share databases and locks. */
 export function browser(
-  terms: Pick<ClaimOptions, 'founding' | 'votersOf' | 'demandReadable' | 'allowsJournal'> = TERMS,
+  terms: Pick<ClaimOptions, 'bootstrapLog' | 'votersOf' | 'demandReadable' | 'allowsJournal'> = TERMS,
 ) {
   const databases = new IDBFactory() as never as globalThis.IDBFactory
   const locks = new MemoryLocks()
@@ -19,7 +19,7 @@ export function browser(
   return { databases, locks, claim }
 }
 
-export const founding = (_: EnsembleId, replica: ReplicaId): Entry[] => [
+export const bootstrapLog = (_: EnsembleId, replica: ReplicaId): Entry[] => [
   { zxid: makeZxid(0, 1), kind: 'config', bytes: utf8(String(replica)) },
   { zxid: makeZxid(0, 2), kind: 'format', bytes: utf8('1') },
 ]
@@ -34,4 +34,4 @@ export const demandReadable: ClaimOptions['demandReadable'] = ({ baseConfig, ent
     if (entry?.kind === 'format' && new TextDecoder().decode(entry.bytes) !== '1')
       throw new KeeperError('UpdateNeeded', 'of a later format')
 }
-const TERMS = { founding, votersOf, demandReadable, allowsJournal: () => false }
+const TERMS = { bootstrapLog, votersOf, demandReadable, allowsJournal: () => false }

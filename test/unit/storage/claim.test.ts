@@ -2,7 +2,7 @@ import 'fake-indexeddb/auto'
 import { describe, expect, it, vi } from 'vitest'
 import { utf8 } from '../../../src/base/bytes.ts'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
-import { replicaLock } from '../../../src/base/life-locks.ts'
+import { replicaLock } from '../../../src/base/liveness-locks.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import { checksum } from '../../../src/storage/checksum.ts'
 import { type Claim, type ClaimOptions, claimIdentity } from '../../../src/storage/claim.ts'
@@ -10,7 +10,7 @@ import { openDatabase } from '../../../src/storage/database.ts'
 import { databaseName, identityOf } from '../../../src/storage/names.ts'
 import { CLAIMS_PER_SCHEMA, type LogRecord, SCHEMA_VERSION } from '../../../src/storage/schema.ts'
 import type { Entry } from '../../../src/zab/entry.ts'
-import { browser, demandReadable, founding } from './browser.ts'
+import { bootstrapLog, browser, demandReadable } from './browser.ts'
 
 const STRICT = { relaxed: false, committed: makeZxid(0, 0) }
 const TERMS = { name: 'shop', demandReadable, allowsJournal: () => false }
@@ -28,7 +28,7 @@ describe('claimReplica', () => {
   it('founds an ensemble if there is no log, with the founding records in the new one', async () => {
     const claim = await browser().claim()
     expect(claim).toMatchObject({ founded: true })
-    expect(claim.recovered.entries).toEqual(founding(claim.recovered.ensemble, claim.recovered.replica))
+    expect(claim.recovered.entries).toEqual(bootstrapLog(claim.recovered.ensemble, claim.recovered.replica))
   })
 
   it('lets a second tab join the same ensemble with an empty log, and gives all tabs the same browser id', async () => {

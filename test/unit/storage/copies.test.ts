@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import { encodeRequest } from '../../../src/jute/protocol.ts'
-import { KeptCopies } from '../../../src/replica/service/kept-copies.ts'
-import { keptCopies, readCopy, removeCopy } from '../../../src/storage/copies.ts'
+import { SetAsideStore } from '../../../src/replica/service/set-aside-copies.ts'
+import { readCopy, removeCopy, storedCopies } from '../../../src/storage/copies.ts'
 import { A, create, Machine } from '../tree/ensemble.ts'
 import { browser } from './browser.ts'
 
@@ -14,8 +14,8 @@ test('a tree that was set aside stays in the browser until it is removed, whatev
   await first.log.keepCopy(makeZxid(3, 1), [utf8('one'), utf8('two')])
   await first.log.keepCopy(makeZxid(4, 1), [utf8('three')])
   await first.discard()
-  expect(await keptCopies(databases, 'another shop', ensemble)).toEqual([])
-  const kept = await keptCopies(databases, 'shop', ensemble)
+  expect(await storedCopies(databases, 'another shop', ensemble)).toEqual([])
+  const kept = await storedCopies(databases, 'shop', ensemble)
   expect(kept).toHaveLength(2)
   const trees = await Promise.all(kept.map(({ id }) => readCopy(databases, id)))
   expect(trees.sort((a, b) => (a?.zxid ?? 0) - (b?.zxid ?? 0))).toEqual([
@@ -23,7 +23,7 @@ test('a tree that was set aside stays in the browser until it is removed, whatev
     { zxid: makeZxid(4, 1), chunks: [utf8('three')] },
   ])
   for (const { id } of kept) await removeCopy(databases, id)
-  expect(await keptCopies(databases, 'shop', ensemble)).toEqual([])
+  expect(await storedCopies(databases, 'shop', ensemble)).toEqual([])
   expect((await databases.databases()).some(({ name }) => name?.endsWith('/aside'))).toBe(false)
 })
 
@@ -34,7 +34,7 @@ test('the nodes of a copy can be read', async () => {
   machine.request(A, create('/kept'))
   machine.applyAll()
   await log.keepCopy(machine.state.applied, machine.state.snapshot())
-  const copies = new KeptCopies(databases, 'shop', recovered.ensemble)
+  const copies = new SetAsideStore(databases, 'shop', recovered.ensemble)
   const [copy] = await copies.list()
   const reads = ['/kept', '/other'].map((path) => encodeRequest(1, { kind: 'exists', path, watch: false }))
   const answers = await copies.answer(copy?.id ?? '', reads)
@@ -49,7 +49,7 @@ test('the next copy has another id than one that was removed', async () => {
   const { log, recovered, release } = await claim()
   const keep = async (text: string): Promise<string> => {
     await log.keepCopy(makeZxid(3, 1), [utf8(text)])
-    return (await keptCopies(databases, 'shop', recovered.ensemble))[0]?.id ?? ''
+    return (await storedCopies(databases, 'shop', recovered.ensemble))[0]?.id ?? ''
   }
   const removed = await keep('one')
   await removeCopy(databases, removed)

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { utf8 } from '../../../src/base/bytes.ts'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { makeZxid, type Zxid } from '../../../src/base/zxid.ts'
-import type { Candidate } from '../../../src/storage/choose.ts'
+import type { IdentityCandidate } from '../../../src/storage/choose.ts'
 import { nextIncarnation } from '../../../src/storage/incarnation.ts'
 import { unneededLogs } from '../../../src/storage/sweep.ts'
 import type { Entry } from '../../../src/zab/entry.ts'
@@ -17,10 +17,13 @@ const config = (counter: number, voters: string): Entry => ({
   ...{ zxid: makeZxid(3, counter), kind: 'config', bytes: utf8(voters) },
 })
 
-type Shape = Partial<Omit<Candidate, 'local' | 'release'>> & { readonly ensemble?: EnsembleId; readonly days?: number }
+type Shape = Partial<Omit<IdentityCandidate, 'local' | 'release'>> & {
+  readonly ensemble?: EnsembleId
+  readonly days?: number
+}
 
 /** A log that no worker holds, of replica `id`, which was last claimed this many `days` ago. */
-function log(id: number, { ensemble = ENSEMBLE, days = 0, ...shape }: Shape): Candidate {
+function log(id: number, { ensemble = ENSEMBLE, days = 0, ...shape }: Shape): IdentityCandidate {
   return {
     local: { identity: { ensemble, replica: id as ReplicaId }, lock: { release: () => undefined } },
     ...{ currentEpoch: 3, last: makeZxid(3, 9), committed: makeZxid(3, 9), config: config(5, '1'), voter: false },
@@ -31,7 +34,7 @@ function log(id: number, { ensemble = ENSEMBLE, days = 0, ...shape }: Shape): Ca
 
 const chosen = log(1, { voter: true })
 /** Is this log deleted if a page has chosen `by`? */
-const isDeleted = (one: Candidate, by: Candidate = chosen): boolean =>
+const isDeleted = (one: IdentityCandidate, by: IdentityCandidate = chosen): boolean =>
   unneededLogs(by, [by, one], votersOf, NOW).some((gone) => gone === one)
 /** By its own log this replica was a voter, until the configuration that the chosen log has. */
 const retired = (shape: Shape = {}) => log(2, { config: config(3, '1,2'), last: makeZxid(3, 4), ...shape })

@@ -41,10 +41,10 @@ async function burst(seed: number, modes: readonly Mode[]) {
     const stat = await tabs.until(writer.tab.client.exists(paths.record(id)))
     if (mode !== 'rerun') added.push({ id, zxid: stat?.czxid ?? 0 })
     await tabs.pass(tabs.draw() * 2000)
-    const chance = tabs.draw()
-    if (chance < 0.15) pages.at(-1)?.tab.freeze()
-    else if (chance < 0.25 && worker !== null) void worker.close({ timeout: 0 }).catch(() => undefined)
-    else if (chance < 0.6) {
+    const random = tabs.draw()
+    if (random < 0.15) pages.at(-1)?.tab.freeze()
+    else if (random < 0.25 && worker !== null) void worker.close({ timeout: 0 }).catch(() => undefined)
+    else if (random < 0.6) {
       pages.push(await tabs.openQueue(5000))
       worker = await work(pages.at(-1) as QueueTab)
     }

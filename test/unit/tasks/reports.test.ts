@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
-import type { PageLife, PageState } from '../../../src/tasks/queue-context.ts'
+import type { PageLifecycle, PageState } from '../../../src/tasks/queue-context.ts'
 import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
 import type { TaskContext, TaskReport } from '../../../src/tasks/task-types.ts'
 import { type Jobs, QueueTabs } from './queue-tabs.ts'
@@ -273,7 +273,7 @@ describe('a timeout', () => {
   })
 })
 
-class Life implements PageLife {
+class SimulationRun implements PageLifecycle {
   #state: PageState = 'visible'
   readonly #listeners: (() => void)[] = []
 
@@ -295,7 +295,7 @@ describe('the page of a worker', () => {
   const open = async (whenHidden: 'keep' | 'pause' | 'return') => {
     await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
-    const page = new Life()
+    const page = new SimulationRun()
     const there = new TaskQueue<Jobs>({ ...tab, page }, 'q')
     const reasons: string[] = []
     const messages: string[] = []

@@ -74,10 +74,10 @@ describe('unless it is configured, a queue keeps', () => {
 test('a result stays while a task that waited for it has not ended, whatever happens to that one', () => {
   const ends: readonly RecordState[] = ['done', 'failed', 'cancelled']
   for (let seed = 1; seed <= 100; seed++) {
-    let chance = seed
+    let random = seed
     const draw = (): number => {
-      chance = (Math.imul(chance, 1664525) + 1013904223) | 0
-      return (chance >>> 0) / 2 ** 32
+      random = (Math.imul(random, 1664525) + 1013904223) | 0
+      return (random >>> 0) / 2 ** 32
     }
     const state = new DispatcherState(0)
     state.worker('w', { slots: 1, names: ['a'], labels: {} }, 0)

@@ -50,10 +50,10 @@ interface Fleet {
 
 /** Runs tasks that take a second each, added at the rate at which the good workers can do them. */
 function runFleet({ workers, tasks, retry, seed }: Fleet) {
-  let chance = seed
+  let random = seed
   const draw = (): number => {
-    chance = (Math.imul(chance, 1664525) + 1013904223) | 0
-    return (chance >>> 0) / 2 ** 32
+    random = (Math.imul(random, 1664525) + 1013904223) | 0
+    return (random >>> 0) / 2 ** 32
   }
   const state = new DispatcherState(tasks)
   workers.forEach((_, at) => {

@@ -117,12 +117,12 @@ describe('fake timers', () => {
 
 test('an endless loop of calls lets the test runner go on', async () => {
   const [here] = await two()
-  let goesOn = true
+  let continues = true
   const loop = (async () => {
-    while (goesOn) await here.exists('/')
+    while (continues) await here.exists('/')
   })()
   await new Promise((resolve) => setTimeout(resolve, 20))
-  goesOn = false
+  continues = false
   await loop
 })
 
@@ -134,6 +134,6 @@ test('keepers can be closed, and the ensemble, which begins anew then', async ()
   expect(await there.exists('/mine')).toBe(null)
   await ensemble.close()
   expect(there.state).toBe('closed')
-  const anew = await ensemble.open()
-  expect(await anew.getChildren('/')).toMatchObject({ children: ['zookeeper'] })
+  const fromSnapshot = await ensemble.open()
+  expect(await fromSnapshot.getChildren('/')).toMatchObject({ children: ['zookeeper'] })
 })

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { decideVoters, type Member } from '../../../src/zab/autopilot.ts'
+import { decideVoters, type VoterCandidate } from '../../../src/zab/autopilot.ts'
 import { r } from './subject.ts'
 
 /**
@@ -8,7 +8,7 @@ import { r } from './subject.ts'
  * gone for good, `1s` a steady observer, `1n` a new one; `@b` its browser; `*` the leader, `!` on a
  * server, `~` on a phone or hidden for long, `^` a witness.
  */
-function member(text: string): Member {
+function member(text: string): VoterCandidate {
   const [, id = '', what = '', browser = 'b', self, lasting, fleeting, witness] =
     /^(\d+)([Vvxsn])(?:@(\w+))?(\*)?(!)?(~)?(\^)?$/.exec(text) ?? []
   const voter = 'Vvx'.includes(what)

@@ -165,7 +165,7 @@ const deed = (state: string): fc.Arbitrary<Deed> =>
     },
   )
 
-/** A leader replaces 1:1, which is committed. Chance hardly ever makes these messages. */
+/** A leader replaces 1:1, which is committed. Random hardly ever makes these messages. */
 const replacing: readonly Message[] = [
   { kind: 'sync', nonce: 1, mode: 'trunc', from: z(0, 2), voting: true, config: null },
   { kind: 'proposal', nonce: 1, entries: [txn(z(2, 1))] },

@@ -3,11 +3,11 @@ import { expect, test } from 'vitest'
 import { DecodeError } from '../../../src/jute/reader.ts'
 import { Writer } from '../../../src/jute/writer.ts'
 import {
+  bootstrapEntries,
   decodeConfig,
   decodeFormat,
   encodeConfig,
   encodeFormat,
-  foundingEntries,
   isVoter,
   votersOf,
 } from '../../../src/zab/membership.ts'
@@ -78,7 +78,7 @@ test('in a joint configuration the voters of both lists vote, each of them once'
 })
 
 test('the first two records of an ensemble are its only voter and the format of its log', () => {
-  const [config, format] = foundingEntries(ENSEMBLE, r(5), [z(0, 1), z(0, 2)])
+  const [config, format] = bootstrapEntries(ENSEMBLE, r(5), [z(0, 1), z(0, 2)])
   expect(decodeConfig(config?.bytes as Uint8Array)).toEqual({ ensemble: ENSEMBLE, voters: [5], oldVoters: null })
   expect([config?.kind, format?.kind, decodeFormat(format?.bytes as Uint8Array)]).toEqual(['config', 'format', 1])
 })

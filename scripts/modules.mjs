@@ -1,0 +1,137 @@
+// Derives from modules.json: a tsconfig for each module, so that the compiler enforces which module may
+// import which; tsconfig.json; and the import bans in biome.json. With `--check` it writes nothing,
+// and exits with 1 if a file differs.
+import { readFileSync, writeFileSync } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const top = join(dirname(fileURLToPath(import.meta.url)), '..')
+const table = JSON.parse(readFileSync(join(top, 'modules.json'), 'utf8'))
+const json = (value) => `${JSON.stringify(value, null, 2)}\n`
+
+function tsconfigOf(dir, { imports, lib, types }, extra = {}) {
+  const up = relative(join(top, dir), top) || '.'
+  return json({
+    extends: `${up}/tsconfig.base.json`,
+    compilerOptions: {
+      lib,
+      ...(types ? { types } : {}),
+      rootDir: up,
+      outDir: `${up}/dist`,
+      tsBuildInfoFile: `${up}/dist/${dir}/.tsbuildinfo`,
+      ...extra.compilerOptions,
+    },
+    include: extra.include ?? ['.'],
+    ...(extra.exclude ? { exclude: extra.exclude } : {}),
+    references: imports.map((name) => ({ path: target(up, name) })),
+  })
+}
+
+const target = (up, name) => (name === 'src/index.ts' ? `${up}/src/tsconfig.json` : `${up}/src/${name}`)
+
+export function files() {
+  const out = new Map()
+  const modules = Object.entries(table.modules)
+  for (const [name, spec] of modules) out.set(`src/${name}/tsconfig.json`, tsconfigOf(`src/${name}`, spec))
+  out.set('src/tsconfig.json', tsconfigOf('src', table.roots['src/index.ts'], { include: ['index.ts'] }))
+  out.set('workers/tsconfig.json', tsconfigOf('workers', table.roots.workers))
+  // Vite builds these; the compiler only checks them.
+  const checked = {
+    noEmit: true,
+    composite: false,
+    declarationMap: false,
+    allowImportingTsExtensions: true,
+    rewriteRelativeImportExtensions: false,
+    types: ['vite/client'],
+  }
+  out.set('demo/tsconfig.json', tsconfigOf('demo', table.roots.demo, { compilerOptions: checked }))
+  // The examples import the library by its name, as an application does.
+  const paths = { tabkeeper: ['../src/index.ts'], 'tabkeeper/react': ['../src/react/index.ts'] }
+  const installed = { ...checked, jsx: 'react-jsx', paths }
+  out.set(
+    'examples/tsconfig.json',
+    tsconfigOf('examples', table.roots.examples, { compilerOptions: installed, exclude: ['vite.config.ts'] }),
+  )
+  const roots = ['./src/tsconfig.json', './workers', './demo', './examples', './test']
+  const all = [...modules.map(([name]) => `./src/${name}`), ...roots]
+  out.set('tsconfig.json', json({ files: [], references: all.map((path) => ({ path })) }))
+  return out
+}
+
+export function biomeOverrides() {
+  const names = Object.keys(table.modules)
+  return Object.entries(table.modules).map(([name, { imports, pure, clockless }]) => {
+    const banned = names.filter((other) => other !== name && !imports.includes(other))
+    const withEffects = [
+      'setTimeout',
+      'setInterval',
+      'queueMicrotask',
+      'performance',
+      'crypto',
+      'fetch',
+      'console',
+      'document',
+      'window',
+    ]
+    return {
+      includes: [`src/${name}/**`],
+      linter: {
+        rules: {
+          style: {
+            noRestrictedImports: {
+              level: 'error',
+              options: {
+                patterns: [
+                  {
+                    group: banned.map((other) => `**/${other}/**`),
+                    message: `${name} may import only: ${imports.join(', ') || 'nothing'} (modules.json).`,
+                  },
+                ],
+              },
+            },
+            ...(pure || clockless
+              ? {
+                  noRestrictedGlobals: {
+                    level: 'error',
+                    options: {
+                      deniedGlobals: Object.fromEntries(
+                        withEffects
+                          .filter((global) => pure || !['queueMicrotask'].includes(global))
+                          .map((global) => [
+                            global,
+                            'This module may use no clock, randomness, I/O or thread: its caller passes what it needs.',
+                          ]),
+                      ),
+                    },
+                  },
+                }
+              : {}),
+          },
+        },
+      },
+    }
+  })
+}
+
+const check = process.argv.includes('--check')
+if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  let wrong = 0
+  const put = (path, text) => {
+    let now = ''
+    try {
+      now = readFileSync(join(top, path), 'utf8')
+    } catch {}
+    if (now === text) return
+    if (check) {
+      console.error(`${path} does not follow from modules.json: run node scripts/modules.mjs`)
+      wrong++
+    } else writeFileSync(join(top, path), text)
+  }
+  for (const [path, text] of files()) put(path, text)
+  const biome = JSON.parse(readFileSync(join(top, 'biome.json'), 'utf8'))
+  const own = (biome.overrides ?? []).filter(
+    (one) => !(one.includes?.length === 1 && /^src\/\w+\/\*\*$/.test(one.includes[0])),
+  )
+  put('biome.json', json({ ...biome, overrides: [...own, ...biomeOverrides()] }))
+  process.exit(wrong ? 1 : 0)
+}

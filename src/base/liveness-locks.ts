@@ -1,0 +1,31 @@
+import { type EnsembleId, isReplicaId, type ReplicaId, type SessionId, sessionFromHex } from './ids.ts'
+
+/**
+ * A Web Lock that shows other pages of this browser what is alive: a worker holds the lock of its
+ * replica, a page that of its session, each for as long as it lives.
+ */
+export type LivenessLock =
+  | { readonly kind: 'replica'; readonly replica: ReplicaId }
+  | { readonly kind: 'session'; readonly session: SessionId }
+
+const prefix = (ensemble: EnsembleId): string => `tabkeeper:${ensemble}:`
+
+/**
+ * The lock that a replica's worker holds as long as it lives. The other workers of this browser
+ * wait for it, to learn when the replica has died.
+ */
+export const replicaLock = (identity: { readonly ensemble: EnsembleId; readonly replica: ReplicaId }): string =>
+  `${prefix(identity.ensemble)}${identity.replica}`
+
+/** The lock that a page holds as long as it has the session, which `sessionToHex` gives as text. */
+export const sessionLock = (ensemble: EnsembleId, session: string): string => `${prefix(ensemble)}session:${session}`
+
+/** Parses the name of a Web Lock. Null: it is no life lock of this ensemble. */
+export function livenessLockOf(ensemble: EnsembleId, name: string): LivenessLock | null {
+  if (!name.startsWith(prefix(ensemble))) return null
+  const rest = name.slice(prefix(ensemble).length)
+  const session = rest.startsWith('session:') ? sessionFromHex(rest.slice('session:'.length)) : null
+  if (session !== null) return { kind: 'session', session }
+  const replica = Number(rest)
+  return isReplicaId(replica) && String(replica) === rest ? { kind: 'replica', replica } : null
+}

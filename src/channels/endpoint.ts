@@ -1,0 +1,206 @@
+import type { ReplicaId, SessionId } from '../base/ids.ts'
+import { DecodeError } from '../jute/reader.ts'
+import { DirectLinks } from './direct-links.ts'
+import { ENDED_MAX, FIRST_LIST_MAX, IN_FLIGHT_MS } from './limits.ts'
+import { LocalStream, type StreamListener } from './local-stream.ts'
+import {
+  decodeRefusal,
+  decodeRouted,
+  isAnnouncement,
+  type NodeId,
+  nodeOf,
+  type Routed,
+  type Stream,
+} from './messages.ts'
+import { Receiver } from './receiver.ts'
+import type { RemoteStream } from './remote-stream.ts'
+import { Router } from './router.ts'
+import { Sender } from './sender.ts'
+import { Timetable } from './timetable.ts'
+
+/**
+ * One page's part in what pages say to each other. It is linked to one replica, which passes on its
+ * messages. It has no clock and no link: the host tells it the time (`time.now`) before all else,
+ * calls `ticked` at `time.dueAt`, and then sends what waits in `network`.
+ *
+ * No message is repeated, and nothing is written. Messages have numbers: a number that is not new
+ * is dropped, and a gap shows a loss. Then this page asks for the sender's state, and the sender
+ * leaves and joins again. So ways may change at any time.
+ */
+export class Endpoint {
+  readonly router: Router
+  readonly time = new Timetable()
+  /** The host sends what waits there, too. */
+  readonly direct: DirectLinks
+  readonly #replica: NodeId
+  readonly #deaf: (replica: ReplicaId) => void
+  readonly #receiver: Receiver
+  readonly #sender: Sender
+  readonly #own = new Map<number, LocalStream>()
+  /** Streams that have ended. Replicas need them to pass on the last words. */
+  #ended: { readonly stream: Stream; readonly at: number }[] = []
+  #nextId: number
+  #isHidden = false
+
+  /**
+   * `life`: higher than at the last connection of this session. `deaf`: called with each replica of
+   * an earlier build, perhaps several times: its page hears nothing.
+   */
+  constructor(session: SessionId, life: number, replica: NodeId, deaf: (replica: ReplicaId) => void) {
+    this.#replica = replica
+    this.#deaf = deaf
+    // So that no stream is taken for one of an earlier connection.
+    this.#nextId = ((life * 65_536) >>> 0) + 1
+    this.router = new Router(nodeOf(session), life, session)
+    this.direct = new DirectLinks(this.router.self)
+    this.#sender = new Sender(this.router, replica, this.time, this.direct)
+    this.#receiver = new Receiver(this.router, this.#sender, this.time)
+    this.router.linkOpened(replica)
+  }
+
+  /**
+   * Opens a channel. `shared`: the value that the page shows in it, or nothing. Call `list` as soon
+   * as the listener knows the stream.
+   */
+  open(channel: string, listener: StreamListener, shared: Uint8Array): LocalStream {
+    const own = new LocalStream(this.#nextId++, channel, listener, this.time.now + FIRST_LIST_MAX)
+    own.shared = { version: 0, content: shared }
+    this.#own.set(own.id, own)
+    this.#announce()
+    for (const one of this.router.routes.announcements) if (one.node !== this.router.self) this.#receiver.look(own, one)
+    return own
+  }
+
+  /** Closes a channel as soon as all that was posted has left. */
+  close(own: LocalStream): void {
+    own.isClosing = true
+  }
+
+  share(own: LocalStream, content: Uint8Array): void {
+    this.#sender.share(own, content)
+  }
+
+  /** Tells all nodes whether this page is hidden: if so, it gets shared values less often. */
+  view(isHidden: boolean): void {
+    this.#isHidden = isHidden
+    this.#announce()
+  }
+
+  /** `to`: one page; null: all. Returns false if that page has left. */
+  post(own: LocalStream, to: SessionId | null, content: Uint8Array): boolean {
+    const other = to === null ? null : this.#find(own, to)
+    if (other !== undefined) own.outbox.push({ to: other, content, sent: 0 })
+    return other !== undefined
+  }
+
+  /** Sends what the link takes. Returns how many bytes of messages have left. */
+  send(): number {
+    let sent = 0
+    for (const own of this.#own.values()) {
+      sent += this.#sender.send(own)
+      if (own.isClosing && own.outbox.length === 0 && own.change === null) this.#end(own)
+    }
+    return sent
+  }
+
+  #end(own: LocalStream): void {
+    this.#sender.toAll(own, 'end')
+    this.#own.delete(own.id)
+    this.#ended.push({ stream: { id: own.id, channel: own.channel, ended: true }, at: this.time.now })
+    this.#announce()
+  }
+
+  /** There is a direct link to this page (true), or no longer. */
+  linked(page: NodeId, isLinked: boolean): void {
+    if (isLinked) this.direct.opened(page)
+    else this.direct.closed(page)
+    for (const own of this.#own.values()) own.isWayChosen = false
+  }
+
+  /** A page has sent something over its direct link. Throws DecodeError. */
+  receivedFrom(page: NodeId, bytes: Uint8Array): void {
+    const message = decodeRouted(bytes)
+    if (message.from !== page) throw new DecodeError('a page has spoken for another one')
+    this.#routed(message)
+  }
+
+  /** Throws DecodeError if the replica sends what none sends. */
+  received(bytes: Uint8Array): void {
+    if (isAnnouncement(bytes)) return this.#announced(bytes)
+    const refused = decodeRefusal(bytes)
+    if (refused !== null) return this.#own.get(refused)?.listener.refused()
+    this.#routed(decodeRouted(bytes))
+  }
+
+  #routed(message: Routed): void {
+    const { from, to, stream, target, kind } = message
+    if (to !== 0) {
+      const own = this.#own.get(target)
+      if (own === undefined || to !== this.router.self) return
+      this.#receiver.received(own, message)
+      if (kind === 'state') this.list(own)
+      return
+    }
+    const channel = this.router.routes.streamOf(from, stream)?.channel
+    for (const own of this.#own.values()) if (own.channel === channel) this.#receiver.received(own, message)
+  }
+
+  #announced(bytes: Uint8Array): void {
+    const news = this.router.announced(this.#replica, bytes)
+    if (news === null) return
+    for (const own of this.#own.values()) {
+      this.#receiver.look(own, news)
+      this.#routesChanged(own)
+      this.list(own)
+    }
+    for (const replica of news.deaf)
+      if (this.router.routes.of(replica as number as NodeId) === undefined) this.#deaf(replica)
+  }
+
+  ticked(): void {
+    const { time } = this
+    time.dueAt = Number.POSITIVE_INFINITY
+    this.router.routes.ticked(time.now)
+    for (const own of this.#own.values()) {
+      this.#receiver.ticked(own)
+      if (own.nextShared !== null) this.#sender.share(own, own.nextShared)
+      if (own.checkAt <= time.now) this.#sender.check(own)
+      time.due(own.checkAt)
+      this.list(own)
+    }
+  }
+
+  #find(own: LocalStream, session: SessionId): RemoteStream | undefined {
+    for (const other of own.others.values()) if (other.session === session && other.isListed) return other
+    return undefined
+  }
+
+  #routesChanged(own: LocalStream): void {
+    this.#receiver.routesChanged(own)
+    // What was on the way may be lost.
+    if (this.time.now - own.sentAt < IN_FLIGHT_MS) this.#sender.checkLater(own)
+  }
+
+  /** Tells the page when its list of others is complete for the first time. */
+  list(own: LocalStream): void {
+    if (own.listedAt === null) return
+    const isComplete = this.#knowsAll() && this.#receiver.isComplete(own)
+    if (!isComplete && own.listedAt > this.time.now) return this.time.due(own.listedAt)
+    own.listedAt = null
+    own.listener.listed()
+  }
+
+  /** Does this page know any node beside its replica, and all that are linked to those it knows? */
+  #knowsAll(): boolean {
+    const { announcements } = this.router.routes
+    return (
+      announcements.length > 2 && announcements.every(({ links }) => links.every((one) => this.router.routes.of(one)))
+    )
+  }
+
+  #announce(): void {
+    this.#ended = this.#ended.filter(({ at }) => this.time.now - at < IN_FLIGHT_MS).slice(-ENDED_MAX)
+    const open = [...this.#own.values()].map(({ id, channel }) => ({ id, channel, ended: false }))
+    this.router.announce([...open, ...this.#ended.map(({ stream }) => stream)], this.#isHidden)
+  }
+}

@@ -1,0 +1,174 @@
+import { ASK_AFTER, ASK_AGAIN_AFTER, ASK_AGAIN_MAX, GONE_AFTER } from './limits.ts'
+import { keyOf, type LocalStream } from './local-stream.ts'
+import { type Announcement, decodeState, decodeVersion, type Routed, type Shared } from './messages.ts'
+import { type Incoming, RemoteStream } from './remote-stream.ts'
+import type { Router } from './router.ts'
+import type { Sender } from './sender.ts'
+import type { Timetable } from './timetable.ts'
+
+const NEVER = Number.POSITIVE_INFINITY
+/** How long a page whose messages were lost may take to answer, in milliseconds. */
+const LOST_MAX = 2000
+
+/** What this page hears of others. */
+export class Receiver {
+  readonly #router: Router
+  readonly #sender: Sender
+  readonly #time: Timetable
+
+  constructor(router: Router, sender: Sender, time: Timetable) {
+    this.#router = router
+    this.#sender = sender
+    this.#time = time
+  }
+
+  /** Notices which streams of this channel there are now, and which ways to them. */
+  look(own: LocalStream, { node, session, streams }: Announcement): void {
+    for (const { id, channel, ended } of streams) {
+      if (channel !== own.channel || ended || own.others.has(keyOf(node, id))) continue
+      const other = new RemoteStream(node, id, session, this.#time.now + ASK_AFTER)
+      own.others.set(keyOf(node, id), other)
+      own.isWayChosen = false
+      this.#time.due(other.askAt)
+      this.#sender.greet(own, other)
+    }
+  }
+
+  routesChanged(own: LocalStream): void {
+    for (const other of own.others.values()) {
+      if (!this.#isPresent(other)) {
+        // Its last words may still be on their way.
+        other.goneAt = Math.min(other.goneAt ?? NEVER, this.#time.now + GONE_AFTER)
+        this.#time.due(other.goneAt)
+      } else {
+        if (other.state !== 'lost') other.goneAt = null
+        if (other.askAt === NEVER) {
+          other.askAt = this.#time.now
+          this.#sender.greet(own, other)
+        }
+      }
+    }
+  }
+
+  ticked(own: LocalStream): void {
+    const { now } = this.#time
+    for (const other of own.others.values()) {
+      if (other.goneAt !== null && other.goneAt <= now) this.#gone(own, other)
+      else if (other.goneAt !== null) this.#time.due(other.goneAt)
+      if (other.state === 'awaited' || other.state === 'lost' || other.isStale) this.#ask(own, other)
+    }
+  }
+
+  /** Is the state here of each page that can be reached? */
+  isComplete(own: LocalStream): boolean {
+    return ![...own.others.values()].some((other) => other.state === 'awaited' && this.#isPresent(other))
+  }
+
+  received(own: LocalStream, { kind, from, to, stream, number, part, content }: Routed): void {
+    const other = own.others.get(keyOf(from, stream))
+    if (other === undefined || other.state === 'ended') return
+    if (kind === 'state') return this.#stateArrived(own, other, number, content)
+    if (kind === 'ask') return this.#sender.greet(own, other)
+    if (kind === 'sync') return this.#sender.toOne(own, other, { kind: 'synced', number })
+    if (kind === 'synced') return this.#sender.synced(own, other, number)
+    if (kind === 'taken') {
+      other.taken = number
+      return
+    }
+    if (other.state !== 'here') return
+    if (kind === 'share') return this.#show(own, other, { version: number, content })
+    const incoming = to === 0 ? other.toAll : other.toThis
+    if (kind === 'check') {
+      if (incoming.lacks(number)) this.#lose(own, other)
+      // The last report may have been lost.
+      else if (to !== 0) this.#report(own, other, true)
+      else if (other.isNews(decodeVersion(content))) {
+        other.isStale = true
+        other.askAt = this.#time.now
+        this.#ask(own, other)
+      }
+      return
+    }
+    const turn = incoming.count(number)
+    if (turn === 'missed') this.#lose(own, other)
+    if (turn === 'next') this.#take(own, other, incoming, kind, incoming.take(part, content))
+  }
+
+  #take(own: LocalStream, other: RemoteStream, incoming: Incoming, kind: string, content: Uint8Array | null): void {
+    if (kind === 'end') {
+      own.listener.left(other.session)
+      other.state = 'ended'
+      own.isWayChosen = false
+    } else if (content !== null) own.listener.said(other.session, content)
+    if (incoming === other.toThis) this.#report(own, other, false)
+  }
+
+  #show(own: LocalStream, other: RemoteStream, { version, content }: Shared): void {
+    if (!other.isNews(version)) return
+    other.isStale = false
+    other.shared = { version, content: content.slice() }
+    own.listener.shared(other.session, other.shared.content)
+  }
+
+  #report(own: LocalStream, other: RemoteStream, isUrgent: boolean): void {
+    const number = other.toThis.report(isUrgent)
+    if (number !== null) this.#sender.toOne(own, other, { kind: 'taken', number })
+  }
+
+  /** Is there a way to it, and has it not ended? */
+  #isPresent({ node, id }: RemoteStream): boolean {
+    const { routes } = this.#router
+    return routes.streamOf(node, id)?.ended === false && routes.reaches(node)
+  }
+
+  #gone(own: LocalStream, other: RemoteStream): void {
+    own.isWayChosen = false
+    if (other.isListed) own.listener.left(other.session)
+    other.goneAt = null
+    other.askAt = NEVER
+    other.state = 'awaited'
+    if (this.#router.routes.streamOf(other.node, other.id)?.ended !== false)
+      own.others.delete(keyOf(other.node, other.id))
+  }
+
+  #stateArrived(own: LocalStream, other: RemoteStream, last: number, content: Uint8Array): void {
+    const { shared, number, bytes } = decodeState(content)
+    other.askAgainAfter = ASK_AGAIN_AFTER
+    if (other.state === 'here' && !other.toAll.lacks(last) && !other.toThis.lacks(number))
+      return this.#show(own, other, shared)
+    own.isWayChosen = false
+    if (other.isListed) own.listener.left(other.session)
+    other.toAll.restart(last)
+    other.toThis.restart(number, bytes)
+    this.#report(own, other, true)
+    // The same page may have been at another replica until now.
+    for (const [key, one] of own.others) {
+      if (one === other || one.session !== other.session) continue
+      if (one.isListed) own.listener.left(one.session)
+      own.others.delete(key)
+    }
+    other.state = 'here'
+    other.goneAt = null
+    other.isStale = false
+    other.shared = { version: shared.version, content: shared.content.slice() }
+    own.listener.joined(other.session, other.shared.content)
+  }
+
+  /** Messages of this page did not come. It leaves and joins again when its state is here. */
+  #lose(own: LocalStream, other: RemoteStream): void {
+    other.state = 'lost'
+    other.askAt = this.#time.now
+    other.goneAt = this.#time.now + LOST_MAX
+    this.#time.due(other.goneAt)
+    this.#ask(own, other)
+  }
+
+  #ask(own: LocalStream, other: RemoteStream): void {
+    if (other.askAt <= this.#time.now) {
+      other.askAt = this.#time.now + other.askAgainAfter
+      other.askAgainAfter = Math.min(other.askAgainAfter * 2, ASK_AGAIN_MAX)
+      this.#sender.toOne(own, other, { kind: 'ask', number: 0 })
+    }
+    this.#time.due(other.askAt)
+  }
+}

@@ -1,0 +1,167 @@
+import { NO_SESSION, type ReplicaId, type SessionId } from '../base/ids.ts'
+import { FairQueue } from './fair-queue.ts'
+import { HOPS_MAX, QUEUE_BYTES_HIGH } from './limits.ts'
+import {
+  type Announcement,
+  decodeAnnouncement,
+  encodeAnnouncement,
+  hopsOf,
+  type NodeId,
+  passedOn,
+  type Routed,
+  type Stream,
+} from './messages.ts'
+import { Routes } from './routes.ts'
+
+/**
+ * One node's links, and what it knows of all others. It has no clock and no channels: its host
+ * tells it the time, and sends what waits for the neighbours in `ready`.
+ */
+export class Router {
+  readonly self: NodeId
+  readonly routes: Routes
+  /** Neighbours for which something may wait. The host empties it. */
+  readonly ready = new Set<NodeId>()
+  readonly #life: number
+  readonly #session: SessionId
+  readonly #links = new Map<NodeId, FairQueue>()
+  /** Neighbours that have fallen silent. They still get announcements, so that both find back. */
+  readonly #silent = new Set<NodeId>()
+  /** Neighbours of a build without talk. */
+  readonly #deaf = new Set<ReplicaId>()
+  #version = 0
+
+  constructor(self: NodeId, life: number, session: SessionId = NO_SESSION) {
+    this.self = self
+    this.#life = life
+    this.#session = session
+    this.routes = new Routes(self)
+  }
+
+  linkOpened(peer: NodeId): void {
+    const link = new FairQueue()
+    this.#links.set(peer, link)
+    this.#silent.delete(peer)
+    this.announce()
+    for (const one of this.routes.announcements)
+      if (one.node !== this.self) link.announce(one.node, encodeAnnouncement(one))
+  }
+
+  fellSilent(peer: NodeId): void {
+    this.#silent.add(peer)
+    this.announce()
+  }
+
+  linkClosed(peer: NodeId): void {
+    this.#links.delete(peer)
+    this.#silent.delete(peer)
+    this.ready.delete(peer)
+    this.announce()
+  }
+
+  /** There is a link to a page of a build without talk (true), or no longer. */
+  deaf(peer: ReplicaId, isDeaf: boolean): void {
+    if (isDeaf) this.#deaf.add(peer)
+    else this.#deaf.delete(peer)
+    this.announce()
+  }
+
+  /** The next message for a neighbour, or null. See `FairQueue.next`. */
+  next(peer: NodeId, withShown = true, withNews = true): Uint8Array | null {
+    return this.#links.get(peer)?.next(withShown, withNews) ?? null
+  }
+
+  /** Do announcements wait for this neighbour? */
+  hasNews(peer: NodeId): boolean {
+    return this.#links.get(peer)?.hasNews === true
+  }
+
+  /** For which pages do shared values wait on the link to this neighbour? Null: none wait. */
+  shownFor(peer: NodeId): 'visible' | 'hidden' | null {
+    const link = this.#links.get(peer)
+    if (link?.hasShown !== true) return null
+    return link.isWatched ? 'visible' : 'hidden'
+  }
+
+  /** Tells all nodes which links and channels this one has, and whether it is a hidden page. */
+  announce(streams: readonly Stream[] = [], hidden = false): void {
+    const own = {
+      node: this.self,
+      life: this.#life,
+      version: ++this.#version,
+      session: this.#session,
+      links: [...this.#links.keys()].filter((peer) => !this.#silent.has(peer)),
+      deaf: [...this.#deaf],
+      streams,
+      hidden,
+    }
+    this.routes.learn(own)
+    this.#tell(this.self, encodeAnnouncement(own), this.self)
+  }
+
+  /** Says the same again, so that this neighbour knows that this node lives. */
+  repeat(peer: NodeId): void {
+    this.#links.get(peer)?.announce(this.self, encodeAnnouncement(this.routes.of(this.self) as Announcement))
+    this.ready.add(peer)
+  }
+
+  /** Returns the announcement, and passes it on, if it is new. Throws DecodeError. */
+  announced(peer: NodeId, bytes: Uint8Array): Announcement | null {
+    const news = decodeAnnouncement(bytes)
+    const wasHidden = this.routes.of(news.node)?.hidden === true
+    if (news.node === this.self || !this.routes.learn(news)) return null
+    this.#tell(news.node, bytes.slice(), peer)
+    if (wasHidden && !news.hidden) this.#hurry()
+    return news
+  }
+
+  /** A page has become visible. The values that it is to see may wait on any link. */
+  #hurry(): void {
+    for (const [peer, link] of this.#links) {
+      link.watched()
+      this.ready.add(peer)
+    }
+  }
+
+  #tell(node: NodeId, bytes: Uint8Array, from: NodeId): void {
+    for (const [peer, link] of this.#links) {
+      if (peer === from) continue
+      link.announce(node, bytes)
+      this.ready.add(peer)
+    }
+  }
+
+  /**
+   * Passes on what a page says, if this node is on the way. `bytes`: the encoded message, which
+   * this may change. Returns false if the sender should wait, because all links that take the
+   * message have much of it.
+   */
+  relay(peer: NodeId, { kind, from, to, stream }: Routed, bytes: Uint8Array): boolean {
+    if (hopsOf(bytes) >= HOPS_MAX) return true
+    const channel = this.routes.streamOf(from, stream)?.channel ?? ''
+    const onward = to === 0 ? this.routes.toAll(from, channel) : null
+    const all = onward === null ? [this.routes.toOne(from, to as NodeId)] : [...onward.keys()]
+    const routes = all.filter((way) => way !== null && way !== peer) as NodeId[]
+    if (routes.length === 0) return true
+    const own = passedOn(bytes)
+    for (const way of routes) {
+      this.push(way, from, own)
+      if (kind === 'share' && onward?.get(way) !== false) this.#links.get(way)?.watched()
+    }
+    return routes.some((way) => this.hasRoom(way, from))
+  }
+
+  push(way: NodeId, sender: NodeId, bytes: Uint8Array): void {
+    if (this.#links.get(way)?.push(sender, bytes) === true) this.ready.add(way)
+  }
+
+  hasRoom(way: NodeId, sender: NodeId): boolean {
+    return (this.#links.get(way)?.bytesOf(sender) ?? 0) < QUEUE_BYTES_HIGH
+  }
+
+  /** May a sender that had to wait go on? */
+  hasRoomFor(sender: NodeId): boolean {
+    const used = [...this.#links.values()].map((link) => link.bytesOf(sender)).filter((bytes) => bytes > 0)
+    return used.length === 0 || Math.min(...used) < QUEUE_BYTES_HIGH
+  }
+}

@@ -1,0 +1,13 @@
+export { filesBehind } from '../files/port.ts'
+export { openRelayedConnection, openRtcConnection } from '../mesh/rtc-connection.ts'
+export { keepName, nameDevices, withDevices } from './admin/device-names.ts'
+export { forget } from './admin/forget.ts'
+export { inspection } from './admin/inspection.ts'
+export { noQuorum } from './admin/no-quorum.ts'
+export { offerCopies } from './admin/set-aside.ts'
+export { endWhenForgotten } from './admin/signed-out.ts'
+export { ThinClientServer } from './clients/thin-client-server.ts'
+export { invite, joining } from './joining/invitation.ts'
+
+// What no page needs to open its keeper, and some need afterwards. Each page loads it as soon as
+// its keeper is open, because it may be offline when it needs it.

@@ -1,0 +1,84 @@
+import { connectMedia, sealedBy, setUpNetworkSignaling } from '../../member/network-signaling.ts'
+import type { SignalingSetup } from '../../member/signaling-setup.ts'
+import { type IceServers, IceSource } from '../../mesh/ice-source.ts'
+import { BroadcastChannelSignaling } from '../../signaling/broadcast-channel.ts'
+import { deriveClientKeys, deriveSecretKeys } from '../../signaling/secret-keys.ts'
+import { SeveralSignalings } from '../../signaling/several.ts'
+import type { SignalServers } from '../../signaling/signal-servers.ts'
+import type { MemberSignaling, Signaling } from '../../signaling/signaling.ts'
+import type { CheckedOptions } from '../options.ts'
+import { reportBlockedServers } from './blocked-servers.ts'
+import { EnsembleFinder } from './ensemble-finder.ts'
+
+// A page loads this only if its ensemble has a secret or may have members in other browsers, or if
+// the option `iceServers` is a function.
+
+type SignalingOptions = Pick<CheckedOptions, 'ensemble' | 'secret' | 'signaling'>
+
+/** Where members and thin clients find each other. For one identity at a time. */
+export interface ClientTopic {
+  readonly topic: string
+  readonly signaling: MemberSignaling
+}
+
+const mediaOf = (signaling: CheckedOptions['signaling']) => ({
+  urls: Array.isArray(signaling) ? (signaling as readonly string[]) : [],
+  connect: (url: string) => new WebSocket(url),
+  openLocal: () => new BroadcastChannelSignaling(),
+})
+
+/** See `setUpSignaling`. */
+export async function setUpPageSignaling(
+  { ensemble: name, secret, signaling }: SignalingOptions,
+  notice: (code: 'BadPeer' | 'LinkFailed', message: string) => void,
+): Promise<SignalingSetup & { readonly clients: ClientTopic }> {
+  const own =
+    signaling === undefined || Array.isArray(signaling) || signaling instanceof BroadcastChannelSignaling
+      ? {}
+      : { own: signaling as Signaling }
+  const setup = await setUpNetworkSignaling({ ...mediaOf(signaling), ...own, name, secret: secret || null, notice })
+  const stop = watchServers(setup.servers, (message) => notice('LinkFailed', message))
+  const end = (): void => {
+    stop()
+    setup.end()
+  }
+  return { ...setup, end, clients: await clientTopic(setup.key?.client ?? null, name, setup.openMedium()) }
+}
+
+/** See `setUpClientSignaling`. */
+export async function setUpNetworkClient(
+  options: SignalingOptions & Pick<CheckedOptions, 'clientKey'>,
+  failed: (message: string) => void,
+): Promise<{ readonly clients: ClientTopic; readonly end: () => void }> {
+  const { ensemble: name, secret, signaling, clientKey } = options
+  const key = clientKey ?? (secret ? (await deriveSecretKeys(secret, name, crypto.subtle)).client : null)
+  const { servers, openMedia } = connectMedia(mediaOf(signaling))
+  const stop = watchServers(servers, failed)
+  const end = (): void => {
+    stop()
+    servers?.end()
+  }
+  return { clients: await clientTopic(key, name, new SeveralSignalings(openMedia())), end }
+}
+
+/** See `reportBlockedServers`. Returns what ends it. */
+function watchServers(servers: SignalServers | null, tell: (message: string) => void): () => void {
+  const over = new AbortController()
+  if (servers !== null) void reportBlockedServers(servers, tell, over.signal)
+  return () => over.abort()
+}
+
+/** `clientKey`: the one that is derived from the ensemble's secret. */
+async function clientTopic(clientKey: Uint8Array | null, name: string, medium: Signaling): Promise<ClientTopic> {
+  const key = clientKey === null ? null : await deriveClientKeys(new Uint8Array(clientKey), name, crypto.subtle)
+  // Members need not know of a process that sends garbage here: it can become no member by it.
+  return { topic: key?.topic ?? `clients of ${name}`, signaling: sealedBy(key, medium, () => undefined) }
+}
+
+export const iceSource = (servers: IceServers, failed: (why: string) => void): IceSource =>
+  new IceSource(servers, failed)
+
+/** See EnsembleFinder. */
+export const enterEnsemble = (
+  ...given: ConstructorParameters<typeof EnsembleFinder>
+): ReturnType<EnsembleFinder['enter']> => new EnsembleFinder(...given).enter()

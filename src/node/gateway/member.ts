@@ -1,0 +1,149 @@
+import { KeeperError } from '../../base/errors.ts'
+import type { EnsembleId } from '../../base/ids.ts'
+import { TIMES } from '../../base/limits.ts'
+import { checkIceServerList, checkObject, refuse } from '../../client/arguments.ts'
+import { checkOptions, type WrongNames } from '../../client/known-options.ts'
+import { findOrCreate } from '../../member/find-ensemble.ts'
+import { InProcessMember, type InProcessMemberOptions } from '../../member/in-process-member.ts'
+import { checkIceServers, type NativeWebRtc, nativeConnectionsBy } from '../../member/links/native-connection.ts'
+import { type SecretSetup, setUpNetworkSignaling } from '../../member/network-signaling.ts'
+import type { RunningReplica } from '../../replica/api.ts'
+import { secretTag } from '../../storage/secret-tag.ts'
+import type { EnsembleOptions } from './gateway.ts'
+import { signalDial } from './signal-dial.ts'
+
+/**
+ * A native package, loaded only if the gateway joins or founds an ensemble of pages. The name is a
+ * variable, so that no bundler follows the import.
+ */
+const WEBRTC = 'node-datachannel'
+
+/** Null, after a notice, if the package is missing or does not run on this machine. */
+async function loadWebRtc(notice: (message: string) => void): Promise<NativeWebRtc | null> {
+  try {
+    const [{ PeerConnection }, { RTCDataChannel }] = await Promise.all([import(WEBRTC), import(`${WEBRTC}/polyfill`)])
+    return { PeerConnection, RTCDataChannel }
+  } catch (error) {
+    const isMissing = (error as { readonly code?: string }).code === 'ERR_MODULE_NOT_FOUND'
+    const why = isMissing ? 'is not installed' : `does not run here (${String(error)})`
+    notice(
+      `${WEBRTC} ${why}: the signaling server carries the links to pages. Pages of earlier releases cannot connect, and lose their sessions until they are reloaded.`,
+    )
+    return null
+  }
+}
+
+const ENSEMBLE: WrongNames<EnsembleOptions> = {
+  name: 'ensemble id',
+  secret: 'password key token',
+  signal: 'signaling signalingServers',
+  create: 'found',
+  iceServers: 'ice stun turn',
+  voters: 'members replicas',
+}
+
+/** Throws BadArguments. */
+function check(options: EnsembleOptions): void {
+  const {
+    name,
+    secret,
+    signal,
+    create = 'never',
+    voters = 3,
+    iceServers = [],
+  } = checkOptions(checkObject(options, 'ensemble'), ENSEMBLE)
+  if (typeof name !== 'string' || name === '') throw refuse('name', '(the name of the ensemble) is missing')
+  const isBytes = secret instanceof Uint8Array && secret.length >= 16 && secret.length <= 64
+  if (!isBytes && (typeof secret !== 'string' || secret === ''))
+    throw refuse('secret', 'must be a password, or 16 to 64 bytes')
+  if (!Array.isArray(signal) || signal.length === 0 || !signal.every(isSocketAddress))
+    throw refuse('signal', 'must be a list of ws: or wss: addresses')
+  if (create !== 'always' && create !== 'never') throw refuse('create', 'must be always or never')
+  if (![1, 3, 5].includes(voters)) throw refuse('voters', 'must be 1, 3 or 5')
+  checkIceServerList(iceServers)
+}
+
+const isSocketAddress = (url: unknown): boolean =>
+  typeof url === 'string' && URL.canParse(url) && /^wss?:$/.test(new URL(url).protocol) && new URL(url).hash === ''
+
+/** Connects a gateway with the pages of its ensemble. */
+export class GatewayMember {
+  readonly #options: EnsembleOptions
+  readonly #setup: SecretSetup
+  readonly #webRtc: NativeWebRtc | null
+  readonly #notice: (message: string) => void
+
+  static async open(options: EnsembleOptions, notice: (message: string) => void): Promise<GatewayMember> {
+    check(options)
+    const { name, secret, signal, iceServers = [] } = options
+    const webRtc = await loadWebRtc(notice)
+    if (webRtc === null && (typeof iceServers === 'function' || iceServers.length > 0))
+      throw new KeeperError('Unsupported', `iceServers (--ice) need WebRTC: npm install ${WEBRTC}`)
+    // If `iceServers` is a function, its answers cannot be checked yet. A connection that they
+    // spoil fails by itself.
+    if (webRtc !== null && typeof iceServers !== 'function') checkIceServers(webRtc, iceServers)
+    const setup = await setUpNetworkSignaling({
+      name,
+      secret,
+      urls: signal,
+      connect: signalDial(notice),
+      notice: (code, message) => notice(`${code}: ${message}`),
+    })
+    return new GatewayMember(options, setup, webRtc, notice)
+  }
+
+  private constructor(
+    options: EnsembleOptions,
+    setup: SecretSetup,
+    webRtc: NativeWebRtc | null,
+    notice: (message: string) => void,
+  ) {
+    this.#options = options
+    this.#setup = setup
+    this.#webRtc = webRtc
+    this.#notice = notice
+  }
+
+  /** The tag by which the data directory recognises the secret. */
+  secretTag(): Promise<string> {
+    return secretTag(this.#setup.key.link)
+  }
+
+  /**
+   * The id of the ensemble to join, once a member of one answers; null if this gateway is to found
+   * one. Rejects with WrongSecret, and with Aborted when `signal` aborts.
+   */
+  async seek(signal: AbortSignal | undefined): Promise<EnsembleId | null> {
+    const { create, name } = this.#options
+    if (create === 'always') return null
+    let reported = false
+    const wait = (): number => {
+      if (!reported)
+        this.#notice(
+          `FounderNeeded: no member of "${name}" answers yet; waiting for one. ` +
+            "If there is no such ensemble yet, found it here with --create always (create: 'always').",
+        )
+      reported = true
+      return TIMES.foundWait
+    }
+    return findOrCreate<never>(this.#setup, wait, { signal })
+  }
+
+  member(
+    replica: RunningReplica,
+    about: Pick<InProcessMemberOptions, 'recovered' | 'browser' | 'files' | 'saidGoodbye' | 'serverLog'>,
+  ): InProcessMember {
+    const options = {
+      ...about,
+      setup: this.#setup,
+      openConnection: this.#webRtc && nativeConnectionsBy(this.#webRtc),
+      iceServers: this.#options.iceServers ?? [],
+      notice: this.#notice,
+    }
+    return new InProcessMember(options, replica)
+  }
+
+  end(): void {
+    this.#setup.end()
+  }
+}

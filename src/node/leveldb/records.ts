@@ -1,0 +1,164 @@
+import { crc32 } from 'node:zlib'
+import { KeeperError } from '../../base/errors.ts'
+import { type EnsembleId, isEnsembleId, isReplicaId, type ReplicaId } from '../../base/ids.ts'
+import type { Zxid } from '../../base/zxid.ts'
+import { DecodeError, decode, type Reader } from '../../jute/reader.ts'
+import { Writer } from '../../jute/writer.ts'
+import type { StateRecord } from '../../storage/schema.ts'
+import type { PeerProgress } from '../../zab/durable-progress.ts'
+import type { Entry } from '../../zab/entry.ts'
+import { decodeEntries, encodeEntries, readOptionalEntry, readZxid, writeOptionalEntry } from '../../zab/entry-codec.ts'
+import { storageFailed } from './store.ts'
+
+/** The format of the data directory. A program that finds a later format changes nothing there. */
+const FORMAT = 1
+
+export interface Identity {
+  readonly ensemble: EnsembleId
+  readonly replica: ReplicaId
+  readonly incarnation: number
+}
+
+export const encodeIdentity = ({ ensemble, replica, incarnation }: Identity): Uint8Array =>
+  new Writer(64).int(FORMAT).string(ensemble).long(replica).int(incarnation).finish()
+
+/** Throws UpdateNeeded or StorageFailed. */
+export function decodeIdentity(bytes: Uint8Array): Identity {
+  const identity = readRecord('identity', bytes, (from) =>
+    decode(from, (reader) => {
+      const format = reader.int()
+      if (format > FORMAT) {
+        throw new KeeperError('UpdateNeeded', `the data directory has format ${format}, this program knows ${FORMAT}`)
+      }
+      return { ensemble: reader.text(), replica: reader.long(), incarnation: reader.int() }
+    }),
+  )
+  const { ensemble, replica, incarnation } = identity
+  if (!isEnsembleId(ensemble) || !isReplicaId(replica)) throw storageFailed('the identity record is garbled')
+  return { ensemble, replica, incarnation }
+}
+
+export function encodeState(state: StateRecord): Uint8Array {
+  const writer = new Writer(128).int(state.acceptedEpoch).int(state.currentEpoch)
+  writer.long(state.committed).long(state.base).long(state.logFrom)
+  writer.long(state.snapshotSerial).int(state.snapshotChunks)
+  writeOptionalEntry(writer, state.baseConfig)
+  writer.bool(state.demoted).vector(state.memory, (to, one) => {
+    to.long(one.id).int(one.acceptedEpoch).int(one.currentEpoch).long(one.zxid)
+  })
+  return writer.finish()
+}
+
+export const decodeState = (bytes: Uint8Array): StateRecord =>
+  readRecord('state', bytes, (from) =>
+    decode(from, (reader) => ({
+      acceptedEpoch: reader.int(),
+      currentEpoch: reader.int(),
+      committed: readZxid(reader),
+      base: readZxid(reader),
+      logFrom: readZxid(reader),
+      snapshotSerial: reader.long(),
+      snapshotChunks: reader.int(),
+      baseConfig: readOptionalEntry(reader),
+      journal: 0,
+      // States that were written before these fields existed end here.
+      ...(reader.remaining === 0
+        ? { demoted: false, memory: [] }
+        : { demoted: reader.bool(), memory: readMemory(reader) }),
+    })),
+  )
+
+/** What `encodeState` leaves out of `memory`: which epochs each replica led. */
+export function encodeLineage({ currentEpoch, memory }: StateRecord): Uint8Array {
+  const leaders = memory.filter(({ led = [] }) => led.length > 0)
+  return new Writer(256)
+    .int(currentEpoch)
+    .vector(leaders, (to, { id, led = [] }) => to.long(id).vector(led, (into, one) => into.long(one)))
+    .finish()
+}
+
+/** Adds the lineage to a state, unless an earlier build has gone on with the log since. */
+export function withLineage(state: StateRecord, bytes: Uint8Array | undefined): StateRecord {
+  if (bytes === undefined) return state
+  const { epoch, leaders } = readRecord('lineage', bytes, (from) =>
+    decode(from, (reader) => ({
+      epoch: reader.int(),
+      leaders: reader.vector((one) => ({ id: one.long() as ReplicaId, led: one.vector((x) => x.long(), 8) }), 12),
+    })),
+  )
+  if (epoch !== state.currentEpoch) return state
+  const led = new Map(leaders.map((one) => [one.id, one.led]))
+  return {
+    ...state,
+    memory: state.memory.map((one) => (led.has(one.id) ? { ...one, led: led.get(one.id) ?? [] } : one)),
+  }
+}
+
+const readMemory = (reader: Reader): PeerProgress[] =>
+  reader.vector(
+    (from) => ({
+      id: from.long() as ReplicaId,
+      acceptedEpoch: from.int(),
+      currentEpoch: from.int(),
+      zxid: readZxid(from),
+    }),
+    24,
+  )
+
+/**
+ * A record of the log: the zxid up to which the entries are known to be committed (which may be too
+ * low), a checksum, and consecutive entries.
+ */
+export function encodeLogRecord(entries: readonly Entry[], committed: Zxid): Uint8Array {
+  const bytes = encodeEntries(entries)
+  return new Writer(12 + bytes.length)
+    .long(committed)
+    .int(crc32(bytes) | 0)
+    .raw(bytes)
+    .finish()
+}
+
+export interface LogRecord {
+  readonly committed: Zxid
+  readonly entries: readonly Entry[]
+}
+
+/** Throws StorageFailed. */
+export const decodeLogRecord = (key: string, bytes: Uint8Array): LogRecord =>
+  readRecord(key, bytes, (from) =>
+    decode(from, (reader) => {
+      const committed = readZxid(reader)
+      const sum = reader.int()
+      const batch = reader.raw(reader.remaining)
+      if ((crc32(batch) | 0) !== sum) throw new DecodeError('wrong checksum')
+      return { committed, entries: decodeEntries(batch) }
+    }),
+  )
+
+/** Throws StorageFailed if `read` finds the record garbled. */
+function readRecord<T>(name: string, bytes: Uint8Array, read: (bytes: Uint8Array) => T): T {
+  try {
+    // LevelDB returns Buffers. The `slice` of a Buffer is no copy, but receivers rely on one.
+    return read(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length))
+  } catch (error) {
+    if (error instanceof DecodeError) throw storageFailed(`the record ${name} is garbled: ${error.message}`, error)
+    throw error
+  }
+}
+
+/** A chunk of a snapshot, after its checksum. */
+export const encodeChunk = (bytes: Uint8Array): Uint8Array =>
+  new Writer(4 + bytes.length)
+    .int(crc32(bytes) | 0)
+    .raw(bytes)
+    .finish()
+
+export const decodeChunk = (key: string, bytes: Uint8Array): Uint8Array =>
+  readRecord(key, bytes, (from) =>
+    decode(from, (reader) => {
+      const sum = reader.int()
+      const chunk = reader.raw(reader.remaining)
+      if ((crc32(chunk) | 0) !== sum) throw new DecodeError('wrong checksum')
+      return chunk
+    }),
+  )

@@ -1,0 +1,186 @@
+import { readdir, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import { KeeperError } from '../../base/errors.ts'
+import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
+import type { Zxid } from '../../base/zxid.ts'
+import { GroupCommit, type Write } from '../../storage/group-commit.ts'
+import type { Layout, Step } from '../../storage/layout.ts'
+import type { DemandReadable, Recovered, TxnLog } from '../../storage/txn-log.ts'
+import type { Entry } from '../../zab/entry.ts'
+import { demandReadable } from '../../zab/format.ts'
+import { HIGHEST_FORMAT } from '../../zab/membership.ts'
+import { encodeChunk, encodeLineage, encodeState } from './records.ts'
+import { claim, createLog, holdsReplica, knowsSecret } from './recover.ts'
+import { wasCopied } from './restore-detection.ts'
+import { writeCopy } from './set-aside-copy.ts'
+import { chunkKey, LevelStore, LINEAGE, reasonOf, STATE, storageFailed } from './store.ts'
+import { WriteBatch } from './write.ts'
+
+export interface NewIdentity {
+  readonly ensemble: EnsembleId
+  readonly replica: ReplicaId
+  readonly entries: readonly Entry[]
+}
+
+export interface LevelLogOptions {
+  /**
+   * Called if the directory is empty. Returns the identity of the new replica. `entries` are the
+   * first records of the ensemble that it founds, or empty if it joins one.
+   */
+  newIdentity(): Promise<NewIdentity> | NewIdentity
+  /**
+   * The tag of the ensemble's secret. A log that was founded or joined with another secret is
+   * refused. If left out, every log is accepted.
+   */
+  readonly secretTag?: string
+}
+
+/**
+ * Opens the log in a directory. If the directory is empty, it first creates the log of a new
+ * replica. Other processes cannot open the directory until the log is closed.
+ */
+export async function openLevelLog(
+  directory: string,
+  options: LevelLogOptions,
+): Promise<{ readonly log: TxnLog; readonly recovered: Recovered }> {
+  const store = await LevelStore.open(directory)
+  try {
+    if (!(await holdsReplica(store))) {
+      const { ensemble, replica, entries } = await options.newIdentity()
+      await createLog(store, { ensemble, replica }, entries, options.secretTag)
+    } else if (options.secretTag !== undefined && !(await knowsSecret(store, options.secretTag)))
+      throw new KeeperError('WrongSecret', `The log in ${directory} is of an ensemble with another secret.`)
+    const { log, recovered } = await claimLevelLog(store, (kept) => demandReadable(kept, HIGHEST_FORMAT))
+    const copied = (await wasCopied(store)) ? { copied: true } : {}
+    return {
+      recovered: { ...recovered, ...copied },
+      log: { ...log, close: () => log.close().finally(() => store.close()) },
+    }
+  } catch (error) {
+    await store.close()
+    throw error
+  }
+}
+
+/**
+ * Makes the caller the only writer of an open store's log: earlier logs of this store cannot write
+ * any more. Closing the log leaves the store open.
+ */
+export const claimLevelLog = (
+  store: LevelStore,
+  demand: DemandReadable = () => undefined,
+): Promise<{ readonly log: TxnLog; readonly recovered: Recovered }> =>
+  store.inTurn(async () => {
+    const { layout, recovered } = await claim(store, demand)
+    return { log: levelTxnLog(store, recovered.incarnation, layout), recovered }
+  })
+
+/**
+ * How much of a snapshot one write has. With less, the snapshot of a large tree would take long
+ * while large values are written, and the log would grow meanwhile.
+ */
+const PART_BYTES = 2_000_000
+
+/** Each group of writes is one LevelDB batch. It is synchronous unless all of them are relaxed. */
+function levelTxnLog(store: LevelStore, incarnation: number, layout: Layout): TxnLog {
+  let snapshots: Promise<unknown> = Promise.resolve()
+
+  /** Must run within `inTurn`, so that no other claim can come between the check and the write. */
+  const checkClaim = (): void => {
+    if (store.incarnation !== incarnation) throw storageFailed('claimed anew: another replica has taken over this log')
+  }
+
+  const commit = (group: readonly Write[]): Promise<void> =>
+    store.inTurn(async () => {
+      checkClaim()
+      const before = layout.state.committed
+      for (const { committed } of group) layout.noteCommitted(committed)
+      const steps = layout.planAll(group)
+      const stateChanged = layout.takeStateChanged() || (steps.length === 0 && layout.state.committed > before)
+      const batch = new WriteBatch(store.db, layout.state.committed)
+      for (const step of steps) await batch.add(step)
+      if (stateChanged) {
+        batch.put(STATE, encodeState(layout.state))
+        batch.put(LINEAGE, encodeLineage(layout.state))
+      }
+      await batch.write(!group.every(({ relaxed }) => relaxed))
+    })
+
+  const writes = new GroupCommit(commit, asFailure)
+
+  /** Writes a part of the chunks at a time, so that writes of the log can run between two parts. */
+  const saveSnapshot: TxnLog['saveSnapshot'] = async (zxid, config, chunks, dropUpTo) => {
+    const written = layout.beginSnapshot()
+    let count = 0
+    let part: Uint8Array[] = []
+    let size = 0
+    const writePart = (): Promise<void> => {
+      const values = part
+      const first = count - values.length
+      part = []
+      size = 0
+      return store.inTurn(async () => {
+        checkClaim()
+        const batch = store.db.batch()
+        for (const [i, value] of values.entries()) batch.put(chunkKey(zxid, written.serial, first + i), value)
+        await batch.write({ sync: true })
+      })
+    }
+    for (const chunk of chunks) {
+      if (writes.failure !== null) throw writes.failure
+      count++
+      part.push(encodeChunk(chunk))
+      size += chunk.length
+      if (size >= PART_BYTES) await writePart()
+    }
+    if (part.length > 0) await writePart()
+    const changes = (): Step[] => layout.planSnapshot(zxid, config, written, count, dropUpTo)
+    await writes.write({ changes, relaxed: false, committed: 0 as Zxid })
+    store.freeSpace(dropUpTo, zxid, written.serial)
+    return count
+  }
+
+  return {
+    write: (changes, options) => writes.write({ changes, ...options }),
+    saveSnapshot(zxid, config, chunks, dropUpTo) {
+      const saved = snapshots
+        .then(() => saveSnapshot(zxid, config, chunks, dropUpTo))
+        .catch((error: unknown) => {
+          const failure = asFailure(error)
+          writes.fail(failure)
+          throw failure
+        })
+      snapshots = saved.catch(() => undefined)
+      return saved
+    },
+    keepCopy: (zxid, chunks) =>
+      writeCopy(store.directory, zxid, chunks).catch((error: unknown) => {
+        throw asFailure(error)
+      }),
+    usage: async () => ({ entries: layout.entries, bytes: await bytesIn(store.directory) }),
+    async close() {
+      await snapshots
+      await writes.close()
+    },
+  }
+}
+
+const asFailure = (error: unknown): KeeperError =>
+  error instanceof KeeperError ? error : storageFailed(`the log could not be written: ${reasonOf(error)}`, error)
+
+async function bytesIn(directory: string): Promise<number | null> {
+  try {
+    const names = await readdir(directory)
+    const sizes = await Promise.all(
+      names.map((name) =>
+        stat(join(directory, name)).then(
+          ({ size }) => size,
+          () => 0,
+        ),
+      ),
+    )
+    return sizes.reduce((sum, size) => sum + size, 0)
+  } catch {
+    return null
+  }
+}

@@ -1,0 +1,76 @@
+import { SILENCE, SILENCE_MAX } from '../../channels/limits.ts'
+import type { NodeId } from '../../channels/messages.ts'
+import type { Router } from '../../channels/router.ts'
+import type { PeerLink } from '../../transport/peer-link.ts'
+import type { Platform } from '../api.ts'
+
+type Counts = Pick<PeerLink, 'sent' | 'received'>
+
+interface Neighbour {
+  readonly link: Counts
+  /** The link's counts at the last tick. */
+  sent: number
+  received: number
+  /** When it has last sent anything. Null: too long ago, so it counts as gone. */
+  heardAt: number | null
+  /** How long it may be silent, in milliseconds. */
+  patience: number
+}
+
+/**
+ * Notices which linked replicas have fallen silent, and lets them know that this one lives. Zab's
+ * messages on the same link show that as well, so a link with heartbeats carries nothing more.
+ */
+export class Neighbours {
+  readonly #router: Router
+  readonly #clock: Pick<Platform, 'now'>
+  readonly #neighbours = new Map<NodeId, Neighbour>()
+  #tickedAt: number
+
+  constructor(router: Router, clock: Pick<Platform, 'now'>) {
+    this.#router = router
+    this.#clock = clock
+    this.#tickedAt = clock.now()
+  }
+
+  add(peer: NodeId, link: Counts): void {
+    const { sent, received } = link
+    this.#neighbours.set(peer, { link, sent, received, heardAt: this.#clock.now(), patience: SILENCE })
+  }
+
+  remove(peer: NodeId): void {
+    this.#neighbours.delete(peer)
+  }
+
+  /** This node has sent something, at `at` or later. Pages are ignored. */
+  heard(peer: NodeId, at = this.#clock.now()): void {
+    const neighbour = this.#neighbours.get(peer)
+    if (neighbour === undefined) return
+    const { heardAt, patience } = neighbour
+    neighbour.heardAt = Math.max(heardAt ?? at, at)
+    if (heardAt !== null) return
+    neighbour.patience = Math.min(patience * 2, SILENCE_MAX)
+    this.#router.linkOpened(peer)
+  }
+
+  /** To be called each second. */
+  ticked(): void {
+    const now = this.#clock.now()
+    // If this worker has slept or was held up, that says nothing of the others.
+    const isAwake = now - this.#tickedAt < SILENCE / 2
+    for (const [peer, neighbour] of this.#neighbours) {
+      const { sent, received } = neighbour.link
+      if (sent === neighbour.sent) this.#router.repeat(peer)
+      if (received !== neighbour.received) this.heard(peer, this.#tickedAt)
+      neighbour.sent = sent
+      neighbour.received = received
+      if (neighbour.heardAt === null) continue
+      if (!isAwake) neighbour.heardAt = now
+      else if (now - neighbour.heardAt > neighbour.patience) {
+        neighbour.heardAt = null
+        this.#router.fellSilent(peer)
+      }
+    }
+    this.#tickedAt = now
+  }
+}

@@ -1,0 +1,253 @@
+import type { ReplicaId, SessionId } from '../../base/ids.ts'
+import { CLIENT_BYTES, CLIENT_MESSAGES, LINK_BYTES, SHOW_EVERY, SHOW_HIDDEN_EVERY } from '../../channels/limits.ts'
+import {
+  decodeAnnouncement,
+  decodeRouted,
+  encodeRefusal,
+  isAnnouncement,
+  type NodeId,
+  nodeOf,
+  type Routed,
+  type Stream,
+} from '../../channels/messages.ts'
+import { Router } from '../../channels/router.ts'
+import { splitPackets } from '../../jute/packets.ts'
+import { decodeConnectResponse } from '../../jute/protocol.ts'
+import { DecodeError } from '../../jute/reader.ts'
+import { Writer } from '../../jute/writer.ts'
+import type { ReplicaServer } from '../../sessions/orders.ts'
+import type { ByteChannel } from '../../transport/byte-channel.ts'
+import type { IntroducingLink } from '../../transport/peer-link.ts'
+import { PulledLinks } from '../../transport/pulled-links.ts'
+import type { ClientPipe } from '../api.ts'
+import { Neighbours } from './neighbours.ts'
+import { createPace, type Pace, type RelayPlatform } from './pace.ts'
+
+/** How often neighbours hear from this replica, and clients may send more, in milliseconds. */
+const SECOND = 1000
+
+/** Knows what pages without a replica may do. If it does not say, they may do everything. */
+export type ClientRights = Pick<ReplicaServer, 'mayUse'>
+
+/** A page that this replica serves. */
+interface Served {
+  readonly session: SessionId
+  /** The page has no replica, so it may be anyone's. */
+  readonly isLimited: boolean
+  messages: number
+  bytes: number
+}
+
+/** Has a client sent all that it may send in this second? */
+const isOver = ({ isLimited, messages, bytes }: Served): boolean =>
+  isLimited && (messages >= CLIENT_MESSAGES || bytes >= CLIENT_BYTES)
+
+/** Passes on what pages say: those of other replicas, and those that this one serves. */
+export class ChannelRelay {
+  readonly #router: Router
+  readonly #links = new PulledLinks<NodeId>(LINK_BYTES)
+  readonly #pages = new Map<NodeId, Served>()
+  /** Pages that wait, because they have sent too much. */
+  readonly #held = new Set<NodeId>()
+  /** For shared values that visible pages wait for, and for the others. */
+  readonly #often: Pace<NodeId>
+  readonly #seldom: Pace<NodeId>
+  readonly #neighbours: Neighbours
+  readonly #clients: ClientRights | null
+  readonly #stop: (() => void) | undefined
+
+  /** `clients`: null if this replica serves no pages without one, as that of a gateway. */
+  constructor(self: ReplicaId, life: number, platform: RelayPlatform, clients: ClientRights | null) {
+    this.#clients = clients
+    this.#router = new Router(self as number as NodeId, life)
+    this.#router.announce()
+    this.#neighbours = new Neighbours(this.#router, platform)
+    const pace = (ms: number) => createPace(platform, ms, this.#router.ready, () => this.#send())
+    this.#often = pace(SHOW_EVERY)
+    this.#seldom = pace(SHOW_HIDDEN_EVERY)
+    this.#stop = platform.every?.(SECOND, () => {
+      this.#router.routes.ticked(platform.now())
+      this.#neighbours.ticked()
+      for (const [node, page] of this.#pages) {
+        page.messages = 0
+        page.bytes = 0
+        // It connects again, and is refused then.
+        if (!this.#admits(node, page, this.#router.routes.of(node)?.streams ?? []))
+          this.#links.get(node)?.close('a permission is gone')
+      }
+      this.#send()
+    })
+  }
+
+  /**
+   * To be called after `Replica.linkOpened`, because it may wrap the `onclose` that the replica has
+   * set.
+   */
+  linkOpened(link: IntroducingLink): void {
+    const { peer, further, about, onclose } = link
+    if (further.talk !== undefined) {
+      this.#add(peer as number as NodeId, further.talk)
+      return this.#neighbours.add(peer as number as NodeId, link)
+    }
+    // An adopted replica has no page, and a gateway none that could hear.
+    if (about.adopted === true || about.lasting === true) return
+    this.#router.deaf(peer, true)
+    link.onclose = (reason, bad) => {
+      onclose?.(reason, bad)
+      this.#router.deaf(peer, false)
+      this.#send()
+    }
+    this.#send()
+  }
+
+  /**
+   * Connects a page, whose session this is, as soon as it sends any frame. The first one in return
+   * has this replica's id. `isLimited`: the page has no replica.
+   */
+  serve(link: ByteChannel, session: SessionId, isLimited: boolean): void {
+    if (isLimited && this.#clients === null) return link.close('nothing here knows what this page may do')
+    const page = nodeOf(session)
+    link.onframe = () => {
+      this.#links.get(page)?.close('there is a newer link')
+      this.#pages.set(page, { session, isLimited, messages: 0, bytes: 0 })
+      link.send(new Writer().long(this.#router.self).finish())
+      this.#add(page, link)
+    }
+  }
+
+  /**
+   * Serves a thin client. Its session is the one that the replica grants it over `client`, so that
+   * it cannot speak as another page. Returns the pipe for the replica.
+   */
+  serveClient(client: ClientPipe, link: ByteChannel): ClientPipe {
+    let isServed = false
+    const pipe: ClientPipe = {
+      onframe: null,
+      onclose: null,
+      close: () => {
+        link.close('the client is gone')
+        client.close()
+      },
+      send: (frame) => {
+        client.send(frame)
+        if (isServed) return
+        isServed = true
+        const [first] = splitPackets(frame)
+        const { timeOut, sessionId } = decodeConnectResponse(first as Uint8Array)
+        if (timeOut > 0) this.serve(link, sessionId, true)
+        else link.close('there is no session')
+      },
+    }
+    client.onframe = (frame) => pipe.onframe?.(frame)
+    client.onclose = (reason) => {
+      link.close(reason)
+      pipe.onclose?.(reason)
+    }
+    return pipe
+  }
+
+  /** This replica ends, or its page is being left. The goodbye has left when this returns. */
+  close(): void {
+    this.#stop?.()
+    for (const page of this.#pages.keys()) this.#router.linkClosed(page)
+    this.#pages.clear()
+    this.#send(true)
+  }
+
+  #add(peer: NodeId, link: ByteChannel): void {
+    this.#links.get(peer)?.close('there is a newer link')
+    const messagesOf = this.#links.add(peer, link)
+    link.onframe = (frame) => {
+      this.#neighbours.heard(peer)
+      try {
+        for (const message of messagesOf(frame)) this.#received(peer, message)
+      } catch (error) {
+        if (!(error instanceof DecodeError)) throw error
+        link.close(`BadPeer: ${error.message}`)
+      }
+      this.#send()
+    }
+    link.ondrain = () => {
+      this.#router.ready.add(peer)
+      this.#send()
+    }
+    link.onclose = () => {
+      if (this.#links.get(peer) !== link) return
+      this.#links.remove(peer)
+      this.#pages.delete(peer)
+      this.#held.delete(peer)
+      this.#neighbours.remove(peer)
+      this.#router.linkClosed(peer)
+      this.#send()
+    }
+    this.#router.linkOpened(peer)
+    this.#send()
+  }
+
+  #received(peer: NodeId, message: Uint8Array): void {
+    const page = this.#pages.get(peer)
+    const routed = isAnnouncement(message) ? null : decodeRouted(message)
+    if (page !== undefined && !this.#check(peer, page, message, routed)) return
+    if (routed === null) this.#router.announced(peer, message)
+    else if (!this.#router.relay(peer, routed, message) && page !== undefined) this.#hold(peer)
+  }
+
+  /**
+   * A page speaks only for itself, and passes nothing on. Throws DecodeError. Returns false if the
+   * page has no permission for a channel that it announces.
+   */
+  #check(peer: NodeId, page: Served, message: Uint8Array, routed: Routed | null): boolean {
+    page.messages += 1
+    page.bytes += message.length
+    if (isOver(page)) this.#hold(peer)
+    if (routed !== null) {
+      if (routed.from === peer) return true
+    } else {
+      const { node, session, links, deaf, streams } = decodeAnnouncement(message)
+      if (node === peer && session === page.session && links.length === 1 && deaf.length === 0)
+        return this.#admits(peer, page, streams)
+    }
+    throw new DecodeError('a page has spoken for another one')
+  }
+
+  /**
+   * May the page take part in these channels? For a page without a replica, the ACL of
+   * `/tk/channels/<name>` counts, if there is that node. It has to close the channels that this
+   * refuses before others learn of it.
+   */
+  #admits(peer: NodeId, { isLimited, session }: Served, streams: readonly Stream[]): boolean {
+    for (const { id, channel, ended } of isLimited ? streams : []) {
+      if (ended || this.#clients?.mayUse?.(session, `/tk/channels${channel}`) !== false) continue
+      this.#router.push(peer, this.#router.self, encodeRefusal(id))
+      return false
+    }
+    return true
+  }
+
+  #hold(page: NodeId): void {
+    this.#held.add(page)
+    this.#links.get(page)?.hold?.(true)
+  }
+
+  /** `isLast`: nothing may wait, because this replica ends. */
+  #send(isLast = false): void {
+    const router = this.#router
+    const [isTime, isTimeForHidden] = [isLast || this.#often.isTime(), this.#seldom.isTime()]
+    this.#links.send({
+      ready: router.ready,
+      next: (peer) => {
+        const shownFor = router.shownFor(peer)
+        const [pace, leave] = shownFor === 'hidden' ? [this.#seldom, isTimeForHidden] : [this.#often, isTime]
+        if (shownFor !== null) pace.shows(peer, leave)
+        if (router.hasNews(peer)) this.#often.shows(peer, isTime)
+        return router.next(peer, leave, isTime)
+      },
+    })
+    for (const peer of this.#held) {
+      const page = this.#pages.get(peer)
+      if ((page !== undefined && isOver(page)) || !this.#router.hasRoomFor(peer)) continue
+      this.#held.delete(peer)
+      this.#links.get(peer)?.hold?.(false)
+    }
+  }
+}

@@ -1,0 +1,193 @@
+import { concat, fromBase64, owned, toBase64 } from '../../base/bytes.ts'
+import { type EnsembleId, isEnsembleId, isReplicaId, type ReplicaId } from '../../base/ids.ts'
+import { LIMITS } from '../../base/limits.ts'
+import { follows, type Zxid } from '../../base/zxid.ts'
+import { DecodeError, decode } from '../../jute/reader.ts'
+import { Writer } from '../../jute/writer.ts'
+import { type Entry, entryBytes } from '../../zab/entry.ts'
+import { decodeEntries, encodeEntries, readOptionalEntry, writeOptionalEntry } from '../../zab/entry-codec.ts'
+import { entriesBetween, type History } from '../../zab/history.ts'
+import { cutLineage, type EpochStart, type Lineage, withEpoch } from '../../zab/lineage.ts'
+import { decodeConfig, votersOf } from '../../zab/membership.ts'
+
+/** Where a kept log ends. */
+export interface ServerLogEnd {
+  readonly ensemble: EnsembleId
+  /** The epoch in which the last record was written, and its beginning (null: not known). */
+  readonly epoch: number
+  readonly led: EpochStart | null
+  /** The epochs of the log that have begun since the record before. Left out in a snapshot. */
+  readonly begun?: Lineage
+  readonly last: Zxid
+  /**
+   * The entries of this record follow this zxid, and what the log had after it is cut off. Left
+   * out: they follow the record before.
+   */
+  readonly after?: Zxid
+  /** Left out: no witness has written this. */
+  readonly witness?: StoredWitness
+}
+
+/** What a witness must not forget, apart from its log (see witness.ts). */
+export interface StoredWitness {
+  readonly replica: ReplicaId
+  readonly accepted: number
+  /** What it knows to be committed; more may be. */
+  readonly committed: Zxid
+  /** The last configuration record of its log: its zxid, and its content in base64. */
+  readonly config: readonly [Zxid, string] | null
+  readonly demoted: boolean
+}
+
+/**
+ * A part of the log that a signaling server keeps: a snapshot, or entries that follow the record
+ * before. The page seals it, and does not read it.
+ */
+export interface ServerLogRecord {
+  readonly snapshot: boolean
+  /** A `ServerLogEnd`, as JSON. */
+  readonly end: string
+  /** It would replace what the leader's log lacks (see ReplicaService.setRecordsAside). */
+  readonly replaces?: boolean
+  readonly content: readonly Uint8Array[]
+}
+
+/** The log that a server keeps, as its records give it. */
+export interface ServerLogHistory {
+  readonly end: ServerLogEnd
+  readonly lineage: Lineage
+  readonly base: Zxid
+  readonly config: Entry | null
+  readonly chunks: readonly Uint8Array[]
+  readonly entries: readonly Entry[]
+}
+
+/** A record of entries ends when it has this size. */
+const RECORD_BYTES = LIMITS.batchBytesMax
+
+/** A record of what was committed after `after`. */
+export function entriesRecord(history: History, after: Zxid, end: ServerLogEnd): ServerLogRecord {
+  const entries: Entry[] = []
+  let bytes = 0
+  for (const entry of entriesBetween(history, after, end.last)) {
+    if (bytes > RECORD_BYTES) break
+    entries.push(entry)
+    bytes += entryBytes(entry)
+  }
+  const last = entries.at(-1)?.zxid ?? after
+  return { snapshot: false, end: JSON.stringify({ ...end, last }), content: [owned(encodeEntries(entries))] }
+}
+
+/** The tree at `base`, and the entries after it. */
+export interface ServerLogSnapshot {
+  readonly lineage: Lineage
+  readonly base: Zxid
+  /** The configuration record in force at `base`. */
+  readonly config: Entry | null
+  readonly chunks: Iterable<Uint8Array>
+  readonly entries: readonly Entry[]
+}
+
+/** A record that replaces all before it. */
+export function snapshotRecord(end: ServerLogEnd, snapshot: ServerLogSnapshot, replaces: boolean): ServerLogRecord {
+  const { lineage, base, config, chunks, entries } = snapshot
+  // Each in a buffer of its own, because that is what is copied to the page.
+  const content = Array.from(chunks, owned)
+  const head = new Writer().string(JSON.stringify({ lineage, base, chunks: content.map(({ length }) => length) }))
+  writeOptionalEntry(head, config)
+  const bytes = head.finish()
+  return {
+    snapshot: true,
+    replaces,
+    end: JSON.stringify(end),
+    content: [concat([new Writer().int(bytes.length).finish(), bytes]), ...content, owned(encodeEntries(entries))],
+  }
+}
+
+/** Throws DecodeError. */
+export function readEnd(text: string): ServerLogEnd {
+  const end = JSON.parse(text) as ServerLogEnd
+  const { ensemble, epoch, last, witness } = end
+  const numbers = [epoch, last, witness?.accepted ?? 0]
+  const isWhole = isEnsembleId(ensemble) && numbers.every(Number.isSafeInteger)
+  if (!isWhole || (witness !== undefined && !isReplicaId(witness.replica)))
+    throw new DecodeError('a kept log without an end')
+  return end
+}
+
+/** The last configuration record of a witness's log. Throws DecodeError. */
+export function configOfWitness({ config }: StoredWitness): Entry | null {
+  if (config === null) return null
+  const bytes = fromBase64(config[1])
+  if (bytes === null) throw new DecodeError('a kept configuration that cannot be read')
+  return { zxid: config[0], kind: 'config', bytes }
+}
+
+export const configOfServerLog = (entry: Entry | null): StoredWitness['config'] =>
+  entry && [entry.zxid, toBase64(entry.bytes)]
+
+/**
+ * Has this witness the only vote, by its own log? Then nothing that it has is ever cut off. While
+ * the vote moves, others may go on without it: a page that has the end of that change, or takes it
+ * back.
+ */
+export function isNeeded(witness: StoredWitness): boolean {
+  const entry = configOfWitness(witness)
+  return entry !== null && votersOf(decodeConfig(entry.bytes)).every((id) => id === witness.replica)
+}
+
+/**
+ * How far a kept log is known to be committed. Only the log of a witness may have more: what a
+ * leader has proposed.
+ */
+export const committedIn = ({ last, witness }: ServerLogEnd): Zxid =>
+  witness === undefined || isNeeded(witness) ? last : (Math.min(last, witness.committed) as Zxid)
+
+/**
+ * Puts the records together, beginning with the last snapshot. `all`: also what a witness does not
+ * know to be committed of its last epoch. Throws DecodeError.
+ */
+export function readRecords(records: readonly ServerLogRecord[], all = false): ServerLogHistory {
+  const from = records.findLastIndex(({ snapshot }) => snapshot)
+  const first = records[from]
+  if (first === undefined) throw new DecodeError('a kept log without a snapshot')
+  const whole = joined(first.content)
+  const headLength = decode(whole.subarray(0, 4), (reader) => reader.int())
+  const head = decode(whole.subarray(4, 4 + headLength), (reader) => {
+    const known = JSON.parse(reader.text()) as { lineage: Lineage; base: Zxid; chunks: readonly number[] }
+    return { ...known, config: readOptionalEntry(reader) }
+  })
+  const { base, config } = head
+  const chunks: Uint8Array[] = []
+  let at = 4 + headLength
+  for (const length of head.chunks) {
+    chunks.push(whole.subarray(at, at + length))
+    at += length
+  }
+  let { lineage } = head
+  let entries = decodeEntries(whole.subarray(at))
+  let end = readEnd(first.end)
+  for (const record of records.slice(from + 1)) {
+    end = readEnd(record.end)
+    const { after } = end
+    if (after !== undefined) {
+      entries = entries.filter(({ zxid }) => zxid <= after)
+      lineage = cutLineage(lineage, after)
+    }
+    for (const entry of decodeEntries(joined(record.content))) entries.push(entry)
+    if (end.led === null) lineage = []
+    for (const start of end.begun ?? []) lineage = withEpoch(lineage, start)
+  }
+  entries.reduce((before, { zxid }) => {
+    if (!follows(before, zxid)) throw new DecodeError('a kept log with a gap')
+    return zxid
+  }, base)
+  if (end.last !== (entries.at(-1)?.zxid ?? base)) throw new DecodeError('a kept log that ends elsewhere')
+  // A page enters the epoch with this log, so it must have all that the epoch began with.
+  const begun = Math.min(end.led?.after ?? end.last, end.last)
+  const last = all ? end.last : (Math.max(committedIn(end), begun) as Zxid)
+  return { end: { ...end, last }, lineage, base, config, chunks, entries: entries.filter(({ zxid }) => zxid <= last) }
+}
+
+const joined = (parts: readonly Uint8Array[]): Uint8Array =>
+  parts.length === 1 ? (parts[0] as Uint8Array) : concat(parts)

@@ -1,0 +1,326 @@
+import { createHash } from 'node:crypto'
+import { KeeperError } from '../../../src/base/errors.ts'
+import { LIMITS } from '../../../src/base/limits.ts'
+import { childrenOf } from '../../../src/recipes/nodes.ts'
+import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { TaskError } from '../../../src/tasks/task-error.ts'
+import type { TaskHandle, TaskType } from '../../../src/tasks/task-types.ts'
+import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
+import { contentOf } from '../../unit/files/content.ts'
+import { Browser, type FileTab, link } from '../../unit/files/stage.ts'
+import type { Tab } from '../../unit/recipes/tabs.ts'
+import { QueueTabs } from '../../unit/tasks/queue-tabs.ts'
+import { Violation } from '../violation.ts'
+
+interface Jobs {
+  /** Returns the digest of its file, or the file itself if `back` is true. */
+  readonly look: TaskType<{ readonly file: Blob; readonly back: boolean }, string | Blob>
+}
+
+interface Place {
+  readonly browser: Browser
+  page: FileTab | null
+  /** When its page is opened again, in virtual milliseconds. */
+  returnsAt: number
+  /** Until then it sends wrong bytes. */
+  liesUntil: number
+  /** Until then it sends nothing. */
+  muteUntil: number
+  lied: boolean
+}
+
+export interface FilesReport {
+  readonly seed: number
+  readonly failure: string | null
+  readonly virtualMs: number
+  /** How often each event happened. */
+  readonly marks: Readonly<Record<string, number>>
+}
+
+const BROWSERS = 4
+const PIECE = LIMITS.filePieceBytes
+/** Virtual milliseconds. */
+const DURATION = 90_000
+const STEP = 250
+const PATIENCE = 240_000
+
+/** Errors that the faults of this simulation can cause. */
+const isExpected = (error: unknown): boolean =>
+  error instanceof KeeperError &&
+  ['QuotaExceeded', 'SessionExpired', 'Closed', 'NoNode', 'ConnectionLoss', 'Aborted'].includes(error.code)
+
+const digestOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')
+
+/**
+ * Browsers add tasks with files and run them, while some of them close, send wrong bytes, run out
+ * of space and come back. The queues, the dispatcher, the server and `FileHost` are real; time,
+ * disks and links are simulated. The file of a task whose `add` has resolved must exist at every
+ * moment.
+ */
+export class FilesRun {
+  readonly #seed: number
+  readonly #tabs: QueueTabs
+  readonly #places: Place[] = []
+  /** Pages that have crashed. */
+  readonly #gone: FileTab[] = []
+  readonly #links = new Map<string, ByteChannel>()
+  readonly #results: Promise<void>[] = []
+  readonly #marks: Record<string, number> = {}
+  #violation: Violation | null = null
+  #watcher: Tab | null = null
+  #added = 0
+  #cleared = false
+
+  constructor(seed: number) {
+    this.#seed = seed
+    this.#tabs = new QueueTabs(seed)
+  }
+
+  async live(): Promise<FilesReport> {
+    let failure: string | null = null
+    try {
+      await this.#play()
+    } catch (error) {
+      failure = error instanceof Violation ? error.message : String((error as Error).stack ?? error)
+    }
+    for (const { page } of this.#places) page?.host.close()
+    // Their clients must end, too: Node keeps what still listens to a signal.
+    for (const page of this.#gone) page.thaw()
+    await this.#tabs.close()
+    return { seed: this.#seed, failure, virtualMs: this.#tabs.server.now, marks: this.#marks }
+  }
+
+  async #play(): Promise<void> {
+    const tabs = this.#tabs
+    await tabs.dispatch({}, 600_000)
+    this.#watcher = await tabs.open(600_000, true)
+    for (let i = 1; i <= BROWSERS; i++) {
+      const browser = new Browser(tabs, `b${i}`)
+      browser.store.free = this.#int(4, 40) * PIECE
+      const place = { browser, page: null, returnsAt: 0, liesUntil: 0, muteUntil: 0, lied: false }
+      this.#places.push(place)
+      await this.#enter(place)
+    }
+    while (tabs.server.now < DURATION) {
+      await tabs.pass(STEP)
+      if (this.#is(0.15)) this.#add()
+      if (this.#is(0.08)) this.#fault()
+      await this.#step(false)
+    }
+    // All browsers come back and send right bytes. Now every task must end with the right result.
+    for (const place of this.#places) Object.assign(place, { returnsAt: 0, liesUntil: 0 })
+    for (const { browser } of this.#places) browser.store.free = Number.POSITIVE_INFINITY
+    let ended = false
+    void Promise.all(this.#results).then(() => {
+      ended = true
+    })
+    for (const until = tabs.server.now + PATIENCE; !ended && tabs.server.now < until; ) {
+      await tabs.pass(STEP)
+      await this.#step(true)
+    }
+    if (!ended) throw new Violation('K3', `a task with a file has not ended ${PATIENCE / 1000} s after all are back`)
+    for (const until = tabs.server.now + 45_000; tabs.server.now < until; ) {
+      await tabs.pass(STEP)
+      await this.#step(true)
+    }
+    await this.#checkLeftovers()
+  }
+
+  async #step(healed: boolean): Promise<void> {
+    if (this.#violation !== null) throw this.#violation
+    for (const place of this.#places)
+      if (place.muteUntil > 0 && place.muteUntil <= this.#tabs.server.now) {
+        // Frames were lost, which only happens when a channel closes. So the link is cut.
+        place.muteUntil = 0
+        this.#cut(place)
+      } else if (place.page === null && place.returnsAt <= this.#tabs.server.now) await this.#enter(place)
+    this.#connect(healed)
+    await this.#checkFiles()
+  }
+
+  async #enter(place: Place): Promise<void> {
+    const page = await place.browser.tab()
+    place.page = page
+    page.host.startMaintenance()
+    const queue = new TaskQueue<Jobs>({ ...page, files: page.host } as never, 'q')
+    const look = async ({ file, back }: { readonly file: Blob; readonly back: boolean }): Promise<string | Blob> => {
+      this.#count('run')
+      const bytes = new Uint8Array(await file.arrayBuffer())
+      return back ? new Blob([bytes]) : digestOf(bytes)
+    }
+    queue.worker({ look }, { slots: 2 }).catch((error: unknown) => this.#broken(error))
+  }
+
+  #add(): void {
+    const page = this.#pick(this.#places).page
+    if (page === null) return
+    const number = ++this.#added
+    const bytes = contentOf(this.#pick([0, 10, PIECE, PIECE + 1, this.#int(1, 3 * PIECE)]), number % 250)
+    const back = this.#is(0.3)
+    const queue = new TaskQueue<Jobs>({ ...page, files: page.host } as never, 'q')
+    const adding = queue.add(
+      'look',
+      { file: new Blob([bytes]), back },
+      {
+        id: `t${number}`,
+        maxCrashes: 1000,
+        retry: { max: 100, backoff: { delay: 200, max: 3000 } },
+      },
+    )
+    const end = adding.then(
+      (task) => this.#await(task, digestOf(bytes)),
+      (error: unknown) => {
+        this.#count(error instanceof KeeperError ? `refused-${error.code}` : 'refused')
+        this.#broken(error)
+      },
+    )
+    // It never settles if the page has gone.
+    void end
+  }
+
+  /** Waits for the result on a page that stays open. */
+  #await({ id }: TaskHandle<unknown>, digest: string): void {
+    this.#count('added')
+    const watcher = this.#watcher as Tab
+    const wait = async (): Promise<void> => {
+      // That page keeps no files, so it opens the file of a result through another open page.
+      const open = async (ref: unknown, options: unknown): Promise<File> => {
+        const page = this.#places.find((place) => place.page !== null && place.liesUntil === 0)?.page
+        if (page === undefined || page === null) throw new KeeperError('ConnectionLoss', 'no page is open')
+        return page.host.open(ref as never, options as never)
+      }
+      const queue = new TaskQueue<Jobs>({ ...watcher, files: { open } } as never, 'q')
+      for (;;) {
+        try {
+          const result = await queue.handle('look', id).result()
+          const found = typeof result === 'string' ? result : digestOf(new Uint8Array(await result.arrayBuffer()))
+          if (found !== digest) throw new Violation('K2', `${id} was run with another file than was added`)
+          this.#count('done')
+          return
+        } catch (error) {
+          if (error instanceof TaskError) throw new Violation('K2', `${id} failed: ${error.message}`)
+          if (!isExpected(error)) throw error
+        }
+        await new Promise<void>((resolve) => void watcher.clock.after(1000, resolve))
+      }
+    }
+    this.#results.push(wait().catch((error: unknown) => this.#broken(error)))
+  }
+
+  #fault(): void {
+    const place = this.#pick(this.#places)
+    const now = this.#tabs.server.now
+    const { page, browser } = place
+    const kind = this.#int(0, 5)
+    const others = this.#places.filter((one) => one !== place && one.page !== null)
+    if (kind <= 1 && page !== null && others.length >= 2) {
+      this.#count('left')
+      this.#leave(place, now + this.#pick([300, 3000, 45_000]))
+    } else if (kind === 2 && !this.#cleared && page !== null && others.length === BROWSERS - 1 && now > 45_000) {
+      // Only once, because two copies do not survive two such losses at the same time.
+      this.#count('cleared')
+      this.#cleared = true
+      this.#leave(place, now + 1000)
+      browser.store.files.clear()
+    } else if (kind === 3 && this.#places.every(({ lied }) => !lied || place.lied)) {
+      this.#count('lied')
+      place.lied = true
+      place.liesUntil = now + 5000
+    } else if (kind === 4) {
+      this.#count('mute')
+      place.muteUntil = now + 8000
+    } else if (kind === 5) {
+      this.#count('full')
+      browser.store.free = this.#pick([0, PIECE / 2, 20 * PIECE])
+    }
+  }
+
+  /** Closes the page as in a crash. */
+  #leave(place: Place, returnsAt: number): void {
+    const { page } = place
+    if (page !== null) {
+      page.freeze()
+      page.expire()
+      page.host.close()
+      this.#gone.push(page)
+    }
+    place.page = null
+    place.returnsAt = returnsAt
+    this.#cut(place)
+  }
+
+  #cut({ browser }: Place): void {
+    for (const [name, end] of this.#links) if (name.includes(browser.name)) end.close('the link broke')
+  }
+
+  /** Links each open page to all others, also again after a link has closed. */
+  #connect(healed: boolean): void {
+    for (const [i, a] of this.#places.entries()) {
+      for (const b of this.#places.slice(i + 1)) {
+        const name = `${a.browser.name} ${b.browser.name}`
+        if (a.page === null || b.page === null || this.#links.has(name) || (!healed && this.#is(0.7))) continue
+        const [end] = link([a.page, a.browser], [b.page, b.browser], (frame, sender) => {
+          const place = sender === a.browser ? a : b
+          if (place.muteUntil > 0) return null
+          if (place.liesUntil <= this.#tabs.server.now || frame.length < 1000) return frame
+          const forged = frame.slice()
+          forged[frame.length - 1] = ~(frame.at(-1) ?? 0)
+          return forged
+        })
+        this.#links.set(name, end)
+        const close = end.onclose
+        end.onclose = (reason) => {
+          this.#links.delete(name)
+          close?.(reason)
+        }
+      }
+    }
+  }
+
+  /** Checks that some browser has every file that a task names, whether its page is open or not. */
+  async #checkFiles(): Promise<void> {
+    const watcher = this.#watcher as Tab
+    const ids = await this.#tabs.until(childrenOf(watcher.client, '/tk/files'))
+    for (const id of ids) {
+      if (id.endsWith('.new')) continue
+      const copies = this.#places.filter(({ browser }) => browser.store.files.get(id)?.digests != null)
+      if (copies.length > 0) continue
+      // It may have been removed since it was listed.
+      if ((await this.#tabs.until(watcher.client.exists(`/tk/files/${id}`))) === null) continue
+      throw new Violation('K1', `a task names the file ${id}, and no browser has it`)
+    }
+  }
+
+  /**
+   * Checks that no unused files are left, and that only links of browsers that lied were closed.
+   */
+  async #checkLeftovers(): Promise<void> {
+    const ids = new Set(await this.#tabs.until(childrenOf((this.#watcher as Tab).client, '/tk/files')))
+    const reserved = [...ids].filter((id) => id.endsWith('.new'))
+    if (reserved.length > 0) throw new Violation('K4', `reservations are left: ${reserved.join(', ')}`)
+    for (const { browser } of this.#places) {
+      const left = [...browser.store.files.keys()].filter((id) => !ids.has(id))
+      if (left.length > 0)
+        throw new Violation('K4', `${browser.name} keeps files that no task names: ${left.join(', ')}`)
+      for (const blamed of browser.blamed) {
+        const liar = this.#places[Number(blamed[0]) - 1]
+        if (liar?.lied !== true) throw new Violation('K5', `${browser.name} cut off an honest member: ${blamed}`)
+        this.#count('cut-off')
+      }
+    }
+  }
+
+  #broken(error: unknown): void {
+    if (isExpected(error)) return
+    this.#violation ??=
+      error instanceof Violation ? error : new Violation('K6', String((error as Error)?.stack ?? error))
+  }
+
+  #count(name: string): void {
+    this.#marks[name] = (this.#marks[name] ?? 0) + 1
+  }
+
+  #is = (probability: number): boolean => this.#tabs.draw() < probability
+  #int = (from: number, to: number): number => from + Math.floor(this.#tabs.draw() * (to - from + 1))
+  #pick = <T>(from: readonly T[]): T => from[this.#int(0, from.length - 1)] as T
+}

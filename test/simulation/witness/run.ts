@@ -1,0 +1,174 @@
+import type { EnsembleId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
+import { formatZxid, type Zxid } from '../../../src/base/zxid.ts'
+import { readEnd, readRecords, type ServerLogRecord } from '../../../src/replica/server-log/records.ts'
+import type { ServerOrder } from '../../../src/sessions/orders.ts'
+import { decodeEntries } from '../../../src/zab/entry-codec.ts'
+import { Checkers } from '../checkers.ts'
+import { type DiskState, emptyDisk, hasEntry } from '../disk.ts'
+import type { Node } from '../node.ts'
+import { NumberServer } from '../number-server.ts'
+import type { Random } from '../random.ts'
+import { Violation } from '../violation.ts'
+import type { KeptState } from './log-server.ts'
+import { Scene, type WitnessReport } from './scene.ts'
+import { isServed, votesThere } from './states.ts'
+
+const ROUNDS = 3
+/** Within so many milliseconds all pages are served when all is well. */
+const TOGETHER_WITHIN = 30_000
+
+/** A server whose clients also ask for syncs. */
+class SyncingServer extends NumberServer {
+  onSync: (tag: number) => void = () => undefined
+  onApplied: (zxid: Zxid) => void = () => undefined
+
+  override apply(zxid: Zxid, txn: Uint8Array): readonly ServerOrder[] {
+    const orders = super.apply(zxid, txn)
+    this.onApplied(zxid)
+    return orders
+  }
+
+  /** A negative number asks for a sync. */
+  override endSession(session: SessionId): readonly ServerOrder[] {
+    return session < 0n ? [{ kind: 'sync', tag: Number(-session) }] : super.endSession(session)
+  }
+
+  override synced = (tag: number): readonly ServerOrder[] => {
+    this.onSync(tag)
+    return []
+  }
+}
+
+/**
+ * Pages on several devices share an ensemble, whose only vote is at a signaling server that forgets
+ * nothing. In each round all pages come back, and then only one of them is left:
+ *
+ * - W1: a page that is left alone with the server writes.
+ * - W2: after a sync, a page has all that was committed when it asked.
+ * - W3: what a leader counts of the witness is at the server.
+ * - W4: when all are there, the witness has the only vote, and all pages are served.
+ *
+ * The rules of all lives hold, too.
+ */
+export class WitnessRun {
+  readonly #scene: Scene
+  /** What each witness has at the servers, as a disk. */
+  readonly #disks = new Map<ReplicaId, DiskState>()
+  /** The last record of each that was read. */
+  readonly #read = new Map<DiskState, ServerLogRecord>()
+  readonly #checkers = new Checkers(
+    () => [...this.#scene.nodes.map(({ options }) => options.disk), ...this.#disks.values()],
+    () => this.#scene.nodes.flatMap(({ replica }) => replica?.peer ?? []),
+  )
+  /** The highest zxid that any replica has applied. */
+  #applied = 0 as Zxid
+  #syncs = 0
+  readonly #asked = new Map<number, Zxid>()
+
+  constructor(seed: number, only: readonly string[] | null = null) {
+    const scene = new Scene(seed, only, {
+      checkers: this.#checkers,
+      makeServer: (node) => (node === null ? new NumberServer() : this.#makeServer(node)),
+      check: (node) => this.#check(node),
+      stored: (_, state) => this.#stored(state),
+      written: () => this.#checkers.committed,
+    })
+    this.#scene = scene
+    scene.asks = (node, random) => (random.is(0.3) ? this.#sync(node) : scene.request(node))
+    scene.causeFaults()
+  }
+
+  live(): Promise<WitnessReport> {
+    const scene = this.#scene
+    return scene.play(async () => {
+      const random = scene.world.random('early')
+      // The vote may be on its way to the server now.
+      if (random.is(0.5)) {
+        await scene.pass(random.int(0, 5000))
+        scene.calm = true
+        await scene.demandAlone(random.pick(scene.nodes), random)
+      }
+      for (let round = 0; round < ROUNDS; round++) await this.#live(scene.world.random('rounds'))
+    })
+  }
+
+  async #live(rounds: Random): Promise<void> {
+    const scene = this.#scene
+    await this.#demandTogether()
+    scene.calm = false
+    await scene.pass(rounds.int(2000, 12_000))
+    scene.calm = true
+    // A full server has given its vote to pages, which then need each other, or is about to.
+    if (scene.wasFull) {
+      await scene.pass(5000)
+      await this.#demandTogether()
+    }
+    scene.wasFull = false
+    await scene.demandAlone(rounds.pick(scene.nodes), rounds)
+  }
+
+  #makeServer(node: Node): NumberServer {
+    const server = new SyncingServer()
+    server.onApplied = (zxid) => {
+      if (zxid > this.#applied) this.#applied = zxid
+    }
+    server.onSync = (tag) => {
+      const then = this.#asked.get(tag) ?? 0
+      if (server.applied < then)
+        this.#scene.breaks(
+          new Violation(
+            'W2',
+            `replica ${node.id} has ${formatZxid(server.applied)} after a sync, and ${formatZxid(then as Zxid)} was committed when it asked`,
+          ),
+        )
+      this.#scene.count('synced')
+    }
+    return server
+  }
+
+  #sync({ replica }: Node): void {
+    const tag = ++this.#syncs
+    this.#asked.set(tag, this.#applied)
+    replica?.endSession(BigInt(-tag) as SessionId)
+  }
+
+  #stored({ records }: KeptState): void {
+    const { ensemble, witness, epoch, after } = readEnd(records.at(-1)?.end as string)
+    if (witness === undefined) return
+    const disk = this.#disks.get(witness.replica) ?? emptyDisk(ensemble as EnsembleId, witness.replica, [])
+    this.#disks.set(witness.replica, disk)
+    const record = records.at(-1) as ServerLogRecord
+    const isNext = records.at(-2) !== undefined && records.at(-2) === this.#read.get(disk)
+    this.#read.set(disk, record)
+    if (record.snapshot || after !== undefined || !isNext) {
+      const { base, config, entries } = readRecords(records, true)
+      Object.assign(disk, { base, baseConfig: config, entries })
+    } else for (const part of record.content) disk.entries.push(...decodeEntries(part))
+    disk.currentEpoch = epoch
+    Object.assign(disk, { acceptedEpoch: witness.accepted, demoted: witness.demoted })
+  }
+
+  #check(node: Node): void {
+    const { replica, options } = node
+    if (replica === null) return
+    this.#checkers.afterEvent(replica.peer, options.disk)
+    const witness = this.#scene.pages.get(node)?.witness.peer
+    const { role } = replica.peer
+    if (witness == null || role.kind !== 'leading') return
+    const disk = this.#disks.get(witness.options.id)
+    const acked = role.learners.get(witness.options.id)?.acked ?? 0
+    if (acked > 0 && (disk === undefined || !hasEntry(disk, acked as Zxid)))
+      throw new Violation('W3', `replica ${node.id} counts ${formatZxid(acked as Zxid)}, which is not at the server`)
+  }
+
+  async #demandTogether(): Promise<void> {
+    const scene = this.#scene
+    scene.heal()
+    const together = await scene.until(
+      TOGETHER_WITHIN,
+      () => scene.nodes.every(isServed) && scene.nodes.every(votesThere),
+    )
+    if (!together) throw new Violation('W4', `not together:${scene.states()}`)
+    scene.count('together')
+  }
+}

@@ -1,0 +1,260 @@
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { concat } from '../../../src/base/bytes.ts'
+import { LevelStore } from '../../../src/node/leveldb/store.ts'
+import { LogStore, type LogUser, type StoredBlock } from '../../../src/node/server-log/log-store.ts'
+
+const [topic, ensemble] = ['a'.repeat(32), 'b'.repeat(32)]
+const id = `${topic}/${ensemble}`
+const ann: LogUser = { browser: null }
+
+let folder: string
+const open: LogStore[] = []
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'kept-logs-'))
+})
+afterEach(async () => {
+  for (const logs of open.splice(0)) await logs.close()
+  await rm(folder, { recursive: true, force: true })
+})
+
+async function start(limits: { perEnsemble?: number; inAll?: number } = {}, firstStart = true): Promise<LogStore> {
+  const { perEnsemble = 10_000, inAll = 100_000 } = limits
+  const logs = await LogStore.open(folder, { perEnsemble, inAll }, { firstStart, notice: () => undefined })
+  open.push(logs)
+  await logs.use(id, ann)
+  return logs
+}
+
+async function restart(limits?: Parameters<typeof start>[0]): Promise<LogStore> {
+  await open.pop()?.close()
+  return start(limits, false)
+}
+
+const tag = (n: number): Uint8Array => new Uint8Array(16).fill(n)
+const WHOLE = { begins: true, ends: true }
+/** A block whose end is the tag of its number plus one; it follows that of `after`. */
+const block = (number: number, snapshot: StoredBlock['snapshot'] = null, size = 0, after = number): StoredBlock => ({
+  number,
+  snapshot,
+  bytes: concat([tag(after), new Uint8Array(size), tag(number + 1)]),
+})
+/** As a connection does it that uses the log first. */
+const append = async (logs: LogStore, one: StoredBlock, by = ann, to = id) => {
+  await logs.use(to, by)
+  return logs.append(to, one, by)
+}
+const numbers = async (logs: LogStore, from = 0) => (await logs.read(id, from, 1e9)).map(({ number }) => number)
+
+describe('the folder of a server that keeps logs', () => {
+  it('has after a restart what it has confirmed', async () => {
+    const logs = await start()
+    expect(await append(logs, block(0, WHOLE))).toBeNull()
+    expect(await Promise.all([1, 2, 3].map((n) => append(logs, block(n))))).toEqual([null, null, null])
+    const again = await restart()
+    expect(await numbers(again)).toEqual([0, 1, 2, 3])
+    expect(again.get(id)).toMatchObject({ first: 0, next: 4, bytes: 4 * 32, snapshot: 32 })
+    expect(again).toMatchObject({ bytes: 4 * 32, size: 1 })
+    expect(await append(again, block(4))).toBeNull()
+  })
+
+  it('takes one of two blocks with one number, and none that follows another one', async () => {
+    const logs = await start()
+    await append(logs, block(0, WHOLE))
+    expect(await Promise.all([append(logs, block(1)), append(logs, block(1))])).toEqual([null, 'moved'])
+    expect(await append(logs, block(3))).toBe('moved')
+    expect(await append(logs, block(2, null, 0, 9))).toBe('moved')
+    expect(await numbers(logs)).toEqual([0, 1])
+  })
+
+  it('begins with a snapshot, and goes on when that is whole', async () => {
+    const logs = await start()
+    expect(await append(logs, block(0))).toBe('moved')
+    expect(await append(logs, block(0, { begins: false, ends: true }))).toBe('moved')
+    expect(await append(logs, block(0, { begins: true, ends: false }))).toBeNull()
+    expect(await append(logs, block(1))).toBe('moved')
+    expect(await append(logs, block(1, { begins: false, ends: true }))).toBeNull()
+    expect(await append(logs, block(2))).toBeNull()
+  })
+
+  it('drops the blocks before a new snapshot once that is whole, and never before', async () => {
+    const logs = await start()
+    await append(logs, block(0, WHOLE))
+    await append(logs, block(1))
+    await append(logs, block(2, { begins: true, ends: false }))
+    const again = await restart()
+    expect(again.get(id)).toMatchObject({ first: 0, next: 3 })
+    // The page that wrote it is gone. The next one begins anew.
+    await append(again, block(3, { begins: true, ends: false }))
+    expect(await numbers(again)).toEqual([0, 1, 2, 3])
+    await append(again, block(4, { begins: false, ends: true }))
+    expect(await numbers(again)).toEqual([3, 4])
+    expect(await numbers(await restart())).toEqual([3, 4])
+    expect(open[0]).toMatchObject({ bytes: 64 })
+  })
+
+  it('refuses what exceeds a limit, and takes a smaller snapshot in its place', async () => {
+    const logs = await start({ perEnsemble: 200, inAll: 500 })
+    await append(logs, block(0, WHOLE))
+    expect(await append(logs, block(1, null, 100))).toBeNull()
+    expect(await append(logs, block(2, null, 100))).toBe('full')
+    expect(await append(logs, block(2, WHOLE, 200))).toBe('full')
+    expect(await append(logs, block(2, WHOLE))).toBeNull()
+    expect(await append(logs, block(3))).toBeNull()
+    const others: (string | null)[] = []
+    for (const one of ['c', 'd', 'e'])
+      others.push(await append(logs, block(0, WHOLE, 150), ann, `${topic}/${one.repeat(32)}`))
+    expect(others).toEqual([null, null, 'full'])
+  })
+
+  it('finds the ensemble of a topic that was written last', async () => {
+    const logs = await start()
+    expect(await logs.newest(topic)).toBeNull()
+    await append(logs, block(0, WHOLE))
+    await new Promise((resolve) => setTimeout(resolve, 5))
+    await append(logs, block(0, WHOLE), ann, `${topic}/${'c'.repeat(32)}`)
+    expect(await logs.newest(topic)).toBe(`${topic}/${'c'.repeat(32)}`)
+    expect(await logs.newest(ensemble)).toBeNull()
+  })
+
+  it('can be read while its disk is full, and takes blocks again when there is room', async () => {
+    const opened = vi.spyOn(LevelStore, 'open')
+    const logs = await start()
+    const store = await opened.mock.results[0]?.value
+    await append(logs, block(0, WHOLE))
+    vi.spyOn(store.db, 'batch').mockImplementation(() => ({
+      put: () => undefined,
+      write: () => Promise.reject(new Error('No space left on device')),
+    }))
+    expect(await append(logs, block(1))).toBe('failed')
+    expect(await append(logs, block(1))).toBe('failed')
+    expect(await numbers(logs)).toEqual([0])
+    // What the disk has not taken is forgotten.
+    await expect.poll(() => append(logs, block(1)), { timeout: 10_000, interval: 500 }).toBeNull()
+    expect(await numbers(logs)).toEqual([0, 1])
+    expect(logs.get(id)).toMatchObject({ next: 2, bytes: 64 })
+    vi.restoreAllMocks()
+  }, 20_000)
+
+  it('is written only by the connection that votes with a log, until that is silent for two seconds', async () => {
+    const logs = await start()
+    const bob = { browser: null }
+    expect(await logs.hold(id, 0, tag(0), ann)).toBe('moved')
+    await append(logs, block(0, WHOLE), bob)
+    expect(await logs.hold(id, 1, tag(9), ann)).toBe('moved')
+    expect(await logs.hold(id, 1, tag(1), ann)).toBeNull()
+    expect([await logs.hold(id, 1, tag(1), bob), await append(logs, block(1), bob)]).toEqual(['held', 'held'])
+    vi.useFakeTimers({ toFake: ['performance'] })
+    try {
+      vi.advanceTimersByTime(1500)
+      expect(await append(logs, block(1), ann)).toBeNull()
+      vi.advanceTimersByTime(1500)
+      expect(await logs.hold(id, 2, tag(2), bob)).toBe('held')
+      vi.advanceTimersByTime(600)
+      expect(await logs.hold(id, 2, tag(2), bob)).toBeNull()
+      logs.release(id, ann)
+      expect(await logs.hold(id, 2, tag(2), ann)).toBe('held')
+      logs.release(id, bob)
+      expect(await append(logs, block(2), ann)).toBeNull()
+      // Bob's page knows only that the log ended before this block.
+      expect(await logs.hold(id, 2, tag(2), bob)).toBe('moved')
+    } finally {
+      vi.useRealTimers()
+    }
+  })
+
+  it('leaves the connection that votes some room that no other one gets', async () => {
+    const logs = await start({ perEnsemble: 1000, inAll: 1000 })
+    const bob = { browser: null }
+    await append(logs, block(0, WHOLE), ann)
+    expect(logs.shortage(id)).toBeNull()
+    expect(await append(logs, block(1, null, 850), ann)).toBe('full')
+    await logs.hold(id, 1, tag(1), ann)
+    expect(await append(logs, block(1, null, 850), ann)).toBeNull()
+    expect(logs.shortage(id)).toBe('all')
+    expect(await append(logs, block(2), ann)).toBeNull()
+    expect(await append(logs, block(0, WHOLE), bob, `${topic}/${'c'.repeat(32)}`)).toBe('full')
+    expect(await append(logs, block(3, null, 50), ann)).toBe('full')
+  })
+
+  it('tells a browser that another one has used its log, also after a restart', async () => {
+    const logs = await start()
+    await append(logs, block(0, WHOLE), { browser: 'ann' })
+    expect([logs.visited(id, 'ann'), logs.visited(id, null), logs.visited(id, 'bob')]).toEqual([false, false, true])
+    const again = await restart()
+    expect([again.visited(id, 'ann'), again.visited('another', 'ann')]).toEqual([true, false])
+  })
+
+  it('goes on behind a snapshot that was never finished', async () => {
+    const logs = await start()
+    await append(logs, block(0, WHOLE))
+    await append(logs, block(1, { begins: true, ends: false }))
+    expect(await append(logs, block(2))).toBeNull()
+    expect(await append(logs, block(3, { begins: false, ends: true }))).toBe('moved')
+    expect(await numbers(logs)).toEqual([0, 1, 2])
+  })
+
+  it('has only those logs in memory that a connection uses', async () => {
+    const logs = await start()
+    const bob = { browser: null }
+    await append(logs, block(0, WHOLE))
+    await logs.use(id, bob)
+    logs.release(id, ann)
+    expect(logs.get(id)).toMatchObject({ next: 1 })
+    const last = logs.append(id, block(1), bob)
+    logs.release(id, bob)
+    expect(logs.get(id)).toBeNull()
+    expect(await logs.append(id, block(0, WHOLE), bob)).toBe('moved')
+    await logs.use(id, ann)
+    expect([await last, logs.get(id)?.next, logs.size, logs.bytes]).toEqual(['moved', 1, 1, 32])
+  })
+
+  it('deletes what no page has visited for some days, without those on which the server did not run', async () => {
+    vi.useFakeTimers({ toFake: ['Date'] })
+    const pass = (days: number) => vi.setSystemTime(Date.now() + days * 86_400_000)
+    const other = `${topic}/${'c'.repeat(32)}`
+    try {
+      let logs = await start()
+      await append(logs, block(0, WHOLE))
+      await append(logs, block(0, WHOLE), ann, other)
+      // The server is off for a year.
+      await open.pop()?.close()
+      pass(365)
+      logs = await start()
+      logs.release(id, ann)
+      await logs.deleteUnvisited(3)
+      expect(logs.size).toBe(2)
+      for (let day = 0; day < 3; day++) {
+        pass(1)
+        await logs.deleteUnvisited(3)
+      }
+      expect(logs.size).toBe(1)
+      await logs.use(id, ann)
+      await logs.use(other, ann)
+      expect([logs.get(id)?.next, logs.get(other), logs.bytes]).toEqual([1, null, 32])
+      for (let day = 0; day < 9; day++) {
+        pass(1)
+        await logs.deleteUnvisited(3)
+      }
+      // A page has been open all the time.
+      expect(logs.size).toBe(1)
+      logs.release(id, ann)
+      pass(1)
+      await logs.deleteUnvisited(3)
+      expect(logs.size).toBe(1)
+    } finally {
+      vi.useRealTimers()
+    }
+  })
+
+  it('refuses an empty folder, unless this is the first start', async () => {
+    await expect(start({}, false)).rejects.toMatchObject({
+      code: 'StorageFailed',
+      message: expect.stringContaining('--first-start'),
+    })
+    await start()
+    await restart()
+  })
+})

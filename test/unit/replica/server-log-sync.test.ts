@@ -1,0 +1,316 @@
+import { describe, expect, it } from 'vitest'
+import type { Zxid } from '../../../src/base/zxid.ts'
+import { readRecords, type ServerLogRecord } from '../../../src/replica/server-log/records.ts'
+import { ServerLogSync } from '../../../src/replica/server-log/server-log-sync.ts'
+import { Server } from '../../../src/sessions/server.ts'
+import { ENSEMBLE, link, Tab } from './tabs.ts'
+import { during, VirtualTime } from './virtual-time.ts'
+
+/** A device with one tab. */
+class Device {
+  readonly tab: Tab
+  readonly #server: Server[]
+  readonly #time: VirtualTime
+
+  constructor(time: VirtualTime, id: number, keepVote = false, snapshotEvery = 20_000) {
+    const servers: Server[] = []
+    const more = {
+      keepVote,
+      snapshotEvery,
+      get server() {
+        servers.unshift(new Server())
+        return servers[0] as Server
+      },
+    }
+    this.#time = time
+    this.#server = servers
+    this.tab = new Tab(time, id, more)
+  }
+
+  get log(): ServerLogSync {
+    const copies = {
+      keepCopy: async (zxid: Zxid, chunks: Iterable<Uint8Array>) => {
+        this.tab.disk.copies.push({ zxid, chunks: [...chunks] })
+      },
+    }
+    return new ServerLogSync(this.tab.replica, copies, ENSEMBLE, this.#server[0] as Server, () => new Server())
+  }
+
+  async write(...paths: string[]): Promise<void> {
+    const client = this.tab.client()
+    const written = Promise.all(paths.map((path) => client.create(path, path)))
+    await during(this.#time, written)
+  }
+
+  /** Without a word: as when a lid is shut. */
+  async off(): Promise<void> {
+    for (const end of this.tab.links.splice(0)) end.close('off')
+    await this.tab.replica.endWith([], 0 as Zxid)
+  }
+
+  /** Reads what is kept, as a page does that finds no leader. */
+  async take(kept: Kept): Promise<boolean> {
+    const end = kept.records.at(-1)?.end
+    if (end === undefined || !this.log.lacks(end) || !(await this.log.take(kept.records))) return false
+    this.tab.reopen()
+    return true
+  }
+
+  async digest(): Promise<string> {
+    const { server, zxid } = await this.tab.replica.inspect()
+    return `${zxid.applied} ${server.digest}`
+  }
+}
+
+/** What a server keeps: it adds records, and drops what a snapshot replaces. */
+class Kept {
+  records: ServerLogRecord[] = []
+
+  /** Gets all that the leader has committed. Returns whether that replaced another history. */
+  async from({ log }: Device): Promise<boolean> {
+    for (let replaced = false; ; ) {
+      const next = log.next(this.records.at(-1)?.end ?? null, false)
+      const record = await Promise.race([next, new Promise<null>((resolve) => setImmediate(() => resolve(null)))])
+      if (record === null) return replaced
+      if (record.replaces === true) {
+        replaced = true
+        await log.setAside(this.records)
+      }
+      this.records = record.snapshot ? [record] : [...this.records, record]
+    }
+  }
+}
+
+const troubles = (...devices: readonly Device[]): string[] =>
+  devices.flatMap(({ tab }) => tab.notices).filter((one) => !one.startsWith('NoQuorum'))
+
+/** Copies a device's disk. The function puts the copy back. */
+function backUp({ tab: { disk } }: Device): () => void {
+  const { entries, memory, ...rest } = disk
+  const backup = { ...rest, entries: [...entries], memory: [...memory] }
+  return () => {
+    const { incarnation, copies } = disk
+    Object.assign(disk, backup, { incarnation, copies })
+  }
+}
+
+async function two() {
+  const time = new VirtualTime()
+  const [a, b] = [new Device(time, 1), new Device(time, 2)]
+  await time.advance(500)
+  return { time, a, b, kept: new Kept() }
+}
+
+describe('a log that a server keeps', () => {
+  it('brings a device that was never there with the others all that they have saved', async () => {
+    const { time, a, b, kept } = await two()
+    await kept.from(a)
+    await a.write('/first', '/second')
+    await kept.from(a)
+    expect(kept.records.map(({ snapshot }) => snapshot)).toEqual([true, false])
+    const digest = await a.digest()
+    await a.off()
+    await time.advance(3000)
+    expect(await b.take(kept)).toBe(true)
+    await time.advance(3000)
+    expect(await b.digest()).toBe(digest)
+    expect(await b.take(kept)).toBe(false)
+    a.tab.reopen()
+    await link(a.tab, b.tab)
+    await time.advance(3000)
+    await a.write('/third')
+    await b.write('/fourth')
+    await time.advance(500)
+    expect(await b.digest()).toBe(await a.digest())
+    // The server's log is continued, and not sent anew.
+    expect(await kept.from(a)).toBe(false)
+    expect(kept.records[0]?.snapshot).toBe(true)
+    expect(kept.records.filter(({ snapshot }) => snapshot)).toHaveLength(1)
+    expect(troubles(a, b)).toEqual([])
+  })
+
+  it('is not taken by a replica that knows something that it lacks, or that has a leader', async () => {
+    const { time, a, b, kept } = await two()
+    await link(a.tab, b.tab)
+    await time.advance(3000)
+    await kept.from(a)
+    await a.write('/later')
+    await time.advance(500)
+    const digest = await b.digest()
+    const { records } = kept
+    expect(await b.log.take(records)).toBe(false)
+    await a.off()
+    await time.advance(3000)
+    expect(await b.log.take(records)).toBe(false)
+    expect(await b.digest()).toBe(digest)
+  })
+
+  it('is not taken where it would cut off what only this device knows to be committed', async () => {
+    const time = new VirtualTime()
+    const [a, b] = [new Device(time, 1, true), new Device(time, 2, true)]
+    const kept = new Kept()
+    await link(a.tab, b.tab)
+    await time.advance(3000)
+    const restore = backUp(a)
+    await a.write('/known-to-both')
+    await time.advance(3000)
+    const digest = await b.digest()
+    await Promise.all([a.off(), b.off()])
+    restore()
+    a.tab.reopen()
+    await time.advance(3000)
+    await a.write('/since-then')
+    await kept.from(a)
+    await a.off()
+    b.tab.reopen()
+    await time.advance(3000)
+    expect(b.log.lacks(kept.records.at(-1)?.end ?? '')).toBe(true)
+    expect(await b.take(kept)).toBe(false)
+    expect(await b.digest()).toBe(digest)
+  })
+
+  it('is replaced by that of a restored leader, which first keeps a copy', async () => {
+    const { time, a, kept } = await two()
+    await a.write('/common')
+    const restore = backUp(a)
+    await a.write('/only-here')
+    await kept.from(a)
+    const zxid = a.tab.disk.last
+    await a.off()
+    restore()
+    a.tab.reopen()
+    await time.advance(3000)
+    await a.write('/since-then')
+    expect(await kept.from(a)).toBe(true)
+    expect(a.tab.disk.copies.map((copy) => copy.zxid)).toEqual([zxid])
+    expect(await kept.from(a)).toBe(false)
+  })
+
+  it('is replaced only after a copy was kept, also if memory does not go back so far', async () => {
+    const time = new VirtualTime()
+    const [a, kept] = [new Device(time, 1, false, 3), new Kept()]
+    await time.advance(500)
+    const restore = backUp(a)
+    await a.write('/only-here')
+    await kept.from(a)
+    await a.off()
+    restore()
+    a.tab.reopen()
+    await time.advance(3000)
+    await a.write('/1', '/2', '/3', '/4', '/5')
+    await a.off()
+    a.tab.reopen()
+    await time.advance(3000)
+    expect(a.tab.replica.peer.history.base).toBeGreaterThan(readRecords(kept.records).end.last)
+    expect(await kept.from(a)).toBe(true)
+    expect(a.tab.disk.copies).toHaveLength(1)
+  })
+
+  it('names every epoch, also those that began while the server was away', async () => {
+    const { time, a, kept } = await two()
+    await kept.from(a)
+    for (const path of ['/second', '/third']) {
+      await a.off()
+      a.tab.reopen()
+      await time.advance(3000)
+      await a.write(path)
+    }
+    await kept.from(a)
+    expect(kept.records.map(({ snapshot }) => snapshot)).toEqual([true, false])
+    const { lineage } = a.tab.replica.peer
+    expect(lineage.length).toBeGreaterThan(2)
+    expect(readRecords(kept.records).lineage).toEqual(lineage)
+  })
+
+  it(
+    'never costs a write that was acknowledged, whatever the devices do',
+    async () => {
+      const counts = { acknowledged: 0, taken: 0 }
+      for (let seed = 1; seed <= SEEDS; seed++) {
+        const { acknowledged, taken } = await live(seed)
+        counts.acknowledged += acknowledged
+        counts.taken += taken
+      }
+      // Else this shows nothing.
+      expect(counts.acknowledged).toBeGreaterThan(SEEDS)
+      expect(counts.taken).toBeGreaterThan(SEEDS / 2)
+    },
+    SEEDS * 20_000,
+  )
+})
+
+/** Also by KEPT_SEEDS=100 in the environment. */
+const SEEDS = Number(process.env['KEPT_SEEDS'] ?? 3)
+
+/**
+ * Two or three devices come and go without a word, and are mostly alone. In between they write, and
+ * read what is kept.
+ */
+async function live(seed: number): Promise<{ readonly acknowledged: number; readonly taken: number }> {
+  let state = seed
+  const draw = (below: number): number => {
+    state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0
+    return (state >>> 16) % below
+  }
+  const time = new VirtualTime()
+  const devices = [1, 2, 3].slice(0, 2 + (seed % 2)).map((id) => new Device(time, id, seed % 2 === 0))
+  const on = new Set(devices)
+  const kept = new Kept()
+  const acknowledged: string[] = []
+  let taken = 0
+  const linkTo = async (one: Device): Promise<void> => {
+    for (const other of on) if (other !== one) await link(one.tab, other.tab)
+  }
+  for (const [i, one] of devices.entries()) for (const other of devices.slice(i + 1)) await link(one.tab, other.tab)
+  await time.advance(3000)
+  const wait = (): Promise<void> => time.advance(draw(3) === 0 ? 100 : 3000)
+  for (let step = 0; step < 12; step++) {
+    // Who is on now? Usually one device.
+    const device = devices[draw(devices.length)] as Device
+    for (const other of [...on]) {
+      if (other === device || draw(4) === 0) continue
+      on.delete(other)
+      await other.off()
+    }
+    if (!on.has(device)) {
+      device.tab.reopen()
+      await linkTo(device)
+      on.add(device)
+    }
+    await wait()
+    if (draw(4) > 0 && (await device.take(kept))) {
+      taken += 1
+      await linkTo(device)
+      await wait()
+    }
+    const path = `/${seed}-${step}`
+    device.tab
+      .client()
+      .create(path, path)
+      .then(
+        () => acknowledged.push(path),
+        () => undefined,
+      )
+    await wait()
+    if (draw(4) > 0) for (const one of on) await kept.from(one)
+  }
+  for (const one of devices) {
+    if (on.has(one)) continue
+    one.tab.reopen()
+    await linkTo(one)
+    on.add(one)
+  }
+  await time.advance(30_000)
+  const client = (devices[0] as Device).tab.client()
+  const { children } = await during(time, client.getChildren('/'))
+  const lost = acknowledged.filter((path) => !children.includes(path.slice(1)))
+  await time.advance(1000)
+  const digests = new Set(await Promise.all(devices.map((one) => one.digest())))
+  expect({ seed, lost, digests: digests.size, troubles: troubles(...devices) }).toEqual({
+    seed,
+    lost: [],
+    digests: 1,
+    troubles: [],
+  })
+  return { acknowledged: acknowledged.length, taken }
+}
