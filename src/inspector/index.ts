@@ -61,7 +61,7 @@ export function showInspector(element: Element, keeper: Keeper, options: Inspect
       if (!isClosed) end = drawPanel(host, keeper, options)
     },
     (error: unknown) => {
-      const why = 'The site may have been deployed anew since this page was opened: reload the page.'
+      const why = 'The site may have been deployed again since this page was opened: reload the page.'
       host.textContent = `The code of the inspector could not be loaded (${error}). ${why}`
     },
   )

@@ -43,9 +43,7 @@ import type { Channel } from './channels/channel.ts'
 import { LazyChannels } from './channels/lazy-channels.ts'
 import { KeeperEventSource, keeperEvent } from './events.ts'
 import type { InvitationOptions } from './joining/invitation.ts'
-import { networkCode } from './joining/page-signaling.ts'
-import { lateCode } from './lazy.ts'
-import { laterCode } from './load-later-code.ts'
+import { backgroundChunk, loadChunk, networkChunk } from './lazy.ts'
 import type { TimedNotice } from './notices.ts'
 import { heldEnsembleToFork, type KeeperParts, openKeeper } from './open-keeper.ts'
 import { type CheckedOptions, checkOpenOptions, demandForce, ELECTION, IDS, warnOfUnused } from './options.ts'
@@ -123,8 +121,8 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     options: Omit<KeeperOpenOptions, 'ensemble' | 'role' | 'secret' | 'create' | 'server'> = {},
   ): Promise<Keeper> {
     // Most invitations are for other browsers, so this code is needed next.
-    networkCode().catch(ignore)
-    return Keeper.#open(await (await laterCode()).joining(invitation, options))
+    networkChunk().catch(ignore)
+    return Keeper.#open(await (await backgroundChunk()).joining(invitation, options))
   }
 
   /**
@@ -150,13 +148,13 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   static async forget(options: KeeperOpenOptions & { readonly force?: boolean }): Promise<void> {
     checkOpenOptions(options)
     await Keeper.#attended
-    return (await laterCode()).forget(options, (terms) => Keeper.#open(terms))
+    return (await backgroundChunk()).forget(options, (terms) => Keeper.#open(terms))
   }
 
   static async #open(options: CheckedOptions): Promise<Keeper> {
     const keeper = await openKeeper(options, (parts) => new Keeper(parts))
     const { device, onNotice } = options
-    Keeper.#attended = laterCode().then(({ keepName, endWhenForgotten }) => {
+    Keeper.#attended = backgroundChunk().then(({ keepName, endWhenForgotten }) => {
       if (device !== undefined) keepName(device, keeper)
       endWhenForgotten(keeper, options, (why) => {
         keeper.dispatchEvent(keeperEvent('notice', why))
@@ -351,7 +349,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    */
   queue<M extends TaskMap<M>>(name: string, options?: TaskQueueOptions<M>): TaskQueue<M> {
     return lazyQueue<M>(name, options, async (...nameAndOptions) => {
-      const { openQueue, dispatch } = await lateCode('queues', import('../tasks/queue/queue-chunk.ts'))
+      const { openQueue, dispatch } = await loadChunk('queues', import('../tasks/queue/queue-chunk.ts'))
       const { options: opened, context } = this.#parts
       // In an ensemble of pages the leader's worker dispatches tasks. ZooKeeper servers do not:
       // there the pages that use queues elect one page to do it.
@@ -365,7 +363,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   /** The state of this page's replica and of its connections, as plain data. */
   async inspect(): Promise<Inspection> {
     const state = await this.#parts.backend.inspect(this.#client)
-    return (await laterCode()).withDevices(state, this.#client)
+    return (await backgroundChunk()).withDevices(state, this.#client)
   }
 
   /**
@@ -419,7 +417,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    */
   async invitation(options: InvitationOptions = {}): Promise<string> {
     const { backend, options: opened } = this.#parts
-    const { invite } = await laterCode()
+    const { invite } = await backgroundChunk()
     if (this.#closing !== null) throw new KeeperError('Closed')
     return invite(backend, options, opened.device)
   }

@@ -1,24 +1,39 @@
+/**
+ * The keeper loads its lazy chunks through this file. A chunk is a file named `*-chunk.ts`, or a
+ * single module that few pages need.
+ */
 import { KeeperError } from '../base/errors.ts'
 import { pageClock } from './page/clock.ts'
 
-/** How long code may take to load, in milliseconds. */
-const LOAD_MAX = 30_000
+/** How long a chunk may take to load, in milliseconds. */
+const LOAD_TIMEOUT_MS = 30_000
 
 /**
- * Waits for code that a page loads on first use. Rejects with UpdateNeeded where it does not
- * arrive. `what`: what the code is for, for the message.
+ * Waits for a dynamic import. Rejects with `UpdateNeeded` if the import fails or times out.
+ * `feature` names the chunk in that error. Failures are not cached, so the next call tries again.
  */
-export async function lateCode<T>(what: string, code: Promise<T>): Promise<T> {
-  let stop = (): void => undefined
-  const late = new Promise<never>((_, reject) => {
-    stop = pageClock.after(LOAD_MAX, () => reject(new Error(`not here after ${LOAD_MAX / 1000} s`)))
+export async function loadChunk<T>(feature: string, importing: Promise<T>): Promise<T> {
+  let cancel = (): void => undefined
+  const timeout = new Promise<never>((_, reject) => {
+    cancel = pageClock.after(LOAD_TIMEOUT_MS, () => reject(new Error(`not here after ${LOAD_TIMEOUT_MS / 1000} s`)))
   })
   try {
-    return await Promise.race([code, late])
+    return await Promise.race([importing, timeout])
   } catch (cause) {
-    const why = 'The site may have been deployed anew since this page was opened: reload the page.'
-    throw new KeeperError('UpdateNeeded', `The code of ${what} could not be loaded (${cause}). ${why}`, { cause })
+    const why = 'The site may have been deployed again since this page was opened: reload the page.'
+    throw new KeeperError('UpdateNeeded', `The code of ${feature} could not be loaded (${cause}). ${why}`, { cause })
   } finally {
-    stop()
+    cancel()
   }
 }
+
+/** Loads the code that no page needs to open its keeper, and some need afterwards. */
+export const backgroundChunk = (): Promise<typeof import('./background-chunk.ts')> =>
+  loadChunk('keepers', import('./background-chunk.ts'))
+
+/**
+ * Loads the code for ensembles that have a secret or may have members in other browsers, and for
+ * the option `iceServers` as a function.
+ */
+export const networkChunk = (): Promise<typeof import('./joining/network-chunk.ts')> =>
+  loadChunk('signaling', import('./joining/network-chunk.ts'))

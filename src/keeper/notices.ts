@@ -1,6 +1,6 @@
 import type { ZnodeClient } from '../client/api.ts'
 import type { KeeperEvents } from './api.ts'
-import { laterCode } from './load-later-code.ts'
+import { backgroundChunk } from './lazy.ts'
 
 type Notice = KeeperEvents['notice']
 
@@ -68,7 +68,7 @@ export class Notices {
 /** The notice is right without the names, too. */
 const withNames = (notice: Notice, client: ZnodeClient): Promise<Notice> =>
   Promise.race([
-    laterCode()
+    backgroundChunk()
       .then(({ nameDevices }) => nameDevices(notice, client))
       .catch(() => notice),
     new Promise<Notice>((resolve) => setTimeout(resolve, NAMED_WITHIN, notice)),

@@ -10,8 +10,7 @@ import { keeperEvent } from './events.ts'
 import type { Start } from './joining/ensemble-finder.ts'
 import { joinEnsemble } from './joining/join-ensemble.ts'
 import { mayHaveMembersElsewhere, setUpSignaling } from './joining/page-signaling.ts'
-import { lateCode } from './lazy.ts'
-import { laterCode } from './load-later-code.ts'
+import { backgroundChunk, loadChunk } from './lazy.ts'
 import { Notices, type TimedNotice } from './notices.ts'
 import type { CheckedOptions } from './options.ts'
 import { withOwnWorker } from './own-worker.ts'
@@ -100,7 +99,7 @@ export async function openKeeper<K extends OpenedKeeper>(
       const { copies } = backend
       if (onCopy === undefined || copies === undefined) return
       const offer = (copy: OwnCopy): void => attempt(() => onCopy(copy))
-      laterCode()
+      backgroundChunk()
         .then(({ offerCopies }) => offerCopies(copies, offered, offer))
         .catch(() => undefined)
     })
@@ -155,7 +154,7 @@ function partsOf(options: CheckedOptions, backend: Backend): Omit<KeeperParts, '
 
 async function startBackend(options: CheckedOptions, listener: TabListener): Promise<Backend> {
   if (options.server !== undefined || options.role === 'client') {
-    const { startClient } = await lateCode('clients', import('./clients/clients-chunk.ts'))
+    const { startClient } = await loadChunk('clients', import('./clients/clients-chunk.ts'))
     return startClient(options, (message) => listener.notice({ code: 'LinkFailed', message }))
   }
   return startMember(options, listener)
@@ -196,7 +195,7 @@ async function startTab(
     const startIn = (make: () => Worker) =>
       startOnce(make).catch(async (error: unknown) => {
         if (!SERVER_LOST.test(String(error))) throw error
-        const { inNewDocument } = await lateCode('storage', import('./tab/closed-storage.ts'))
+        const { inNewDocument } = await loadChunk('storage', import('./tab/closed-storage.ts'))
         return startOnce(() => inNewDocument(make))
       })
     return worker === undefined ? withOwnWorker(startIn) : startIn(worker)

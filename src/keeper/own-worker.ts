@@ -1,4 +1,4 @@
-import { lateCode } from './lazy.ts'
+import { loadChunk } from './lazy.ts'
 import { WorkerUnreachable } from './tab/worker-host.ts'
 
 type MakeWorker = () => Worker
@@ -21,7 +21,7 @@ export async function withOwnWorker<T>(start: (make: MakeWorker) => Promise<T>):
   } catch (error) {
     if (!(error instanceof WorkerUnreachable) || make !== fromFile) throw error
     // Where this one is missing as well, the site has other files now than this page was made for.
-    const inline = await lateCode('the replica', import('./inline-worker.ts'))
+    const inline = await loadChunk('the replica', import('./inline-worker.ts'))
     const started = await start(inline.inlineWorker)
     make = inline.inlineWorker
     return started

@@ -1,7 +1,7 @@
 import { KeeperError } from '../../base/errors.ts'
 import { toNodeName } from '../../recipes/node-name.ts'
 import type { KeeperEvents } from '../api.ts'
-import { lateCode } from '../lazy.ts'
+import { loadChunk } from '../lazy.ts'
 import type { KeeperParts } from '../open-keeper.ts'
 import { Channel } from './channel.ts'
 import type { Messaging } from './channels-chunk.ts'
@@ -34,7 +34,7 @@ export class LazyChannels {
       this.#notice(notice)
       this.#parts.options.onNotice?.(notice)
     }
-    this.#code ??= lateCode('channels', import('./channels-chunk.ts')).then(
+    this.#code ??= loadChunk('channels', import('./channels-chunk.ts')).then(
       ({ startMessaging }) => startMessaging(this.#parts, deaf),
       (error: unknown) => {
         // The next use tries again.

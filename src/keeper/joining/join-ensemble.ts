@@ -2,10 +2,10 @@ import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import type { SignalingSetup } from '../../member/signaling-setup.ts'
 import type { KeeperEvents } from '../api.ts'
+import { networkChunk } from '../lazy.ts'
 import type { CheckedOptions } from '../options.ts'
 import { wait } from '../page/clock.ts'
 import type { Entered, Start } from './ensemble-finder.ts'
-import { networkCode } from './page-signaling.ts'
 
 /** How long to wait before a worker is started again, in milliseconds. */
 const RETRY = 250
@@ -30,7 +30,7 @@ export async function joinEnsemble(
   if (fork !== undefined) return startFork(start, fork)
   if (heldHere === true) return start({ create: 'never' })
   if (!setup.acrossBrowsers || create === 'always') return start({ create })
-  return (await networkCode()).enterEnsemble(setup, options, start, notice)
+  return (await networkChunk()).enterEnsemble(setup, options, start, notice)
 }
 
 /**

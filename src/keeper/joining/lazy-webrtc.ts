@@ -1,6 +1,6 @@
 import { type Connection, type OpenConnection, STEPS_MAX } from '../../mesh/connection.ts'
 import type { Negotiation } from '../../signaling/signal.ts'
-import { laterCode } from '../load-later-code.ts'
+import { backgroundChunk } from '../lazy.ts'
 
 /**
  * Opens connections over WebRTC, whose code is not here when a page is loaded: tabs of one browser
@@ -13,7 +13,7 @@ export const lazyWebRtc =
     let open = true
     /** Those that came before the code was here. */
     const steps: Negotiation[] = []
-    laterCode().then(
+    backgroundChunk().then(
       ({ openRelayedConnection, openRtcConnection }) => {
         if (!open) return
         connection = (relayOnly ? openRelayedConnection : openRtcConnection)(initiator, iceServers, events)

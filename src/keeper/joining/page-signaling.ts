@@ -3,8 +3,7 @@ import type { MeshOptions } from '../../mesh/mesh-api.ts'
 import { type Exchange, PortExchange } from '../../mesh/port-exchange.ts'
 import { BroadcastChannelSignaling } from '../../signaling/broadcast-channel.ts'
 import { PlainSignaling } from '../../signaling/plain-signaling.ts'
-import { lateCode } from '../lazy.ts'
-import { laterCode } from '../load-later-code.ts'
+import { backgroundChunk, networkChunk } from '../lazy.ts'
 import type { CheckedOptions } from '../options.ts'
 import type { ClientTopic } from './network-chunk.ts'
 
@@ -30,11 +29,11 @@ export async function setUpSignaling(
   const exchange = new PortExchange(() => performance.now())
   // Links to other browsers need WebRTC, and so do all where there is no such worker. Its code is
   // loaded meanwhile. If it does not arrive, each attempt to connect asks for it again.
-  if (mayHaveMembersElsewhere(options) || typeof SharedWorker === 'undefined') laterCode().catch(() => undefined)
+  if (mayHaveMembersElsewhere(options) || typeof SharedWorker === 'undefined') backgroundChunk().catch(() => undefined)
   const iceServers = await iceServersOf(options, (message) => notice('LinkFailed', message))
   const setup = isLocal(options)
     ? await setUpLocalSignaling(options.ensemble)
-    : await (await networkCode()).setUpPageSignaling(options, notice)
+    : await (await networkChunk()).setUpPageSignaling(options, notice)
   const end = (): void => {
     exchange.close()
     setup.end()
@@ -54,16 +53,9 @@ export async function setUpClientSignaling(
   const isOpen = isLocal(options) && options.clientKey === undefined
   const setup = isOpen
     ? await setUpLocalSignaling(options.ensemble)
-    : await (await networkCode()).setUpNetworkClient(options, failed)
+    : await (await networkChunk()).setUpNetworkClient(options, failed)
   return { ...setup, iceServers }
 }
-
-/**
- * Code for ensembles that have a secret or may have members in other browsers, and for the option
- * `iceServers` as a function.
- */
-export const networkCode = (): Promise<typeof import('./network-chunk.ts')> =>
-  lateCode('signaling', import('./network-chunk.ts'))
 
 /** Does the option `signaling` lead to pages of other browsers? */
 export const mayHaveMembersElsewhere = ({ signaling }: Pick<SignalingOptions, 'signaling'>): boolean =>
@@ -95,6 +87,6 @@ async function iceServersOf(
   failed: (message: string) => void,
 ): Promise<MeshOptions['iceServers']> {
   if (typeof iceServers !== 'function') return () => iceServers
-  const source = (await networkCode()).iceSource(iceServers, failed)
+  const source = (await networkChunk()).iceSource(iceServers, failed)
   return () => source.servers()
 }

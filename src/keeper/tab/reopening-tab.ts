@@ -7,7 +7,7 @@ import type { FileKeeper } from '../../files/api.ts'
 import type { SetAsideCopies } from '../admin/set-aside.ts'
 import type { Backend, RelayPort } from '../backend.ts'
 import type { Invitation } from '../joining/invitation.ts'
-import { lateCode } from '../lazy.ts'
+import { loadChunk } from '../lazy.ts'
 import { wait } from '../page/clock.ts'
 import type { Tab, TabListener } from './tab.ts'
 import { noticeCode } from './worker-host.ts'
@@ -225,7 +225,7 @@ export class ReopeningTab implements Backend {
 
   readonly #interrupted = (why: KeeperError): void => {
     const former = this.#tab
-    const starting = lateCode('storage', import('./closed-storage.ts'))
+    const starting = loadChunk('storage', import('./closed-storage.ts'))
       .then(({ startAgain }) => startAgain(() => this.#start(true), this.#over.signal, why))
       // The next tab asks for the lock before this one releases it. So other pages see all the time
       // that the session lives.

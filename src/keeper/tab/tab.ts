@@ -15,7 +15,7 @@ import type { ThinClientServer } from '../clients/thin-client-server.ts'
 import type { Invitation } from '../joining/invitation.ts'
 import { lazyWebRtc } from '../joining/lazy-webrtc.ts'
 import type { PageSignaling } from '../joining/page-signaling.ts'
-import { laterCode } from '../load-later-code.ts'
+import { backgroundChunk } from '../lazy.ts'
 import { type CheckedOptions, checkVoters } from '../options.ts'
 import { pageClock } from '../page/clock.ts'
 import { watchVisibility } from '../page/lifecycle.ts'
@@ -213,7 +213,7 @@ export class Tab implements Backend {
   }
 
   async inspect(): Promise<Inspection> {
-    const { inspection } = await laterCode()
+    const { inspection } = await backgroundChunk()
     const state = await this.#host.replica.inspect()
     return inspection(this.#options.ensemble, this.started, state, this.#member.mesh.status(), this.#vote)
   }
@@ -224,7 +224,7 @@ export class Tab implements Backend {
   }
 
   async ensembleToFork(): Promise<EnsembleId> {
-    const { noQuorum } = await laterCode()
+    const { noQuorum } = await backgroundChunk()
     await noQuorum(this.#options.ensemble, this.started, this.#state, () => this.#why)
     return this.started.ensemble
   }
@@ -392,7 +392,7 @@ export class Tab implements Backend {
     if (this.#thinClients !== null || this.#loadsThinClients) return
     this.#loadsThinClients = true
     try {
-      const { ThinClientServer } = await laterCode()
+      const { ThinClientServer } = await backgroundChunk()
       if (this.#over.signal.aborted) return
       const { clients, iceServers } = this.#signaling
       const parts = { ...clients, iceServers, openConnection: this.#openConnection }

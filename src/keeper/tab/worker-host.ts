@@ -13,7 +13,7 @@ import type {
   WorkerEvent,
 } from '../../replica/service/service-api.ts'
 import type { KeeperEvents } from '../api.ts'
-import { laterCode } from '../load-later-code.ts'
+import { backgroundChunk } from '../lazy.ts'
 import { suspendsWorkers } from '../page/leaving.ts'
 import { sessionsOfOthers } from './session-marks.ts'
 import { reportWait, SCRIPT_ADVICE, type WaitReason } from './start-wait.ts'
@@ -137,7 +137,7 @@ export class WorkerHost {
 
   /** The files of this browser. */
   async files(): Promise<FileKeeper> {
-    const { filesBehind } = await laterCode()
+    const { filesBehind } = await backgroundChunk()
     if (this.#files !== null) return this.#files
     const { port1, port2 } = new MessageChannel()
     const files = filesBehind(port1)

@@ -5,7 +5,7 @@ import { TaskQueue, type TaskQueueOptions } from './task-queue.ts'
 export { dispatch } from '../dispatcher/page-dispatcher.ts'
 
 // All of the queue's code that a page loads on first use. It is one module, so that a page that has
-// loaded it needs nothing more later, when the site may have been deployed anew.
+// loaded it needs nothing more later, when the site may have been deployed again.
 
 export const openQueue = <M extends TaskMap<M>>(
   context: QueueContext,
