@@ -40,7 +40,10 @@ export const editIn =
 
 /** A mutant that a scenario kills, because lives and walks hardly ever reach the situation. */
 export const byScenario = (name: string, shownBy: string, why: string, ...edits: Mutant['edits']): Mutant => ({
-  ...{ name, shownBy, why, edits },
+  name,
+  shownBy,
+  why,
+  edits,
   harness: 'scenario',
   budget: 1,
 })

@@ -20,8 +20,15 @@ const GIVEN: Readonly<Record<string, string>> = {
 }
 
 const options = {
-  ...{ target: 'ES2024', module: 'ESNext', moduleResolution: 'bundler', lib: ['ES2024', 'ESNext.Disposable', 'DOM'] },
-  ...{ strict: true, noEmit: true, skipLibCheck: true, types: ['node'], allowImportingTsExtensions: true },
+  target: 'ES2024',
+  module: 'ESNext',
+  moduleResolution: 'bundler',
+  lib: ['ES2024', 'ESNext.Disposable', 'DOM'],
+  strict: true,
+  noEmit: true,
+  skipLibCheck: true,
+  types: ['node'],
+  allowImportingTsExtensions: true,
   jsx: 'react-jsx',
   paths: {
     tabkeeper: ['../../src/index.ts'],

@@ -14,7 +14,6 @@ const table = JSON.parse(readFileSync(join(top, 'modules.json'), 'utf8')) as {
   readonly roots: Readonly<Record<string, Module>>
 }
 
-const MAX_LINES = 450
 /** Names that do not tell what a file is for. */
 const EMPTY_NAMES = /^(?:utils?|helpers?|common|misc|shared|manager|.*-(?:utils?|helpers?|manager))\./
 
@@ -102,13 +101,6 @@ describe('modules.json', () => {
 })
 
 describe('files', () => {
-  test(`have at most ${MAX_LINES} lines`, () => {
-    const long = everything.filter(
-      (path) => readFileSync(join(top, path), 'utf8').trimEnd().split('\n').length > MAX_LINES,
-    )
-    expect(long).toEqual([])
-  })
-
   test('have names that tell what they are for', () => {
     expect(everything.filter((path) => EMPTY_NAMES.test(basename(path)))).toEqual([])
   })

@@ -56,7 +56,10 @@ export class PageVote {
             message: `${this.#name} ${REFUSED[why]}. A device that is opened alone may lack what was written last.`,
           })
       },
-      ...{ runWitness, nextWrite, witnessHeard, endWitness },
+      runWitness,
+      nextWrite,
+      witnessHeard,
+      endWitness,
     }
   }
 

@@ -10,8 +10,16 @@ import { QueueFullError } from '../task-error.ts'
 
 /** The statistics of a queue that has none yet. */
 const NO_STATS: QueueStats = {
-  ...{ waiting: 0, delayed: 0, blocked: 0, running: 0, done: 0, failed: 0, cancelled: 0 },
-  ...{ workers: 0, slots: 0, free: 0 },
+  waiting: 0,
+  delayed: 0,
+  blocked: 0,
+  running: 0,
+  done: 0,
+  failed: 0,
+  cancelled: 0,
+  workers: 0,
+  slots: 0,
+  free: 0,
 }
 
 interface Published {

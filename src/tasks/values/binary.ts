@@ -2,8 +2,19 @@ type View = new (buffer: ArrayBuffer) => ArrayBufferView
 /** Undefined in some browsers. */
 const Float16Array = Reflect.get(globalThis, 'Float16Array') as View | undefined
 const VIEWS: Readonly<Record<string, View | undefined>> = {
-  ...{ Int8Array, Uint8Array, Uint8ClampedArray, Int16Array, Uint16Array, Int32Array, Uint32Array },
-  ...{ Float16Array, Float32Array, Float64Array, BigInt64Array, BigUint64Array, DataView },
+  Int8Array,
+  Uint8Array,
+  Uint8ClampedArray,
+  Int16Array,
+  Uint16Array,
+  Int32Array,
+  Uint32Array,
+  Float16Array,
+  Float32Array,
+  Float64Array,
+  BigInt64Array,
+  BigUint64Array,
+  DataView,
 }
 
 /** The kind of a value: `Map`, `Uint8Array` and so on. Works for a value of another window, too. */

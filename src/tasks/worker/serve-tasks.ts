@@ -53,7 +53,12 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
     const encode = (argument: string, value: unknown, take?: TakeBinary): unknown =>
       isText ? toPageText(argument, value, take) : value
     const context: TaskContext = {
-      ...{ id, attempt, worker, token, checkpoint, signal },
+      id,
+      attempt,
+      worker,
+      token,
+      checkpoint,
+      signal,
       guard: () => ({ op: 'check', path: token.path, version: -1 }),
       alsoCommit: (ops) => {
         also.push(...ops.map((op) => ({ ...op })))

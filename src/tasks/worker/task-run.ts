@@ -137,7 +137,11 @@ export class TaskRun {
     await journal.stop()
     if (outcome === null) return
     const left = await writeOutcome(this.#context, this.#paths, outcome, {
-      ...{ lease: this.lease, record, version: task.stat.version, journal, isClosing },
+      lease: this.lease,
+      record,
+      version: task.stat.version,
+      journal,
+      isClosing,
       failure: (error) => this.#failure(error),
       onSettling: (isSettling) => {
         this.isSettling = isSettling

@@ -158,7 +158,7 @@ export class World {
 
   #end(peer: Tab, endpoint: ByteChannel | null): IntroducingLink {
     const id = ++this.#links as LinkId
-    const further = endpoint === null ? {} : { endpoint }
+    const further = endpoint === null ? {} : { talk: endpoint }
     const about = { incarnation: 1, browser: '', format: 1 }
     return { id, peer: peer.id, about, further, sent: 0, received: 0, onclose: null } as never
   }

@@ -87,7 +87,7 @@ test('another kind of key pair is refused by name', async () => {
   }
   for (const bad of [{ type: 'public' }, { type: 'public', algorithm: undefined }, { type: 'public', algorithm: null }])
     expect(await codeOf(keyId(bad as never))).toBe('BadArguments')
-  const forged = { ...{ type: 'private', algorithm: ECDSA }, usages: undefined }
+  const forged = { type: 'private', algorithm: ECDSA, usages: undefined }
   expect(await codeOf(one.addKey({ publicKey: pair.publicKey, privateKey: forged as never }))).toBe('BadArguments')
   const raw = await crypto.subtle.exportKey('raw', pair.publicKey)
   const sealed = await crypto.subtle.importKey('raw', raw, ECDSA, false, ['verify'])

@@ -63,7 +63,12 @@ function page(
   const disk = { ensemble: null as EnsembleId | null, unused: false, empty: false, barred: false, held: 0 }
   const own = Array.from({ length: 32 }, () => Math.floor(Math.random() * 16).toString(16)).join('') as EnsembleId
   const setup: SignalingSetup = {
-    ...{ name: 'e', topic: 't', servers: line, urls: [], acrossBrowsers: true, introductions: null },
+    name: 'e',
+    topic: 't',
+    servers: line,
+    urls: [],
+    acrossBrowsers: true,
+    introductions: null,
     key: more.tag === undefined ? null : ({ tag: more.tag } as SecretKeys),
     signaling: new PlainSignaling(line.signaling()),
     mismatchTopic: 'mismatches',

@@ -30,7 +30,13 @@ function pageOf(
     leave: () => void joined.splice(0),
   }
   const setup: PageSignaling = {
-    ...{ name: 'e', topic: 'members', key: null, servers: null, urls: [], acrossBrowsers: false, introductions: null },
+    name: 'e',
+    topic: 'members',
+    key: null,
+    servers: null,
+    urls: [],
+    acrossBrowsers: false,
+    introductions: null,
     signaling: new PlainSignaling(medium),
     clients: { topic: 'clients', signaling: new PlainSignaling(medium) },
     mismatchTopic: 'mismatches',
@@ -41,7 +47,8 @@ function pageOf(
   }
   const died: KeeperError[] = []
   const host = {
-    ...{ terminate: () => undefined, died: (why: KeeperError) => void died.push(why) },
+    terminate: () => undefined,
+    died: (why: KeeperError) => void died.push(why),
     call: async (): Promise<unknown> => null,
     replica: new Proxy({}, { get: () => () => host.call() }),
     vanished: () => void died.push(new KeeperError('WorkerFailed')),
@@ -53,8 +60,16 @@ function pageOf(
     },
   }
   const started = {
-    ...{ ensemble: 'a'.repeat(32) as EnsembleId, replica: 1 as ReplicaId, incarnation: 1, browser: 'b', lock: 'l' },
-    ...{ founded: true, empty: more.empty === true, unused: true, forkedFrom: null, endedSessions: [] },
+    ensemble: 'a'.repeat(32) as EnsembleId,
+    replica: 1 as ReplicaId,
+    incarnation: 1,
+    browser: 'b',
+    lock: 'l',
+    founded: true,
+    empty: more.empty === true,
+    unused: true,
+    forkedFrom: null,
+    endedSessions: [],
   }
   const silent = { ensemble: () => undefined, notice: () => undefined, progress: () => undefined }
   const options = { ...checkOpenOptions({ ensemble: 'e' }), ...(more.join ? { join: more.join } : {}) }

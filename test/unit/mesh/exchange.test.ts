@@ -28,7 +28,12 @@ async function page(answer: Taken = 'unknown', { webRtc = true } = {}) {
   const attempts: number[] = []
   const mesh = new Mesh(
     {
-      ...{ topic: 't', ensemble, self, incarnation: 1, iceServers: () => [], exchange },
+      topic: 't',
+      ensemble,
+      self,
+      incarnation: 1,
+      iceServers: () => [],
+      exchange,
       signaling: {
         join: async (_, onSignal) => {
           hear = onSignal

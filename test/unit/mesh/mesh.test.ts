@@ -36,7 +36,12 @@ async function page(beforeJoin: (mesh: Mesh) => void = () => undefined) {
   }
   const mesh = new Mesh(
     {
-      ...{ topic: 't', ensemble, self, incarnation: 1, signaling, iceServers: () => [] },
+      topic: 't',
+      ensemble,
+      self,
+      incarnation: 1,
+      signaling,
+      iceServers: () => [],
       openConnection: (initiator, _, events) => {
         done.push(initiator ? 'dialed' : 'accepted')
         events.ondirect?.(DIRECT)
@@ -153,8 +158,12 @@ it('a page announces itself only when it has joined, whatever its replica report
 })
 
 const served = (stands: MemberRole): MemberStatus => ({
-  ...{ stands, voters: [stands === 'observes' ? small : self], leader: small },
-  ...{ parent: null, wantedBy: null, serving: true },
+  stands,
+  voters: [stands === 'observes' ? small : self],
+  leader: small,
+  parent: null,
+  wantedBy: null,
+  serving: true,
 })
 
 it('answers no routine announcement, unless it announces itself so seldom that others forget it', async () => {

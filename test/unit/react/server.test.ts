@@ -35,8 +35,15 @@ test('a server renders the first state of every hook, and nothing begins there',
   const page = createElement(KeeperProvider, { ensemble: 'app' }, createElement(Everything))
   const text = renderToString(page).replaceAll('&quot;', '"')
   expect(JSON.parse(text)).toEqual({
-    ...{ theme: 'light', keeper: null, state: 'connecting', children: [], members: [] },
-    ...{ id: null, hold: null, leadership: null, report: null },
+    theme: 'light',
+    keeper: null,
+    state: 'connecting',
+    children: [],
+    members: [],
+    id: null,
+    hold: null,
+    leadership: null,
+    report: null,
   })
 })
 

@@ -24,8 +24,16 @@ function parent(inSnapshot: number, more: Partial<Recovered> = {}): Recovered {
   for (const { zxid, bytes } of entries.slice(0, inSnapshot)) server.apply(zxid, bytes)
   const base = inSnapshot === 0 ? (0 as Zxid) : (entries[inSnapshot - 1]?.zxid as Zxid)
   return {
-    ...{ ensemble: 'a'.repeat(32) as EnsembleId, replica: 7 as ReplicaId, incarnation: 3, memory: [], demoted: false },
-    ...{ acceptedEpoch: 3, currentEpoch: 3, base, baseConfig: null, committed: base },
+    ensemble: 'a'.repeat(32) as EnsembleId,
+    replica: 7 as ReplicaId,
+    incarnation: 3,
+    memory: [],
+    demoted: false,
+    acceptedEpoch: 3,
+    currentEpoch: 3,
+    base,
+    baseConfig: null,
+    committed: base,
     snapshot: inSnapshot === 0 ? [] : [...server.snapshot()],
     entries: entries.slice(inSnapshot),
     ...more,

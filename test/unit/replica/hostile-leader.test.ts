@@ -31,8 +31,15 @@ test('a leader that sends an unreadable snapshot loses its learner, which has st
     if (message.kind === 'notification')
       return [
         {
-          ...{ kind: 'notification', state: 'leading', round: 1, leader: LEADER, epoch: 1, zxid: at },
-          ...{ established: true, accepted: 1, room: true },
+          kind: 'notification',
+          state: 'leading',
+          round: 1,
+          leader: LEADER,
+          epoch: 1,
+          zxid: at,
+          established: true,
+          accepted: 1,
+          room: true,
         },
       ]
     if (message.kind === 'followerInfo') return [{ kind: 'leaderInfo', nonce: message.nonce, epoch: 1, leader: LEADER }]

@@ -56,7 +56,11 @@ export function written(more: number): Entry[] {
   for (const [xid, request] of requests.entries())
     ask(
       encodeLeaderRequest({
-        ...{ kind: 'client', session: SESSION, origin: 5, identities: [], repliesRead: 0 },
+        kind: 'client',
+        session: SESSION,
+        origin: 5,
+        identities: [],
+        repliesRead: 0,
         packet: encodeRequest(xid, request),
       }),
     )

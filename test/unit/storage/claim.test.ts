@@ -117,7 +117,9 @@ describe('claimReplica', () => {
       const [voter, retired, observer, ahead] = tabs as [Claim, Claim, Claim, Claim]
       const ids = tabs.map(({ recovered }) => recovered.replica)
       const config = (n: number, voters: readonly number[]): Entry => ({
-        ...{ zxid: makeZxid(1, n), kind: 'config', bytes: utf8(voters.join(',')) },
+        zxid: makeZxid(1, n),
+        kind: 'config',
+        bytes: utf8(voters.join(',')),
       })
       const both = config(1, ids.slice(0, 2))
       const [first, later] = [voter.recovered.entries, config(3, ids.slice(0, 1))]
@@ -311,7 +313,8 @@ describe('claimReplica', () => {
     const { claim, databases } = browser()
     const [voter, retired] = [await claim(), await claim()]
     const config = (counter: number, ids: readonly Claim[]): Entry => ({
-      ...{ zxid: makeZxid(1, counter), kind: 'config' },
+      zxid: makeZxid(1, counter),
+      kind: 'config',
       bytes: utf8(ids.map(({ recovered }) => recovered.replica).join(',')),
     })
     const knows = { relaxed: false, committed: makeZxid(1, 2) }

@@ -14,7 +14,9 @@ const ENSEMBLE = 'a'.repeat(32) as EnsembleId
 const votersOf = ({ bytes }: Entry): ReplicaId[] =>
   new TextDecoder().decode(bytes).split(',').map(Number) as ReplicaId[]
 const config = (counter: number, voters: string): Entry => ({
-  ...{ zxid: makeZxid(3, counter), kind: 'config', bytes: utf8(voters) },
+  zxid: makeZxid(3, counter),
+  kind: 'config',
+  bytes: utf8(voters),
 })
 
 type Shape = Partial<Omit<IdentityCandidate, 'local' | 'release'>> & {
@@ -26,8 +28,15 @@ type Shape = Partial<Omit<IdentityCandidate, 'local' | 'release'>> & {
 function log(id: number, { ensemble = ENSEMBLE, days = 0, ...shape }: Shape): IdentityCandidate {
   return {
     local: { identity: { ensemble, replica: id as ReplicaId }, lock: { release: () => undefined } },
-    ...{ currentEpoch: 3, last: makeZxid(3, 9), committed: makeZxid(3, 9), config: config(5, '1'), voter: false },
-    ...{ forked: false, unused: false, incarnation: nextIncarnation(0, NOW - days * DAY), release: () => undefined },
+    currentEpoch: 3,
+    last: makeZxid(3, 9),
+    committed: makeZxid(3, 9),
+    config: config(5, '1'),
+    voter: false,
+    forked: false,
+    unused: false,
+    incarnation: nextIncarnation(0, NOW - days * DAY),
+    release: () => undefined,
     ...shape,
   }
 }

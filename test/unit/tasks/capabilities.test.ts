@@ -162,7 +162,8 @@ test('with 32 labels of its own, a worker does not get the label of this build, 
   const { data } = await tabs.until(tab.client.getData(paths.worker(id)))
   expect(decodeWorker(data).labels).toEqual(labels)
   expect(await tabs.errorOf(queue.add('slow', new Set() as never, { requires: labels }))).toMatchObject({
-    ...{ code: 'BadArguments', path: 'requires' },
+    code: 'BadArguments',
+    path: 'requires',
   })
   // Text is JSON.
   await tabs.until(queue.add('slow', 'x', { requires: labels }))

@@ -3,17 +3,15 @@ import { chooseWorker, type WorkerLoad } from '../../../src/tasks/dispatcher/cho
 import { timesToFinish } from './time-to-finish.ts'
 
 const worker = (wid: string, more: Partial<WorkerLoad> = {}): WorkerLoad => ({
-  ...{
-    wid,
-    slots: 4,
-    labels: {},
-    names: new Set(['a']),
-    edition: 0,
-    used: 0,
-    speed: 1,
-    failures: new Map(),
-    served: 0,
-  },
+  wid,
+  slots: 4,
+  labels: {},
+  names: new Set(['a']),
+  edition: 0,
+  used: 0,
+  speed: 1,
+  failures: new Map(),
+  served: 0,
   ...more,
 })
 const demand = { name: 'a', requires: {}, unfit: [] }

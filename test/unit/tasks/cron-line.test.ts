@@ -8,8 +8,13 @@ const DAY = 24 * HOUR
 /** What a clock on the wall shows, as if it were UTC. */
 function wallClock(tz: string): (at: number) => number {
   const format = new Intl.DateTimeFormat('en-US', {
-    ...{ timeZone: tz, hourCycle: 'h23' },
-    ...{ year: 'numeric', month: 'numeric', day: 'numeric', hour: 'numeric', minute: 'numeric' },
+    timeZone: tz,
+    hourCycle: 'h23',
+    year: 'numeric',
+    month: 'numeric',
+    day: 'numeric',
+    hour: 'numeric',
+    minute: 'numeric',
   })
   return (at) => {
     const part = Object.fromEntries(format.formatToParts(at).map(({ type, value }) => [type, Number(value)]))

@@ -127,7 +127,8 @@ describe('a failure', () => {
       'a cause',
       new Error('no', { cause: new TypeError('why', { cause: 'root' }) }),
       {
-        ...{ name: 'Error', message: 'no' },
+        name: 'Error',
+        message: 'no',
         cause: { name: 'TypeError', message: 'why', cause: { name: 'Error', message: 'root' } },
       },
     ],
@@ -135,7 +136,8 @@ describe('a failure', () => {
       'an AggregateError',
       new AggregateError([new Error('one'), 'two']),
       {
-        ...{ name: 'AggregateError', message: 'one; two' },
+        name: 'AggregateError',
+        message: 'one; two',
         errors: [
           { name: 'Error', message: 'one' },
           { name: 'Error', message: 'two' },
@@ -160,7 +162,8 @@ describe('a failure', () => {
       readonly (() => unknown)[],
       unknown,
     ]) => ({
-      ...{ message, code },
+      message,
+      code,
       cause: cause(),
       errors: errors.map((make) => make()),
     })

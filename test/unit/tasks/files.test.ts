@@ -96,12 +96,14 @@ test('a file of more than 1 GiB, and more files than a record can name, are refu
   const { queue } = await tabs.page()
   const film = Object.defineProperty(new Blob(['film']), 'size', { value: 2 ** 30 + 1 })
   expect(await tabs.errorOf(queue.add('look', { film }))).toMatchObject({
-    ...{ code: 'TooLarge', path: 'input' },
+    code: 'TooLarge',
+    path: 'input',
     message: expect.stringMatching(/^input\.film: .*1 GiB/),
   })
   const photos = Array.from({ length: 200 }, () => photo())
   expect(await tabs.errorOf(queue.add('look', photos))).toMatchObject({
-    ...{ code: 'TooLarge', path: 'input' },
+    code: 'TooLarge',
+    path: 'input',
     message: expect.stringMatching(/^input has 200 files, .* some 131: add more tasks/),
   })
   expect(tabs.held).toBe(0)
@@ -182,7 +184,8 @@ test('checkpoints, schedules and clients of ZooKeeper servers refuse files, and 
   // A client of ZooKeeper servers.
   const plain = new TaskQueue<AnyTasks>(tab, 'q')
   expect(await tabs.errorOf(plain.add('say', { photo: photo() }))).toMatchObject({
-    ...{ code: 'Unsupported', path: 'input' },
+    code: 'Unsupported',
+    path: 'input',
     message: expect.stringMatching(/^input\.photo is a File, and this keeper is a client of ZooKeeper servers/),
   })
   expect(await tabs.codeOf(plain.add('say', new Uint8Array(1e6)))).toBe('TooLarge')

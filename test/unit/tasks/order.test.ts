@@ -179,7 +179,8 @@ describe('an ordered group', () => {
     const { queue } = await tabs.openQueue()
     const wrong = { ordered: true, concurrency: 2 }
     expect(await tabs.errorOf(queue.configure({ eachGroup: wrong }))).toMatchObject({
-      ...{ code: 'BadArguments', path: 'eachGroup.ordered' },
+      code: 'BadArguments',
+      path: 'eachGroup.ordered',
     })
   })
 })

@@ -13,7 +13,12 @@ const queue = new QueuePaths('q')
 const path = queue.record('t')
 const record = newRecord('work', NO_VALUE, 'nonce', {})
 const change = (kind: PreparedChange['kind'], zxid: number, more: Partial<PreparedChange> = {}): PreparedChange => ({
-  ...{ kind, path, data: null, version: 0, zxid: zxid as Zxid, time: zxid },
+  kind,
+  path,
+  data: null,
+  version: 0,
+  zxid: zxid as Zxid,
+  time: zxid,
   ...more,
 })
 const facts = () => {

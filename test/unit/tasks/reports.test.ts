@@ -264,7 +264,9 @@ describe('a timeout', () => {
     frozen.tab.freeze()
     await tabs.pass(7000)
     expect(await tabs.until(task.report())).toMatchObject({
-      ...{ state: 'waiting', fails: 1, failure: { name: 'Timeout' } },
+      state: 'waiting',
+      fails: 1,
+      failure: { name: 'Timeout' },
       reason: 'waits for a free slot',
     })
     frozen.tab.thaw()

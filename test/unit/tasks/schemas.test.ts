@@ -67,7 +67,8 @@ test('a task whose input the schema of one page refuses goes to another page, an
   const task = await tabs.until(careless.add('double', 5000))
   await tabs.pass(2000)
   expect(await tabs.until(task.report())).toMatchObject({
-    ...{ state: 'waiting', fails: 0 },
+    state: 'waiting',
+    fails: 0,
     reason: 'no worker that is open can do it: its schema refuses the input of double: too large',
   })
   await tabs.until(careless.worker({ double: (n) => 2 * n }))

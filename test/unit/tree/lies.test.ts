@@ -17,7 +17,11 @@ const data = fc.option(fc.uint8Array({ maxLength: 9 }))
 const int = fc.constantFrom(-1, 0, 1, 2 ** 31 - 1)
 const treeTxn: fc.Arbitrary<TreeTxn> = fc.oneof(
   fc.record({
-    ...{ kind: fc.constant('create' as const), path, data, acl: fc.constantFrom(OPEN_ACL, []), parentCreates: int },
+    kind: fc.constant('create' as const),
+    path,
+    data,
+    acl: fc.constantFrom(OPEN_ACL, []),
+    parentCreates: int,
     owner: fc.constantFrom(0n, 1n, 2n, -1n, -(2n ** 63n), 2n ** 63n - 1n),
   }),
   fc.record({ kind: fc.constant('delete' as const), path }),
@@ -33,7 +37,11 @@ const body: fc.Arbitrary<TxnBody> = fc.oneof(
   fc.constant({ kind: 'again' as const }),
 )
 const txn = fc.record({
-  ...{ session: fc.constantFrom(...SESSIONS), cxid: int, origin: fc.nat(9), time: fc.nat(9), body },
+  session: fc.constantFrom(...SESSIONS),
+  cxid: int,
+  origin: fc.nat(9),
+  time: fc.nat(9),
+  body,
   repliesRead: fc.option(int),
 })
 
