@@ -15,16 +15,8 @@ const PINGS = 1000
 const FLOOD = 10_000
 const CURSOR_MS = 10_000
 
-/** A channel that another tab has open, too: then pages do not talk directly. */
-const WITH_THIRD = 'channel, two browsers, three tabs'
 /** The ways by which a page reaches another one. */
-const WAYS = [
-  'BroadcastChannel',
-  'channel, one browser',
-  'bare data channel',
-  'channel, two browsers',
-  WITH_THIRD,
-] as const
+const WAYS = ['BroadcastChannel', 'channel, one browser', 'bare data channel', 'channel, two browsers'] as const
 type Way = (typeof WAYS)[number]
 
 interface Message {
@@ -163,7 +155,6 @@ export async function benchChannels(): Promise<void> {
     await connect(one, far)
     const otherEnd = (way: Way): Page => (way.includes('one browser') || way === 'BroadcastChannel' ? near : far)
     for (const way of WAYS) for (const page of [one, otherEnd(way)]) await prepare(page, way)
-    await prepare(near, WITH_THIRD)
     await one.waitForTimeout(3000)
     const results = new Map(WAYS.map((way) => [way, { times: [] as number[], rates: [] as number[] }]))
     for (let round = 0; round < ROUNDS; round++)

@@ -1,6 +1,4 @@
-import type { ReplicaId, SessionId } from '../base/ids.ts'
-import { DecodeError } from '../jute/reader.ts'
-import { DirectLinks } from './direct-links.ts'
+import type { SessionId } from '../base/ids.ts'
 import { ENDED_MAX, FIRST_LIST_MAX, IN_FLIGHT_MS } from './limits.ts'
 import { LocalStream, type StreamListener } from './local-stream.ts'
 import {
@@ -19,41 +17,33 @@ import { Sender } from './sender.ts'
 import { Timetable } from './timetable.ts'
 
 /**
- * One page's part in what pages say to each other. It is linked to one replica, which passes on its
- * messages. It has no clock and no link: the host tells it the time (`time.now`) before all else,
- * calls `ticked` at `time.dueAt`, and then sends what waits in `network`.
+ * One page's end of all its channels. The page is linked to one replica, which forwards its
+ * messages. This class has no clock and does no I/O: the host sets `time.now` before each call,
+ * calls `ticked` at `time.dueAt`, and then sends what is queued in `router`.
  *
- * No message is repeated, and nothing is written. Messages have numbers: a number that is not new
- * is dropped, and a gap shows a loss. Then this page asks for the sender's state, and the sender
- * leaves and joins again. So ways may change at any time.
+ * Messages are neither retransmitted nor stored. They have sequence numbers: a duplicate is
+ * dropped, and a gap reveals a loss. This page then asks for the sender's state, and the sender
+ * leaves and joins again. Routes may therefore change at any time.
  */
 export class Endpoint {
   readonly router: Router
   readonly time = new Timetable()
-  /** The host sends what waits there, too. */
-  readonly direct: DirectLinks
   readonly #replica: NodeId
-  readonly #deaf: (replica: ReplicaId) => void
   readonly #receiver: Receiver
   readonly #sender: Sender
   readonly #own = new Map<number, LocalStream>()
-  /** Streams that have ended. Replicas need them to pass on the last words. */
+  /** Streams that have ended. Replicas need them to forward the last messages. */
   #ended: { readonly stream: Stream; readonly at: number }[] = []
   #nextId: number
   #isHidden = false
 
-  /**
-   * `life`: higher than at the last connection of this session. `deaf`: called with each replica of
-   * an earlier build, perhaps several times: its page hears nothing.
-   */
-  constructor(session: SessionId, life: number, replica: NodeId, deaf: (replica: ReplicaId) => void) {
+  /** `life` must be higher than at the last connection of this session. */
+  constructor(session: SessionId, life: number, replica: NodeId) {
     this.#replica = replica
-    this.#deaf = deaf
-    // So that no stream is taken for one of an earlier connection.
+    // Each connection has its own range of ids, so that no stream is mistaken for an earlier one.
     this.#nextId = ((life * 65_536) >>> 0) + 1
     this.router = new Router(nodeOf(session), life, session)
-    this.direct = new DirectLinks(this.router.self)
-    this.#sender = new Sender(this.router, replica, this.time, this.direct)
+    this.#sender = new Sender(this.router, replica, this.time)
     this.#receiver = new Receiver(this.router, this.#sender, this.time)
     this.router.linkOpened(replica)
   }
@@ -98,7 +88,7 @@ export class Endpoint {
     let sent = 0
     for (const own of this.#own.values()) {
       sent += this.#sender.send(own)
-      if (own.isClosing && own.outbox.length === 0 && own.change === null) this.#end(own)
+      if (own.isClosing && own.outbox.length === 0) this.#end(own)
     }
     return sent
   }
@@ -108,20 +98,6 @@ export class Endpoint {
     this.#own.delete(own.id)
     this.#ended.push({ stream: { id: own.id, channel: own.channel, ended: true }, at: this.time.now })
     this.#announce()
-  }
-
-  /** There is a direct link to this page (true), or no longer. */
-  linked(page: NodeId, isLinked: boolean): void {
-    if (isLinked) this.direct.opened(page)
-    else this.direct.closed(page)
-    for (const own of this.#own.values()) own.isWayChosen = false
-  }
-
-  /** A page has sent something over its direct link. Throws DecodeError. */
-  receivedFrom(page: NodeId, bytes: Uint8Array): void {
-    const message = decodeRouted(bytes)
-    if (message.from !== page) throw new DecodeError('a page has spoken for another one')
-    this.#routed(message)
   }
 
   /** Throws DecodeError if the replica sends what none sends. */
@@ -153,8 +129,6 @@ export class Endpoint {
       this.#routesChanged(own)
       this.list(own)
     }
-    for (const replica of news.deaf)
-      if (this.router.routes.of(replica as number as NodeId) === undefined) this.#deaf(replica)
   }
 
   ticked(): void {

@@ -57,10 +57,6 @@ export const SHOW_EVERY = 30
 export const SHOW_HIDDEN_EVERY = 1000
 /** How long a page that is gone may take to say its last words. */
 export const GONE_AFTER = 250
-/** To how many other pages one says something directly. To more, the replicas pass it on. */
-export const DIRECT_MAX = 8
-/** How long a page says nothing, at most, because its messages are about to take another way. */
-export const WAY_CHANGE_MAX = 250
 /** How long a page waits for the first list of others. */
 export const FIRST_LIST_MAX = 1000
 /** How long another page's state may take before it is asked for. */

@@ -1,9 +1,9 @@
 import { EMPTY } from '../base/bytes.ts'
 import type { SessionId } from '../base/ids.ts'
-import type { NodeId, Shared } from './messages.ts'
+import type { Shared } from './messages.ts'
 import type { RemoteStream } from './remote-stream.ts'
 
-/** What a channel tells the page. `content`: an encoded value; empty if there is none. */
+/** The events of a channel. `content` is an encoded value, or empty if there is none. */
 export interface StreamListener {
   joined(page: SessionId, content: Uint8Array): void
   left(page: SessionId): void
@@ -22,16 +22,6 @@ interface Outgoing {
   readonly content: Uint8Array
   /** How many of its bytes have left. */
   sent: number
-}
-
-/** See WayChanges. */
-interface WayChange {
-  readonly number: number
-  /** The value of `direct` after it. */
-  readonly next: ReadonlySet<NodeId>
-  /** Pages that may not have got all messages yet. */
-  readonly waiting: Set<RemoteStream>
-  readonly until: number
 }
 
 /** A channel that this page has open. */
@@ -56,12 +46,6 @@ export class LocalStream {
   checkAt = Number.POSITIVE_INFINITY
   /** When the first list of others counts as complete; null: it was. */
   listedAt: number | null
-  /** The pages to which it speaks directly. None: the replicas pass its messages on. */
-  direct: ReadonlySet<NodeId> = new Set()
-  /** False: the others or the direct links have changed, so another way may be better. */
-  isWayChosen = true
-  /** The change to another way that has begun. */
-  change: WayChange | null = null
   /** The page has closed it; it ends when all has left. */
   isClosing = false
 

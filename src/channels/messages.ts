@@ -1,4 +1,4 @@
-import type { ReplicaId, SessionId } from '../base/ids.ts'
+import type { SessionId } from '../base/ids.ts'
 import { DecodeError, Reader } from '../jute/reader.ts'
 import { Writer } from '../jute/writer.ts'
 import { ENDED_MAX, STREAMS_MAX } from './limits.ts'
@@ -23,15 +23,13 @@ export interface Stream {
  */
 export interface Announcement {
   readonly node: NodeId
-  /** Higher each time that the node begins anew. */
+  /** The node's incarnation, which increases with each restart. */
   readonly life: number
   readonly version: number
   /** The page's session; 0 for a replica. */
   readonly session: SessionId
   /** The nodes to which it has a link. */
   readonly links: readonly NodeId[]
-  /** Those that run a build without talk. */
-  readonly deaf: readonly ReplicaId[]
   readonly streams: readonly Stream[]
   /** The node is a page that is hidden, so shared values may wait on their way to it. */
   readonly hidden: boolean
@@ -46,7 +44,8 @@ export interface Announcement {
  *   shared value.
  * - `state`: answers `ask`, and greets a newcomer: the last numbers, and the shared value.
  * - `taken`: how many bytes of the posts to one page have arrived there, modulo 2^32.
- * - `sync`: asks one page for `synced`, because the next messages will take another way.
+ * - `sync`, `synced`: pages of the previous release exchange these before they switch to a direct
+ *   link. Replicas forward them, and today's pages ignore them.
  */
 export type Kind = 'post' | 'share' | 'end' | 'check' | 'state' | 'ask' | 'taken' | 'sync' | 'synced'
 const KINDS: readonly Kind[] = ['post', 'share', 'end', 'check', 'state', 'ask', 'taken', 'sync', 'synced']
@@ -89,10 +88,10 @@ export function decodeRefusal(bytes: Uint8Array): number | null {
 }
 
 export function encodeAnnouncement(announcement: Announcement): Uint8Array {
-  const { node, life, version, session, links, deaf, streams, hidden } = announcement
+  const { node, life, version, session, links, streams, hidden } = announcement
   const writer = new Writer().byte(ANNOUNCEMENT).long(node).long(life).int(version).bigLong(session)
   const id = (to: Writer, one: number): unknown => to.long(one)
-  writer.vector(links, id).vector(deaf, id)
+  writer.vector(links, id).vector([], id)
   writer.vector(streams, (to, one) => to.int(one.id).string(one.channel).bool(one.ended))
   return writer.bool(hidden).finish()
 }
@@ -103,9 +102,10 @@ export function decodeAnnouncement(bytes: Uint8Array): Announcement {
   const node = reader.long() as NodeId
   const [life, version, session] = [reader.long(), reader.int(), reader.bigLong() as SessionId]
   const links = list(reader, () => reader.long() as NodeId)
-  const deaf = list(reader, () => reader.long() as ReplicaId)
+  // Replicas of the previous release list their neighbours without channels here. A page has none.
+  if (list(reader, () => reader.long()).length > 0 && session !== 0n) throw new DecodeError('a page has neighbours')
   const streams = list(reader, () => ({ id: reader.uint(), channel: reader.text(), ended: reader.bool() }))
-  return { node, life, version, session, links, deaf, streams, hidden: reader.bool() }
+  return { node, life, version, session, links, streams, hidden: reader.bool() }
 }
 
 function list<T>(reader: Reader, read: () => T): T[] {

@@ -10,7 +10,7 @@ const NEVER = Number.POSITIVE_INFINITY
 /** How long a page whose messages were lost may take to answer, in milliseconds. */
 const LOST_MAX = 2000
 
-/** What this page hears of others. */
+/** Receives the messages of other pages, detects losses, and tracks which pages are present. */
 export class Receiver {
   readonly #router: Router
   readonly #sender: Sender
@@ -22,13 +22,12 @@ export class Receiver {
     this.#time = time
   }
 
-  /** Notices which streams of this channel there are now, and which ways to them. */
+  /** Adds the streams of this channel that a node has announced. */
   look(own: LocalStream, { node, session, streams }: Announcement): void {
     for (const { id, channel, ended } of streams) {
       if (channel !== own.channel || ended || own.others.has(keyOf(node, id))) continue
       const other = new RemoteStream(node, id, session, this.#time.now + ASK_AFTER)
       own.others.set(keyOf(node, id), other)
-      own.isWayChosen = false
       this.#time.due(other.askAt)
       this.#sender.greet(own, other)
     }
@@ -37,7 +36,7 @@ export class Receiver {
   routesChanged(own: LocalStream): void {
     for (const other of own.others.values()) {
       if (!this.#isPresent(other)) {
-        // Its last words may still be on their way.
+        // The page's last messages may still be in flight.
         other.goneAt = Math.min(other.goneAt ?? NEVER, this.#time.now + GONE_AFTER)
         this.#time.due(other.goneAt)
       } else {
@@ -59,7 +58,7 @@ export class Receiver {
     }
   }
 
-  /** Is the state here of each page that can be reached? */
+  /** Returns true if the state of every reachable page has arrived. */
   isComplete(own: LocalStream): boolean {
     return ![...own.others.values()].some((other) => other.state === 'awaited' && this.#isPresent(other))
   }
@@ -69,8 +68,7 @@ export class Receiver {
     if (other === undefined || other.state === 'ended') return
     if (kind === 'state') return this.#stateArrived(own, other, number, content)
     if (kind === 'ask') return this.#sender.greet(own, other)
-    if (kind === 'sync') return this.#sender.toOne(own, other, { kind: 'synced', number })
-    if (kind === 'synced') return this.#sender.synced(own, other, number)
+    if (kind === 'sync' || kind === 'synced') return
     if (kind === 'taken') {
       other.taken = number
       return
@@ -98,7 +96,6 @@ export class Receiver {
     if (kind === 'end') {
       own.listener.left(other.session)
       other.state = 'ended'
-      own.isWayChosen = false
     } else if (content !== null) own.listener.said(other.session, content)
     if (incoming === other.toThis) this.#report(own, other, false)
   }
@@ -115,14 +112,13 @@ export class Receiver {
     if (number !== null) this.#sender.toOne(own, other, { kind: 'taken', number })
   }
 
-  /** Is there a way to it, and has it not ended? */
+  /** Returns true if the stream is open and there is a route to its page. */
   #isPresent({ node, id }: RemoteStream): boolean {
     const { routes } = this.#router
     return routes.streamOf(node, id)?.ended === false && routes.reaches(node)
   }
 
   #gone(own: LocalStream, other: RemoteStream): void {
-    own.isWayChosen = false
     if (other.isListed) own.listener.left(other.session)
     other.goneAt = null
     other.askAt = NEVER
@@ -136,7 +132,6 @@ export class Receiver {
     other.askAgainAfter = ASK_AGAIN_AFTER
     if (other.state === 'here' && !other.toAll.lacks(last) && !other.toThis.lacks(number))
       return this.#show(own, other, shared)
-    own.isWayChosen = false
     if (other.isListed) own.listener.left(other.session)
     other.toAll.restart(last)
     other.toThis.restart(number, bytes)
@@ -154,7 +149,7 @@ export class Receiver {
     own.listener.joined(other.session, other.shared.content)
   }
 
-  /** Messages of this page did not come. It leaves and joins again when its state is here. */
+  /** Handles a gap in a page's messages: the page leaves, and joins again when its state arrives. */
   #lose(own: LocalStream, other: RemoteStream): void {
     other.state = 'lost'
     other.askAt = this.#time.now

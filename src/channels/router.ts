@@ -1,4 +1,4 @@
-import { NO_SESSION, type ReplicaId, type SessionId } from '../base/ids.ts'
+import { NO_SESSION, type SessionId } from '../base/ids.ts'
 import { FairQueue } from './fair-queue.ts'
 import { HOPS_MAX, QUEUE_BYTES_HIGH } from './limits.ts'
 import {
@@ -14,8 +14,8 @@ import {
 import { Routes } from './routes.ts'
 
 /**
- * One node's links, and what it knows of all others. It has no clock and no channels: its host
- * tells it the time, and sends what waits for the neighbours in `ready`.
+ * A link-state router for one node: it floods announcements, and queues messages for the next hop.
+ * It has no clock and does no I/O. Its host sends what is queued for the neighbours in `ready`.
  */
 export class Router {
   readonly self: NodeId
@@ -27,8 +27,6 @@ export class Router {
   readonly #links = new Map<NodeId, FairQueue>()
   /** Neighbours that have fallen silent. They still get announcements, so that both find back. */
   readonly #silent = new Set<NodeId>()
-  /** Neighbours of a build without talk. */
-  readonly #deaf = new Set<ReplicaId>()
   #version = 0
 
   constructor(self: NodeId, life: number, session: SessionId = NO_SESSION) {
@@ -59,13 +57,6 @@ export class Router {
     this.announce()
   }
 
-  /** There is a link to a page of a build without talk (true), or no longer. */
-  deaf(peer: ReplicaId, isDeaf: boolean): void {
-    if (isDeaf) this.#deaf.add(peer)
-    else this.#deaf.delete(peer)
-    this.announce()
-  }
-
   /** The next message for a neighbour, or null. See `FairQueue.next`. */
   next(peer: NodeId, withShown = true, withNews = true): Uint8Array | null {
     return this.#links.get(peer)?.next(withShown, withNews) ?? null
@@ -91,7 +82,6 @@ export class Router {
       version: ++this.#version,
       session: this.#session,
       links: [...this.#links.keys()].filter((peer) => !this.#silent.has(peer)),
-      deaf: [...this.#deaf],
       streams,
       hidden,
     }

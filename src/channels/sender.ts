@@ -1,11 +1,9 @@
 import { EMPTY } from '../base/bytes.ts'
-import type { DirectLinks } from './direct-links.ts'
 import {
   CHECK_AFTER,
   LATE_MAX,
   LATE_USUAL,
   PART_BYTES,
-  QUEUE_BYTES_HIGH,
   SHARE_EVERY,
   SHARE_EVERY_BUSY,
   SLOWER_BY,
@@ -16,27 +14,20 @@ import { encodeRouted, encodeState, encodeVersion, type NodeId, type Part, type 
 import type { RemoteStream } from './remote-stream.ts'
 import type { Router } from './router.ts'
 import type { Timetable } from './timetable.ts'
-import { WayChanges } from './way-changes.ts'
 
 type ToOne = Pick<Routed, 'kind' | 'number'> & Partial<Pick<Routed, 'part' | 'content'>>
 
-/** What this page says to others. */
+/** Numbers and sends this page's messages and shared values, with backpressure. */
 export class Sender {
   readonly #router: Router
   readonly #time: Timetable
-  /** The only neighbour in the network. */
+  /** The replica that serves this page, which is the page's only neighbour. */
   readonly #replica: NodeId
-  readonly #direct: DirectLinks
-  readonly #routes: WayChanges
 
-  constructor(router: Router, replica: NodeId, time: Timetable, direct: DirectLinks) {
+  constructor(router: Router, replica: NodeId, time: Timetable) {
     this.#router = router
     this.#replica = replica
     this.#time = time
-    this.#direct = direct
-    this.#routes = new WayChanges(direct, time, (own, other, number) =>
-      this.toOne(own, other, { kind: 'sync', number }),
-    )
   }
 
   /** Sends the newest shared value, or waits until it is time. */
@@ -46,10 +37,13 @@ export class Sender {
     if (late >= 0 && own.nextShared !== null) own.late += (Math.min(late, LATE_MAX) - own.late) / 8
     own.nextShared = content
     if (late < 0) this.#time.due(at)
-    else if (this.#routes.isOpen(own)) this.#show(own, content)
+    else this.#show(own, content)
   }
 
-  /** Later on a busy machine, and so that no page gets more than 1000 shared values in a second. */
+  /**
+   * Returns when the next shared value may be sent. The interval grows on a busy machine, and with
+   * the number of pages, so that no page receives more than 1000 values a second.
+   */
   #shareAt({ sharedAt, others, late }: LocalStream): number {
     const busy = Math.min(SHARE_EVERY + (late - LATE_USUAL) * SLOWER_BY, SHARE_EVERY_BUSY)
     return sharedAt + Math.max(SHARE_EVERY, busy, others.size)
@@ -63,14 +57,13 @@ export class Sender {
     this.#toAll(own, { kind: 'share', number: own.shared.version, part: 'whole', content })
   }
 
-  /** Sends what the links take. Returns how many bytes of messages have left. */
+  /** Sends as much of the outbox as the link takes. Returns the number of bytes sent. */
   send(own: LocalStream): number {
     let total = 0
-    if (!this.#routes.isOpen(own)) return total
-    // The others are to see what this page shows before they get what it says next.
+    // A pending shared value is sent first, so that the next message does not overtake it.
     const isTime = own.outbox.length > 0 || this.#shareAt(own) <= this.#time.now
     if (own.nextShared !== null && isTime) this.#show(own, own.nextShared)
-    for (let next = own.outbox[0]; next !== undefined && this.#mayLeave(own, next.to); next = own.outbox[0]) {
+    for (let next = own.outbox[0]; next !== undefined && this.#maySend(next.to); next = own.outbox[0]) {
       const { to, content, sent } = next
       const end = Math.min(sent + PART_BYTES, content.length)
       const isLast = end === content.length
@@ -89,25 +82,19 @@ export class Sender {
     return total
   }
 
-  /** Tells another page where this stream is: a newcomer, or one that asks. */
+  /** Sends this stream's sequence numbers and shared value to a page that is new, or has asked. */
   greet(own: LocalStream, other: RemoteStream): void {
     this.toOne(own, other, { kind: 'state', number: own.last, content: encodeState(other.sent, own.shared) })
   }
 
-  /** After the last message nothing else would show that it was lost. */
+  /** Sends the last sequence numbers, because no later message would reveal a loss of the last. */
   check(own: LocalStream): void {
     own.checkAt = Number.POSITIVE_INFINITY
-    if (!this.#routes.isOpen(own)) return this.checkLater(own)
     this.#toAll(own, { kind: 'check', number: own.last, part: 'whole', content: encodeVersion(own.shared.version) })
     for (const other of own.others.values())
       if (other.sent.number > 0) this.toOne(own, other, { kind: 'check', number: other.sent.number })
     // What is still to be sent may wait for a report that was lost.
     if (own.outbox.length > 0) this.checkLater(own)
-  }
-
-  /** Another page says that it has got all that was sent before a change of the way. */
-  synced(own: LocalStream, other: RemoteStream, number: number): void {
-    this.#routes.answered(own, other, number)
   }
 
   checkLater(own: LocalStream): void {
@@ -123,28 +110,23 @@ export class Sender {
 
   toOne(own: LocalStream, { node: to, id: target }: RemoteStream, message: ToOne): void {
     const bytes = this.#encode({ part: 'whole', content: EMPTY, ...message, to, stream: own.id, target })
-    if (own.direct.has(to)) this.#direct.push(to, bytes)
-    else this.#router.push(this.#replica, this.#router.self, bytes)
+    this.#router.push(this.#replica, this.#router.self, bytes)
   }
 
   #toAll(own: LocalStream, message: Pick<Routed, 'kind' | 'number' | 'part' | 'content'>): void {
     if (own.others.size === 0) return
     const bytes = this.#encode({ ...message, to: 0, stream: own.id, target: 0 })
-    for (const page of own.direct) this.#direct.push(page, bytes)
-    if (own.direct.size === 0) this.#router.push(this.#replica, this.#router.self, bytes)
+    this.#router.push(this.#replica, this.#router.self, bytes)
   }
 
   #encode(message: Omit<Routed, 'from'>): Uint8Array {
     return encodeRouted({ ...message, from: this.#router.self })
   }
 
-  #mayLeave({ direct }: LocalStream, to: RemoteStream | null): boolean {
-    // What is for a page that is gone must not hold up the rest.
+  #maySend(to: RemoteStream | null): boolean {
+    // A message for a page that is gone must not block the messages behind it.
     const isTaken = to === null || !to.isListed || (to.sent.bytes - to.taken) >>> 0 < WINDOW_BYTES
-    if (!isTaken || direct.size === 0) return isTaken && this.#router.hasRoom(this.#replica, this.#router.self)
-    // A page that takes nothing must not hold up the others.
-    for (const page of to === null ? direct : [to.node]) if (this.#direct.bytesFor(page) < QUEUE_BYTES_HIGH) return true
-    return false
+    return isTaken && this.#router.hasRoom(this.#replica, this.#router.self)
   }
 
   #wasSent(own: LocalStream): void {

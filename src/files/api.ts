@@ -19,12 +19,12 @@ export interface FileProgress {
   readonly total: number
 }
 
-export interface LogServiceOptions {
+export interface KeepOptions {
   readonly signal?: AbortSignal
   readonly onProgress?: (progress: FileProgress) => void
 }
 
-export interface OpenOptions extends LogServiceOptions {
+export interface OpenOptions extends KeepOptions {
   /** Called when no browser that holds the file can be reached at the moment. */
   readonly onWaiting?: () => void
 }
@@ -53,7 +53,7 @@ export interface FileKeeper {
    * TooLarge, QuotaExceeded (says how many bytes are missing), StorageFailed, BadArguments for a
    * file that cannot be read, and Aborted.
    */
-  keep(content: Blob, owner: string, options?: LogServiceOptions): Promise<KeptFile>
+  keep(content: Blob, owner: string, options?: KeepOptions): Promise<KeptFile>
   /**
    * Returns the file. Its content stays on this browser's disk, and is read from there when it is
    * used; where files are in a database, it is read before this resolves. If the file is not on

@@ -9,7 +9,7 @@ import { sleep } from '../recipes/deadline.ts'
 import { deleteNode, ensureNode } from '../recipes/nodes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
 import type { ByteChannel } from '../transport/byte-channel.ts'
-import type { FileKeeper, FileRef, KeptFile, LogServiceOptions, OpenOptions } from './api.ts'
+import type { FileKeeper, FileRef, KeepOptions, KeptFile, OpenOptions } from './api.ts'
 import { checkRoom, copyElsewhere, otherHolders } from './copies.ts'
 import { copyIntoStore, nameOf } from './copy-into-store.ts'
 import type { FileLink, FilePeer } from './file-link.ts'
@@ -95,11 +95,11 @@ export class FileHost implements FileKeeper {
     this.#links.opened(link, peer)
   }
 
-  keep(content: Blob, owner: string, options: LogServiceOptions = {}): Promise<KeptFile> {
+  keep(content: Blob, owner: string, options: KeepOptions = {}): Promise<KeptFile> {
     return this.#limited(() => this.#keep(content, owner, options))
   }
 
-  async #keep(content: Blob, owner: string, options: LogServiceOptions): Promise<KeptFile> {
+  async #keep(content: Blob, owner: string, options: KeepOptions): Promise<KeptFile> {
     const { size, type } = content
     if (size > LIMITS.fileBytesMax) throw new KeeperError('TooLarge', tooLarge(size), { path: 'content' })
     const { hash, random, browser, clock } = this.#parts

@@ -15,8 +15,6 @@ export interface RelayPort {
   readonly port: Port
   /** Aborts when the replica is gone, of which ports do not tell everywhere. */
   readonly signal: AbortSignal
-  /** See `Mesh.channelTo`. Left out where this page has no replica. */
-  readonly channelTo?: (peer: ReplicaId) => RTCDataChannel | null
 }
 
 /**

@@ -169,7 +169,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     super()
     const { options, sessions, context } = parts
     this.#parts = parts
-    this.#channels = new LazyChannels(parts, (detail) => this.dispatchEvent(keeperEvent('notice', detail)))
+    this.#channels = new LazyChannels(parts)
     this.ensemble = options.ensemble
     this.notices = parts.notices
     this.locks = new Locks(context)

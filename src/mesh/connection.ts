@@ -20,8 +20,6 @@ export interface MemberLink {
   readonly connection: Connection
   /** Null for a link by ports, which has no WebRTC connection. */
   readonly fingerprints: Fingerprints | null
-  /** The channel that stays with the page, once there is one. */
-  readonly direct: readonly RTCDataChannel[]
   /** False if the browser cannot transfer channels: then the page relays them to the worker. */
   transferred: boolean
   /** Has the worker ever finished a handshake over it? */
@@ -35,10 +33,6 @@ export interface ConnectionEvents<C = Channels> {
    * `onclose` follows.
    */
   readonly onchannels: (channels: C) => void
-  /**
-   * Called with one more channel, which stays with the page. Without this function there is none.
-   */
-  readonly ondirect?: (channel: RTCDataChannel) => void
   readonly onsignal: (data: Negotiation) => void
   /**
    * Called once when the connection ends, but not after `close`. `again`: the next attempt goes
@@ -92,7 +86,8 @@ export function refuse(why: string, { onclose }: Pick<ConnectionEvents, 'onclose
   }
 }
 
-// Both sides make the channels with these ids, so that they need not negotiate them.
+// Both sides create the channels with these ids, so that they need not negotiate them. The id 104
+// is reserved: pages of the previous release open it for direct links, which nothing here answers.
 const CONTROL = { label: 'tabkeeper', id: 100 } as const
 const BULK = { label: 'tabkeeper bulk', id: 101 } as const
 const FILES = { label: 'tabkeeper files', id: 102 } as const

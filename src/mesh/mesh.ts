@@ -85,15 +85,6 @@ export class Mesh {
     this.ticked()
   }
 
-  /**
-   * The channel to the page of this member, or null. The replicas have a link over the same
-   * connection, so the other side has proved the secret.
-   */
-  readonly channelTo = (peer: ReplicaId): RTCDataChannel | null => {
-    const link = this.#links.get(peer)
-    return (link?.opened && link.direct[0]) || null
-  }
-
   /** From now on links to these members are needed, besides those that the protocol needs. */
   readonly needAlso = (peers: readonly ReplicaId[]): void => {
     this.#dialing.needAlso(peers)
@@ -285,7 +276,7 @@ export class Mesh {
   /** Gives the worker its ends of a link by ports. Another page's worker has the others. */
   #linkByPorts(peer: ReplicaId, attempt: number, ends: WorkerEnds, dialed: boolean, token: string): void {
     const connection: Connection = { signal: () => undefined, close: () => this.#listener.dropLink?.(peer, attempt) }
-    this.#links.set(peer, { attempt, connection, fingerprints: null, direct: [], transferred: true, opened: false })
+    this.#links.set(peer, { attempt, connection, fingerprints: null, transferred: true, opened: false })
     this.#listener.addLink(peer, attempt, ends).catch(() => undefined)
     const [mine, theirs] = dialed ? ['dialer', 'other'] : ['other', 'dialer']
     this.#listener.bindLink(peer, attempt, { dialed, mine: `${token} ${mine}`, theirs: `${token} ${theirs}` })
@@ -328,7 +319,6 @@ export class Mesh {
       this.#closeConnection(peer, attempt)
     }
     let transferred = true
-    const direct: RTCDataChannel[] = []
     const fingerprints = new Fingerprints((mine, theirs) =>
       this.#listener.bindLink(peer, attempt, { dialed: initiator, mine, theirs }),
     )
@@ -343,7 +333,6 @@ export class Mesh {
           (error: unknown) => ended(`The channels could not be given to the worker: ${String(error)}`),
         )
       },
-      ondirect: (channel) => direct.push(channel),
       onsignal: (data: Negotiation) => {
         if (!this.#dialing.current(peer, attempt)) return
         fingerprints.mine(data)
@@ -352,7 +341,7 @@ export class Mesh {
       onclose: ended,
     }
     const connection = openConnection(initiator, servers, events, peer)
-    this.#links.set(peer, { attempt, connection, fingerprints, direct, transferred, opened: false })
+    this.#links.set(peer, { attempt, connection, fingerprints, transferred, opened: false })
   }
 
   #closeConnection(peer: ReplicaId, attempt: number): void {

@@ -46,9 +46,6 @@ class ConnectionBudget {
   }
 }
 
-/** The channel by which two pages talk. Gateways and pages of earlier builds have none. */
-const DIRECT = { label: 'tabkeeper direct', id: 104 } as const
-
 /** One for the page: all of its ensembles share it. */
 const budget = new ConnectionBudget()
 
@@ -89,10 +86,8 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
     const data = parseNegotiation(toPlain(step))
     if (open && data !== null) events.onsignal(data)
   })
-  if (connection !== undefined && !peer.destroyed) {
+  if (connection !== undefined && !peer.destroyed)
     events.onchannels(channelsBy((terms) => channelOf(connection, terms)))
-    events.ondirect?.(channelOf(connection, DIRECT))
-  }
   return {
     signal: (data) => {
       if (!open) return

@@ -34,8 +34,7 @@ interface ClientState {
 }
 
 /**
- * Called for each client that is connected. `talk`: the channel for what pages say to each other; a
- * client of an earlier build has none, and sends nothing there.
+ * Called for each client that is connected. `talk` is the data channel for channel messages.
  */
 type Admit = (pipe: FramePipe, talk: RTCDataChannel) => void
 

@@ -32,11 +32,6 @@ export interface Platform {
    * then is one batch.
    */
   soon(turn: () => void): void
-  /**
-   * Runs `turn` once the running code has returned, before any other task. Only for platforms on
-   * which that is much faster than `soon`.
-   */
-  atOnce?(turn: () => void): void
 }
 
 /** A client's connection as the replica sees it. */

@@ -13,7 +13,7 @@ import { step } from '../zab/step.ts'
 import { Announcer } from './announcer.ts'
 import type { ClientPipe, Platform, ReplicaState, RunningReplica } from './api.ts'
 import { closedOrLate, isNeeded, untilNotNeeded } from './closing.ts'
-import { Connections } from './connections.ts'
+import { type ClientEvent, Connections } from './connections.ts'
 import { deliverEntries, deliverRecovered } from './delivery.ts'
 import { DigestWatch } from './digest-watch.ts'
 import { Disk } from './disk.ts'
@@ -25,7 +25,9 @@ import { Reconfigs } from './reconfigs.ts'
 import { ReplicaClock } from './replica-clock.ts'
 import { SnapshotMeter } from './snapshot-progress.ts'
 import { Ticker } from './ticker.ts'
-import { type InboxItem, TurnScheduler } from './turn-scheduler.ts'
+
+/** An event that waits for the next turn of a replica. */
+type InboxItem = Fact | ClientEvent | { readonly kind: 'sessionGone'; readonly session: SessionId }
 
 /**
  * Runs one peer of Zab. In each turn it hands everything in its inbox to the core (`step`) and to
@@ -42,7 +44,6 @@ export class Replica implements RunningReplica {
   readonly #platform: Platform
   readonly #clock: ReplicaClock
   readonly #ticker: Ticker
-  readonly #turns: TurnScheduler
   readonly #peer: Peer
   readonly #links: PeerLinks
   readonly #disk: Disk
@@ -56,6 +57,7 @@ export class Replica implements RunningReplica {
   #inbox: InboxItem[] = []
   /** What clients have sent to a leader that does not serve them yet (see `Leading.late`). */
   #held: InboxItem[] = []
+  #isTurnScheduled = false
   #turnBeganAt: number
   #leading = false
   #serving = false
@@ -74,7 +76,6 @@ export class Replica implements RunningReplica {
     this.#links = new PeerLinks(platform)
     this.#clock = new ReplicaClock(platform)
     this.#ticker = new Ticker(platform, () => this.#enqueue({ kind: 'ticked', now: this.#clock.now() }))
-    this.#turns = new TurnScheduler(platform, () => this.#turn())
     this.#turnBeganAt = this.#clock.now()
     this.#announcer = new Announcer(options.listener)
     this.#digests = new DigestWatch(server)
@@ -193,7 +194,18 @@ export class Replica implements RunningReplica {
   #enqueue(item: InboxItem): void {
     if (this.#ended) return
     this.#inbox.push(item)
-    this.#turns.arrived(item)
+    this.#scheduleTurn()
+  }
+
+  /** Schedules a turn behind all messages that have already arrived, so that they form one batch. */
+  #scheduleTurn(): void {
+    if (!this.#isTurnScheduled) this.#platform.soon(this.#scheduledTurn)
+    this.#isTurnScheduled = true
+  }
+
+  readonly #scheduledTurn = (): void => {
+    this.#isTurnScheduled = false
+    this.#turn()
   }
 
   /**
@@ -222,9 +234,9 @@ export class Replica implements RunningReplica {
       if (this.#held.length > 0 && !this.#isLate) {
         this.#inbox = this.#held
         this.#held = []
-        this.#turns.soon()
+        this.#scheduleTurn()
       }
-      if (this.#prepared.deliver() && mayWait) this.#turns.soon()
+      if (this.#prepared.deliver() && mayWait) this.#scheduleTurn()
       else this.#endTurn(now)
       this.#links.flushDeferred(mayWait)
     } catch (error) {
@@ -262,7 +274,7 @@ export class Replica implements RunningReplica {
       const stored = this.#disk.flush(this.#peer.committed)
       if (stored === null) break
       this.#step(stored)
-      if (this.#prepared.deliver() || rounds === 1) return this.#turns.soon()
+      if (this.#prepared.deliver() || rounds === 1) return this.#scheduleTurn()
     }
     this.#disk.snapshotIfDue(this.#peer, this.#server, this.#options.snapshotEvery)
     this.#announcer.announce(this.#peer, this.#role, this.#leader, this.#serving, this.#leading && this.#serving)

@@ -1,5 +1,5 @@
 import { KeeperError } from '../base/errors.ts'
-import type { FileKeeper, FileRef, KeptFile, LogServiceOptions } from '../files/api.ts'
+import type { FileKeeper, FileRef, KeepOptions, KeptFile } from '../files/api.ts'
 import { nonce, type Random } from '../recipes/context.ts'
 
 /** Keeps the files of tasks in memory, until the ensemble is closed. */
@@ -11,7 +11,7 @@ export class MemoryFiles implements FileKeeper {
     this.#random = random
   }
 
-  async keep(content: Blob, _owner: string, { onProgress }: LogServiceOptions = {}): Promise<KeptFile> {
+  async keep(content: Blob, _owner: string, { onProgress }: KeepOptions = {}): Promise<KeptFile> {
     const id = nonce(this.#random)
     const { size, type } = content
     this.#files.set(id, content)

@@ -1,7 +1,7 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
-import { pageOf } from '../releases/releases.ts'
+import { PREVIOUS_RELEASE } from '../releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
-import { open, settled } from './in-page.ts'
+import { loadRelease, open, settled } from './in-page.ts'
 
 declare global {
   interface Window {
@@ -105,21 +105,49 @@ test('pages of several browsers, with and without a replica, talk, call each oth
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })
 
-test('a tab of the previous build goes on as before, and a new one says that it hears nothing', async ({
-  openPage,
-  tabs,
+test('pages of the previous release and of this one hear each other, in order, in all browsers', async ({
+  browsers,
+  complaints,
 }) => {
-  const old = await openPage(pageOf('6f141cc'))
-  await old.waitForFunction(() => 'tabkeeper' in window)
-  await open(old, 'mixed')
-  const [a, b] = (await tabs(2)) as [Page, Page]
-  for (const page of [a, b]) await open(page, 'mixed')
+  const server = await SignalServer.start({ listen: { host: HOST, port: 0 }, founding: { youth: 0 } })
+  const signaling = [`ws://${HOST}:${server.address.port}/`]
+  const [a, b, c, thin] = (await browsers(4)) as [Page, Page, Page, Page]
+  for (const page of [a, b]) await loadRelease(page, PREVIOUS_RELEASE)
+  for (const page of [a, b, c]) await open(page, 'mixed', { signaling, secret })
+  await settled([a, b, c])
+  await open(thin, 'mixed', { signaling, secret, role: 'client' })
+
+  /** The first page posts 50 messages. Each of the others must receive them all, in order. */
+  const expectHeard = async (from: Page, others: readonly Page[]): Promise<void> => {
+    const texts = Array.from({ length: 50 }, (_, n) => String(n))
+    for (const page of others) await page.evaluate(() => void window.heard.splice(0))
+    for (const text of texts) await say(from, text)
+    for (const page of others) await expect.poll(() => heard(page)).toEqual(texts)
+  }
+
+  // Two pages of the previous release switch to a direct link while they are alone in a channel,
+  // and switch back when today's page joins.
   await enterRoom(a, 'a')
   await enterRoom(b, 'b')
   await expect.poll(() => names(a)).toEqual(['b'])
-  const incompatible = () =>
-    a.evaluate(() => window.notices.filter((one) => /^Incompatible: The page of replica \d+ /.test(one)).length)
-  await expect.poll(incompatible, { timeout: 10_000 }).toBe(1)
-  await old.evaluate(() => window.keeper.create('/from-old', 'x').then(() => undefined))
-  await expect.poll(() => a.evaluate(() => window.keeper.exists('/from-old').then((stat) => stat !== null))).toBe(true)
+  await a.waitForTimeout(1000)
+  await expectHeard(a, [b])
+  await enterRoom(c, 'c')
+  await enterRoom(thin, 'thin')
+  const pages = { a, b, c, thin }
+  for (const [name, page] of Object.entries(pages))
+    await expect.poll(() => names(page)).toEqual(Object.keys(pages).filter((one) => one !== name))
+  await expectHeard(c, [a, b, thin])
+  await expectHeard(thin, [a, b, c])
+  await expectHeard(a, [b, c, thin])
+
+  // A page of the previous release offers today's page a direct link, and gets no answer.
+  for (const page of [b, thin]) await page.evaluate(() => (window.kept as { close(): void }).close())
+  for (const page of [a, c]) await expect.poll(async () => (await names(page)).length).toBe(1)
+  await expectHeard(a, [c])
+  await expectHeard(c, [a])
+
+  for (const page of Object.values(pages)) await page.close()
+  await server.close()
+  complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })

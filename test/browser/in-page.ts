@@ -1,4 +1,5 @@
 import type { Keeper, KeeperOpenOptions } from '../../src/index.ts'
+import { pageOf, type Release } from '../releases/releases.ts'
 import { expect, type Page } from './fixtures.ts'
 
 declare global {
@@ -81,4 +82,11 @@ export async function whenGone(page: Page, path: string): Promise<() => Promise<
     })
   }, path)
   return () => page.evaluate(() => window.gone)
+}
+
+/** Navigates a tab to a page whose `window.tabkeeper` is a released build. */
+export async function loadRelease(page: Page, release: Release): Promise<Page> {
+  await page.goto(pageOf(release))
+  await page.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
+  return page
 }

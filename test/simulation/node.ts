@@ -188,12 +188,6 @@ export class Node implements Station {
     const soon = (turn: () => void): void => {
       if (this.boot === boot) world.after(0, this, turn)
     }
-    const atOnce = (turn: () => void): void =>
-      queueMicrotask(() => {
-        if (this.boot !== boot || this.frozen) return soon(turn)
-        this.#mark('turn-at-once')
-        turn()
-      })
     return {
       // On every second machine the monotonic clock stands still while the machine sleeps, as it
       // does everywhere but on Windows.
@@ -213,8 +207,6 @@ export class Node implements Station {
         }
       },
       soon,
-      // As in the product, only a page's worker has it, and not in earlier builds.
-      ...(!this.options.lasting && world.random('turns').is(0.5) ? { atOnce } : {}),
     }
   }
 

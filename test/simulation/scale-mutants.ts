@@ -48,7 +48,7 @@ export const SCALE_MUTANTS: readonly Mutant[] = [
     'all-queues-read-at-once',
     'a new dispatcher holds up the leader until it has read all queues',
     'tasks/dispatcher/loads',
-    'if (this.#running < this.#atOnce)',
-    'if (this.#atOnce > 0)',
+    'if (this.#running < this.#concurrency)',
+    'if (this.#concurrency > 0)',
   ),
 ]

@@ -1,20 +1,17 @@
 import { KeeperError } from '../../base/errors.ts'
 import { toNodeName } from '../../recipes/node-name.ts'
-import type { KeeperEvents } from '../api.ts'
 import { loadChunk } from '../lazy.ts'
 import type { KeeperParts } from '../open-keeper.ts'
 import { Channel } from './channel.ts'
 import type { Messaging } from './channels-chunk.ts'
 
-/** What a page says to others. The first use loads the code for it. */
+/** A page's channels and remote calls. The first use loads their lazy chunk. */
 export class LazyChannels {
   readonly #parts: KeeperParts
-  readonly #notice: (notice: KeeperEvents['notice']) => void
   #code: Promise<Messaging> | null = null
 
-  constructor(parts: KeeperParts, notice: (notice: KeeperEvents['notice']) => void) {
+  constructor(parts: KeeperParts) {
     this.#parts = parts
-    this.#notice = notice
   }
 
   /** See `Keeper.channel`. */
@@ -29,13 +26,8 @@ export class LazyChannels {
   readonly calls = async (): Promise<Messaging['calls']> => (await this.#load()).calls
 
   #load(): Promise<Messaging> {
-    const deaf = (message: string, peer?: KeeperEvents['notice']['peer']): void => {
-      const notice = { code: 'Incompatible', message, ...(peer === undefined ? {} : { peer }) } as const
-      this.#notice(notice)
-      this.#parts.options.onNotice?.(notice)
-    }
     this.#code ??= loadChunk('channels', import('./channels-chunk.ts')).then(
-      ({ startMessaging }) => startMessaging(this.#parts, deaf),
+      ({ startMessaging }) => startMessaging(this.#parts),
       (error: unknown) => {
         // The next use tries again.
         this.#code = null

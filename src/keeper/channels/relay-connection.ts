@@ -1,5 +1,5 @@
 import { KeeperError } from '../../base/errors.ts'
-import type { ReplicaId, SessionId } from '../../base/ids.ts'
+import type { SessionId } from '../../base/ids.ts'
 import { Endpoint } from '../../channels/endpoint.ts'
 import { LINK_BYTES, UNSENT_BYTES_MAX } from '../../channels/limits.ts'
 import type { NodeId } from '../../channels/messages.ts'
@@ -10,7 +10,6 @@ import { DecodeError, Reader } from '../../jute/reader.ts'
 import type { ByteChannel } from '../../transport/byte-channel.ts'
 import { PulledLinks } from '../../transport/pulled-links.ts'
 import type { ChannelUser } from './channel.ts'
-import { DirectPages, type OpenDirect } from './direct-pages.ts'
 import { SharedSubscription } from './subscription.ts'
 
 export interface RelayConnectionParts {
@@ -18,13 +17,6 @@ export interface RelayConnectionParts {
   readonly clock: Clock
   /** Opens a link to the replica that serves this page. `ticked`: see `Backend.connectRelay`. */
   readonly connect: (session: SessionId, ticked: () => void) => Promise<ByteChannel>
-  /**
-   * Called with each replica of an earlier build, whose page hears nothing; with null if it serves
-   * this page.
-   */
-  readonly deaf: (replica: ReplicaId | null) => void
-  /** Left out where pages talk only over replicas. */
-  readonly openDirect?: OpenDirect
   /** Calls `tell` now, and each time that the page becomes hidden or visible, until `signal`. */
   readonly watchView?: (tell: (isHidden: boolean) => void, signal: AbortSignal) => void
   /** Called with a `NoAuth` for each channel that this page may not hear, or not speak in. */
@@ -33,21 +25,17 @@ export interface RelayConnectionParts {
 
 /** After how many milliseconds a connection that has failed or ended is tried again. */
 const RETRY_MS = 200
-/** How long the replica may take to answer, in milliseconds. One of an earlier build never does. */
-const ANSWER_MS = 5000
 const HELLO = new Uint8Array(1)
 
 /** A page's link to the replica that serves it, for all of its channels. */
 export class RelayConnection {
   readonly #parts: RelayConnectionParts
   readonly #lines = new Map<string, SharedSubscription>()
-  readonly #toldDeaf = new Set<ReplicaId>()
   /** What the page knows of others; null while there is no link. */
   #endpoint: Endpoint | null = null
   #links = new PulledLinks<NodeId>(LINK_BYTES)
   #link: ByteChannel | null = null
-  readonly #direct: DirectPages
-  #lives = 0
+  #connections = 0
   #isOver = false
   #isHidden = false
   readonly #over = new AbortController()
@@ -60,7 +48,6 @@ export class RelayConnection {
 
   constructor(parts: RelayConnectionParts) {
     this.#parts = parts
-    this.#direct = new DirectPages(parts.openDirect ?? (() => null), (act) => this.#heard(act))
     parts.sessions.onState(({ state }) => {
       // The next session is another page to all others.
       if (state === 'lost' || state === 'closed') this.#link?.close('the session is over')
@@ -132,8 +119,7 @@ export class RelayConnection {
     do {
       this.release(endpoint.send())
       this.#links.send(endpoint.router)
-      this.#direct.send(endpoint)
-    } while (ready.size > 0 || endpoint.direct.ready.size > 0)
+    } while (ready.size > 0)
     const { dueAt, now } = endpoint.time
     if (dueAt >= this.#wakeAt || dueAt === Number.POSITIVE_INFINITY) return
     this.#stopWaiting()
@@ -149,9 +135,7 @@ export class RelayConnection {
 
   #ticked(): void {
     const now = this.#parts.clock.now()
-    if (this.#endpoint === null) return
-    this.#direct.look(this.#endpoint)
-    if (this.#endpoint.time.dueAt > now) return
+    if (this.#endpoint === null || this.#endpoint.time.dueAt > now) return
     this.#stopWaiting()
     this.#wakeAt = Number.POSITIVE_INFINITY
     this.#heard((endpoint) => endpoint.ticked())
@@ -179,16 +163,9 @@ export class RelayConnection {
 
   /** The replica answers with its id, and then tells all that it knows. */
   #greet(link: ByteChannel, session: SessionId): void {
-    const stopWaiting = this.#parts.clock.after(ANSWER_MS, () => this.#parts.deaf(null))
     this.#link = link
-    link.onclose = () => {
-      stopWaiting()
-      this.#disconnected()
-    }
-    link.onframe = (frame) => {
-      stopWaiting()
-      this.#connected(link, session, new Reader(frame).long() as NodeId)
-    }
+    link.onclose = () => this.#disconnected()
+    link.onframe = (frame) => this.#connected(link, session, new Reader(frame).long() as NodeId)
     link.send(HELLO)
   }
 
@@ -206,12 +183,8 @@ export class RelayConnection {
           link.close(`unreadable: ${error.message}`)
         }
       })
-    this.#endpoint = new Endpoint(session, ++this.#lives, replica, (old) => {
-      if (!this.#toldDeaf.has(old)) this.#parts.deaf(old)
-      this.#toldDeaf.add(old)
-    })
+    this.#endpoint = new Endpoint(session, ++this.#connections, replica)
     this.turn((endpoint) => {
-      this.#direct.connected(endpoint)
       if (this.#isHidden) endpoint.view(true)
       for (const line of this.#lines.values()) line.connected(endpoint)
     })

@@ -2,7 +2,7 @@ import { hasCode, KeeperError } from '../../base/errors.ts'
 import { LIMITS } from '../../base/limits.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { Clock } from '../../client/clock.ts'
-import type { FileKeeper, FileRef, KeptFile, LogServiceOptions, OpenOptions } from '../../files/api.ts'
+import type { FileKeeper, FileRef, KeepOptions, KeptFile, OpenOptions } from '../../files/api.ts'
 import { filesBehind } from '../../files/port.ts'
 import { BlobChannel, unreadable } from './blob-channel.ts'
 
@@ -31,7 +31,7 @@ export class ThinClientFiles implements FileKeeper {
     this.#present = this.#next()
   }
 
-  async keep(content: Blob, owner: string, options: LogServiceOptions = {}): Promise<KeptFile> {
+  async keep(content: Blob, owner: string, options: KeepOptions = {}): Promise<KeptFile> {
     const { size } = content
     if (size > LIMITS.fileBytesMax)
       throw new KeeperError('TooLarge', `a file may have 1 GiB, and this has ${size} bytes`)

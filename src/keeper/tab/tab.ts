@@ -176,8 +176,7 @@ export class Tab implements Backend {
     const { port1: port, port2 } = new MessageChannel()
     await this.#host.replica.connectRelay(port2, sessionToHex(session))
     this.#ticked = ticked
-    const { mesh } = this.#member
-    return { port: port as unknown as RelayPort['port'], signal: this.#over.signal, channelTo: mesh.channelTo }
+    return { port: port as unknown as RelayPort['port'], signal: this.#over.signal }
   }
 
   get askOffline(): AskOffline {

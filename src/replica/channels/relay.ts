@@ -42,7 +42,7 @@ interface Served {
 const isOver = ({ isLimited, messages, bytes }: Served): boolean =>
   isLimited && (messages >= CLIENT_MESSAGES || bytes >= CLIENT_BYTES)
 
-/** Passes on what pages say: those of other replicas, and those that this one serves. */
+/** Forwards channel messages between other replicas and the pages that this replica serves. */
 export class ChannelRelay {
   readonly #router: Router
   readonly #links = new PulledLinks<NodeId>(LINK_BYTES)
@@ -79,25 +79,11 @@ export class ChannelRelay {
     })
   }
 
-  /**
-   * To be called after `Replica.linkOpened`, because it may wrap the `onclose` that the replica has
-   * set.
-   */
   linkOpened(link: IntroducingLink): void {
-    const { peer, further, about, onclose } = link
-    if (further.talk !== undefined) {
-      this.#add(peer as number as NodeId, further.talk)
-      return this.#neighbours.add(peer as number as NodeId, link)
-    }
-    // An adopted replica has no page, and a gateway none that could hear.
-    if (about.adopted === true || about.lasting === true) return
-    this.#router.deaf(peer, true)
-    link.onclose = (reason, bad) => {
-      onclose?.(reason, bad)
-      this.#router.deaf(peer, false)
-      this.#send()
-    }
-    this.#send()
+    const { peer, further } = link
+    if (further.talk === undefined) return
+    this.#add(peer as number as NodeId, further.talk)
+    this.#neighbours.add(peer as number as NodeId, link)
   }
 
   /**
@@ -203,9 +189,8 @@ export class ChannelRelay {
     if (routed !== null) {
       if (routed.from === peer) return true
     } else {
-      const { node, session, links, deaf, streams } = decodeAnnouncement(message)
-      if (node === peer && session === page.session && links.length === 1 && deaf.length === 0)
-        return this.#admits(peer, page, streams)
+      const { node, session, links, streams } = decodeAnnouncement(message)
+      if (node === peer && session === page.session && links.length === 1) return this.#admits(peer, page, streams)
     }
     throw new DecodeError('a page has spoken for another one')
   }

@@ -26,7 +26,6 @@ export function workerPlatform(): Platform {
       turns.push(turn)
       port2.postMessage(null)
     },
-    atOnce: (turn) => queueMicrotask(turn),
   }
 }
 

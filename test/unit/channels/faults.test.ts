@@ -4,7 +4,7 @@ import { type Heard, type Tab, World } from './world.ts'
 
 type Step =
   | { readonly kind: 'post' | 'one' | 'share'; readonly by: number; readonly size: number }
-  | { readonly kind: 'cut' | 'link' | 'lose' | 'heal' | 'direct'; readonly a: number; readonly b: number }
+  | { readonly kind: 'cut' | 'link' | 'lose' | 'heal'; readonly a: number; readonly b: number }
   | { readonly kind: 'wait'; readonly ms: number }
 
 const TABS = 4
@@ -22,7 +22,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   {
     weight: 1,
     arbitrary: fc.record({
-      kind: fc.constantFrom('cut' as const, 'link' as const, 'lose' as const, 'heal' as const, 'direct' as const),
+      kind: fc.constantFrom('cut' as const, 'link' as const, 'lose' as const, 'heal' as const),
       a: tab,
       b: tab,
     }),
@@ -56,9 +56,6 @@ function checkHeard(heard: readonly Heard[], from: bigint, last: number): void {
   if (next !== null) expect(next).toBe(last + 1)
 }
 
-const everyPair = (tabs: readonly Tab[]): readonly (readonly [Tab, Tab])[] =>
-  tabs.flatMap((a, at) => tabs.slice(at + 1).map((b) => [a, b] as const))
-
 describe('ways that change and lose messages', () => {
   it('never hide a gap, repeat a message or lose a page for good', async () => {
     await fc.assert(
@@ -68,8 +65,6 @@ describe('ways that change and lose messages', () => {
         const tabs = world.tabs(TABS)
         world.mesh(tabs)
         const channels = tabs.map(({ page }) => page.channel<unknown, number>())
-        // In half of the cases all pages have direct links at first.
-        const cuts = steps.length % 2 === 0 ? [] : everyPair(tabs).map(([a, b]) => world.direct(a, b))
         const sent = tabs.map(() => 0)
         const shared = tabs.map(() => undefined as number | undefined)
         await world.time.advance(1000)
@@ -85,7 +80,6 @@ describe('ways that change and lose messages', () => {
           } else if ('a' in one && one.a !== one.b) {
             const [a, b] = [tabs[one.a] as Tab, tabs[one.b] as Tab]
             if (one.kind === 'cut') world.cut(a, b)
-            else if (one.kind === 'direct') cuts.splice(0, 1, world.direct(a, b))[0]?.()
             else if (one.kind === 'link') {
               if (!a.links.has(b)) world.link(a, b)
             } else world.lose(a, b, one.kind === 'lose')

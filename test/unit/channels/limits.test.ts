@@ -71,16 +71,6 @@ describe('bounds', () => {
     expect(there.heard.map(({ kind }) => kind)).toEqual(['join', 'leave', 'join'])
   })
 
-  it('tells a page which others cannot hear it, once', async () => {
-    const world = new World()
-    const [a, b, c] = world.tabs(3) as never as Three
-    world.link(a, b)
-    world.link(b, c, true)
-    a.page.channel()
-    await world.time.advance(3000)
-    expect(a.page.deaf).toEqual([3])
-  })
-
   it('a message for a page that crashes does not hold up those for others', async () => {
     const world = new World()
     const [a, b, c] = world.tabs(3) as never as Three

@@ -36,11 +36,8 @@ export class Page {
   readonly session: SessionId
   readonly connection: RelayConnection
   readonly calls: () => RemoteCalls
-  readonly deaf: unknown[] = []
   readonly refused: string[] = []
   host: ChannelRelay
-  /** This page's ends of links to others that are not in use yet. */
-  readonly direct = new Map<ReplicaId, ByteChannel>()
   /** Tells whether the page is hidden. */
   view: (isHidden: boolean) => void = () => undefined
   #close: () => void = () => undefined
@@ -68,15 +65,9 @@ export class Page {
         this.#close = () => there.close('test')
         return here
       },
-      openDirect: (peer) => {
-        const link = this.direct.get(peer) ?? null
-        this.direct.delete(peer)
-        return link
-      },
       watchView: (tell) => {
         this.view = tell
       },
-      deaf: (member) => void this.deaf.push(member),
       refused: ({ code, message }) => void this.refused.push(`${code}: ${message}`),
     })
     let calls: RemoteCalls | null = null
@@ -135,10 +126,10 @@ export class World {
   }
 
   /**
-   * Links two members. `isOld`: the second one runs a build without talk. Returns what counts a
+   * Links two members. Returns what counts a
    * heartbeat of Zab and its answer on that link.
    */
-  link(a: Tab, b: Tab, isOld = false): () => void {
+  link(a: Tab, b: Tab): () => void {
     const state = { ends: [] as readonly ByteChannel[], lost: false }
     const schedule = (deliver: () => void): void =>
       void this.time.after(this.latency + this.backlog(this.frameCost), () => {
@@ -148,32 +139,19 @@ export class World {
     state.ends = ends
     a.links.set(b, state)
     b.links.set(a, state)
-    const [here, there] = [this.#end(b, isOld ? null : ends[0]), this.#end(a, ends[1])]
+    const [here, there] = [this.#end(b, ends[0]), this.#end(a, ends[1])]
     a.host.linkOpened(here)
-    if (!isOld) b.host.linkOpened(there)
+    b.host.linkOpened(there)
     return () => {
       for (const end of [here, there]) Object.assign(end, { sent: end.sent + 1, received: end.received + 1 })
     }
   }
 
-  #end(peer: Tab, endpoint: ByteChannel | null): IntroducingLink {
+  #end(peer: Tab, talk: ByteChannel): IntroducingLink {
     const id = ++this.#links as LinkId
-    const further = endpoint === null ? {} : { talk: endpoint }
+    const further = { talk }
     const about = { incarnation: 1, browser: '', format: 1 }
     return { id, peer: peer.id, about, further, sent: 0, received: 0, onclose: null } as never
-  }
-
-  /**
-   * The browsers of two linked members let their pages talk directly. `latency`: how long a frame
-   * takes. Returns what breaks the link.
-   */
-  direct(a: Tab, b: Tab, latency: () => number = () => this.latency): () => void {
-    const ends = memoryLinkPair({ schedule: (deliver) => void this.time.after(latency(), deliver) })
-    a.page.direct.set(b.id, ends[0])
-    b.page.direct.set(a.id, ends[1])
-    return () => {
-      for (const end of ends) end.close('cut')
-    }
   }
 
   /** Everyone is linked to everyone. */

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
 import type { Clock } from '../../../src/client/clock.ts'
-import type { FileProgress, FileRef, LogServiceOptions, OpenOptions } from '../../../src/files/api.ts'
+import type { FileProgress, FileRef, KeepOptions, OpenOptions } from '../../../src/files/api.ts'
 import type { FileHost } from '../../../src/files/host.ts'
 import { serveFiles } from '../../../src/files/port.ts'
 import { serveThinClientFiles } from '../../../src/keeper/clients/serve-thin-client-files.ts'
@@ -45,7 +45,7 @@ class Member {
   readonly dropped: string[] = []
   readonly ports: MessagePort[] = []
 
-  async keep(content: Blob, owner: string, { onProgress }: LogServiceOptions = {}) {
+  async keep(content: Blob, owner: string, { onProgress }: KeepOptions = {}) {
     const id = `id-${this.held.size}`
     this.held.set(id, content)
     onProgress?.({ done: content.size, total: content.size })

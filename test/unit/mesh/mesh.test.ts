@@ -10,7 +10,6 @@ const other = 'b'.repeat(32) as EnsembleId
 const [small, self, third] = [1, 2, 3] as [ReplicaId, ReplicaId, ReplicaId]
 
 /** What each connection gives the page. */
-const DIRECT = { label: 'direct' } as RTCDataChannel
 
 /**
  * A page that dials members with smaller ids. `done`: what it does, in this order. `beforeJoin`:
@@ -42,9 +41,8 @@ async function page(beforeJoin: (mesh: Mesh) => void = () => undefined) {
       incarnation: 1,
       signaling,
       iceServers: () => [],
-      openConnection: (initiator, _, events) => {
+      openConnection: (initiator) => {
         done.push(initiator ? 'dialed' : 'accepted')
-        events.ondirect?.(DIRECT)
         return { signal: () => undefined, close: () => void done.push('closed') }
       },
       now: () => clock.now,
@@ -111,17 +109,6 @@ it('the connection to a page that said goodbye stays open for half a second, for
   clock.now = 500
   mesh.ticked()
   expect(done).toEqual(['closed'])
-})
-
-it('two pages may talk directly only while their replicas have a link over the same connection', async () => {
-  const { mesh, head, hear } = await page()
-  const data = { type: 'offer', sdp: 'v=0' } as const
-  hear({ ...head, from: third, kind: 'signal', to: self, attempt: 9, data })
-  expect(mesh.channelTo(third)).toBeNull()
-  mesh.linkOpened(third, 9)
-  expect([mesh.channelTo(third), mesh.channelTo(small)]).toEqual([DIRECT, null])
-  mesh.linkClosed(third, 9, false)
-  expect(mesh.channelTo(third)).toBeNull()
 })
 
 it('a page that is left says goodbye and keeps its connections open until it is closed', async () => {
