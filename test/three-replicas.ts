@@ -6,7 +6,7 @@ import type { Platform } from '../src/replica/api.ts'
 import { Replica } from '../src/replica/replica.ts'
 import { Server } from '../src/sessions/server.ts'
 import type { ByteChannel } from '../src/transport/byte-channel.ts'
-import { PEER_VERSION, PEER_VERSION_MAX } from '../src/transport/codec.ts'
+import { PEER_VERSION_MAX, PEER_VERSION_MIN } from '../src/transport/codec.ts'
 import { openPeerLink } from '../src/transport/open-peer-link.ts'
 import type { Hello } from '../src/transport/peer-link.ts'
 import { encodeConfig, encodeFormat, HIGHEST_FORMAT } from '../src/zab/membership.ts'
@@ -122,7 +122,7 @@ const hello = (replica: ReplicaId): Hello => ({
   ensemble,
   replica,
   incarnation: 1,
-  versionMin: PEER_VERSION,
+  versionMin: PEER_VERSION_MIN,
   versionMax: PEER_VERSION_MAX,
   format: HIGHEST_FORMAT,
   browser: `b${replica}`,

@@ -2,11 +2,10 @@ import type { Zxid } from './zxid.ts'
 
 /**
  * A change of one znode, as the task dispatcher learns of it: from the leader in its process when
- * that has prepared it, before it is proposed; elsewhere once it is committed. Or `missing`: a
- * request was refused because this znode does not exist.
+ * that has prepared it, before it is proposed; elsewhere once it is committed.
  */
 export interface PreparedChange {
-  readonly kind: 'create' | 'setData' | 'delete' | 'missing'
+  readonly kind: 'create' | 'setData' | 'delete'
   readonly path: string
   /** The node's data afterwards. Read it at once, because the bytes may be a view into a frame. */
   readonly data: Uint8Array | null

@@ -74,7 +74,14 @@ export interface PendingCall {
   fail(code: FailureCode, reason: string, cause?: unknown): void
 }
 
-export type FailureCode = 'ConnectionLoss' | 'SessionExpired' | 'AuthFailed' | 'Closed' | 'Aborted' | 'TooManySessions'
+export type FailureCode =
+  | 'ConnectionLoss'
+  | 'SessionExpired'
+  | 'AuthFailed'
+  | 'Closed'
+  | 'Aborted'
+  | 'TooManySessions'
+  | 'UpdateNeeded'
 
 /** How often a read, and a numbered write, is sent at most. Other writes are sent only once. */
 const READ_SENDS_MAX = 4

@@ -1,7 +1,7 @@
 import { KeeperError } from '../base/errors.ts'
 import { NO_SESSION, type SessionId } from '../base/ids.ts'
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
-import type { ConnectResponse, WatcherEvent } from '../jute/headers.ts'
+import { ADDITIONS_VERSION_MIN, type ConnectResponse, type WatcherEvent } from '../jute/headers.ts'
 import { afterMicrotasks } from './after-microtasks.ts'
 import type { ClientState, StateChange } from './api.ts'
 import { Backoff } from './backoff.ts'
@@ -48,6 +48,7 @@ export interface SessionTerms {
   readonly changed: (change: StateChange) => void
 }
 
+const OLDER_SERVER = 'the page or gateway that serves this client runs an older release: reload or update it'
 const NO_PASSWORD = new Uint8Array(16)
 /**
  * How many microtasks after a call its frame is sent. Callers whose replies have arrived together
@@ -73,7 +74,6 @@ export class Session {
   readonly #startedAt: number
   #hasProvenKeys: boolean
   #resumes = false
-  #watchesCoexist = false
   #connection: Connection | null = null
   #waiting: PendingCall[] = []
   readonly #offline: OfflineReads | null
@@ -137,7 +137,7 @@ export class Session {
    * replaces the old one.
    */
   get watchesCoexist(): boolean {
-    return this.#watchesCoexist
+    return this.#resumes
   }
 
   /** Why the session is over, once it is. */
@@ -308,18 +308,22 @@ export class Session {
   }
 
   /**
-   * The server takes no more clients. A new client ends with TooManySessions; true then. One that
-   * has a session, or has had one, tries again.
+   * Handles a server that cannot serve this client. A new client ends with `code`, and this returns
+   * true. A client that has a session, or has had one, tries again.
    */
-  #endIfNew(reason: string): boolean {
+  #endIfNew(reason: string, code: FailureCode = 'TooManySessions'): boolean {
     if (this.#id !== NO_SESSION || this.#terms.previous !== undefined) return false
-    this.finish('TooManySessions', reason)
+    this.finish(code, reason)
     return true
   }
 
   #established(connection: Connection, response: ConnectResponse): void {
     if (response.timeOut <= 0) {
       this.finish('SessionExpired', 'the session is over')
+      return
+    }
+    if (response.grant !== undefined && response.grant.version < ADDITIONS_VERSION_MIN) {
+      if (!this.#endIfNew(OLDER_SERVER, 'UpdateNeeded')) connection.end(OLDER_SERVER)
       return
     }
     this.#id = response.sessionId
@@ -330,7 +334,6 @@ export class Session {
     this.#clearDeadline()
     this.#backoff.succeeded()
     this.#resumes = response.grant !== undefined
-    this.#watchesCoexist = (response.grant?.version ?? 0) >= 2
     if (response.grant?.continued !== true) this.#restartNumbers()
     this.#numbers.since = response.grant?.since
     if (this.#resumes) connection.startNumbering(this.#numbers)

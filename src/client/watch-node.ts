@@ -13,7 +13,7 @@ export function bring<E extends WatchNotice>(event: E, node: BroughtNode): E {
 /**
  * The znode that the server has sent with this event: as it was right after the change. For a
  * one-shot watch that is the znode itself, for the creation of a task's lease the task's record.
- * Undefined: read it. Servers of ZooKeeper and of earlier builds send none, and no server does for
+ * Undefined: read it. ZooKeeper servers send none, and no server does for
  * changes that were missed while there was no connection.
  */
 export const broughtBy = (event: WatchNotice): BroughtNode | undefined => nodes.get(event)

@@ -9,6 +9,8 @@ import { Writer } from './writer.ts'
  * docs/protocol.md says what each version adds.
  */
 export const ADDITIONS_VERSION = 3
+/** The version of the previous release. Clients and servers refuse a lower one. */
+export const ADDITIONS_VERSION_MIN = 3
 
 /**
  * The offer of a client to use the additions. It follows the connect request, where ZooKeeper's

@@ -6,6 +6,7 @@ import type { LinkedReplica, MeshOptions } from '../mesh/mesh-api.ts'
 import { statusOf } from '../mesh/partners.ts'
 import type { WorkerEvent } from '../replica/service/service-api.ts'
 import type { SecretMismatchDetector } from '../signaling/secret-mismatch.ts'
+import { IncompatibleVoters } from './incompatible-voters.ts'
 import type { MemberConnections } from './links/member-connections.ts'
 import type { LogReplicator, RecordedReplica } from './server-log/replicator.ts'
 import { bootstrapMark, detectMismatch, type SignalingSetup } from './signaling-setup.ts'
@@ -54,7 +55,7 @@ export class Member {
   /** Null where there are no signaling servers: then only WebRTC makes connections. */
   readonly #connections: MemberConnections | null
   /** Null where no server can keep the log. */
-  readonly #keeping: LogReplicator | null
+  readonly #replicator: LogReplicator | null
   /** When the first sign of a process with another secret came, in monotonic milliseconds. */
   #mismatchAt: number | null = null
   /** Ensembles of the same name that a notice has named. */
@@ -63,6 +64,7 @@ export class Member {
   readonly #links = new Set<string>()
   /** Members of which a notice has said that there is no connection to them, and its code. */
   readonly #unreached = new Map<ReplicaId, 'LinkFailed' | 'NoPath'>()
+  readonly #incompatible = new IncompatibleVoters((peer) => this.mesh.votes(peer), performance.now())
   #wasLinked = false
   #left = false
 
@@ -73,7 +75,7 @@ export class Member {
     this.#detector = detectMismatch(setup, self, () => this.#mismatch('Others'))
     if (setup.introductions !== null) setup.introductions.say = (to, text) => replica.introduce(to, text)
     this.#connections = setup.connections?.(openConnection) ?? null
-    this.#keeping = (log && setup.keeping?.(ensemble, log)) ?? null
+    this.#replicator = (log && setup.replicator?.(ensemble, log)) ?? null
     this.mesh = new Mesh(
       {
         ...connecting,
@@ -124,17 +126,22 @@ export class Member {
   handle(event: WorkerEvent): void {
     const { setup, identity, notice } = this.#options
     switch (event.kind) {
-      case 'tick':
+      case 'tick': {
         this.#connections?.ticked()
-        this.#keeping?.ticked(() => this.#links.size === 0 && this.mesh.status().connecting.length === 0)
+        this.#replicator?.ticked(() => this.#links.size === 0 && this.mesh.status().connecting.length === 0)
         this.mesh.ticked()
         if (this.#unreached.size > 0) this.#endNotices()
+        const blocked = this.#incompatible.ticked(performance.now())
+        if (blocked !== null) notice('NoQuorum', blocked.message, blocked.peer)
         return
+      }
       case 'changed':
-        this.#keeping?.changed(event.state)
+        this.#incompatible.roleChanged(event.state.role === 'looking', performance.now())
+        this.#replicator?.changed(event.state)
         return this.mesh.statusChanged(statusOf(identity.replica, event.state))
       case 'linkOpened':
         this.#wasLinked = true
+        this.#incompatible.linked(event.peer)
         this.#connections?.opened(event.peer)
         this.mesh.linkOpened(event.peer, event.attempt)
         this.#links.add(`${event.peer} ${event.attempt}`)
@@ -150,9 +157,7 @@ export class Member {
       case 'linksNeeded':
         return this.mesh.needAlso(event.peers)
       case 'notice':
-        if (event.code === 'WrongSecret') this.#mismatch(`Replica ${event.peer}`)
-        else notice(event.code, event.message, event.peer ?? undefined)
-        return
+        return this.#forwardNotice(event)
       default:
         // Other members need not know of this.
         return
@@ -173,7 +178,7 @@ export class Member {
   /** Says goodbye. The connections stay open, for what was sent last, until `close`. Idempotent. */
   leave(): void {
     this.#left = true
-    this.#keeping?.close()
+    this.#replicator?.close()
     this.mesh.leave()
     this.#detector.leave()
     this.#options.setup.end()
@@ -184,7 +189,15 @@ export class Member {
     this.mesh.close()
   }
 
-  /** Tells of each member that had no connection when it has one, or needs none any more. */
+  #forwardNotice({ code, message, peer }: Extract<WorkerEvent, { readonly kind: 'notice' }>): void {
+    if (code === 'WrongSecret') return this.#mismatch(`Replica ${peer}`)
+    if (code === 'Incompatible' && peer !== null && !this.#incompatible.refused(peer)) return
+    // A tick reports the true cause instead.
+    if (code === 'NoQuorum' && this.#incompatible.voter !== null) return
+    this.#options.notice(code, message, peer ?? undefined)
+  }
+
+  /** Reports each unreachable member that is now connected, or is no longer needed. */
   #endNotices(): void {
     const { connecting } = this.mesh.status()
     for (const [peer, code] of this.#unreached) {

@@ -76,7 +76,7 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
       ? {}
       : {
           vote: (...page) => new PageVote(servers, ...page),
-          keeping: (ensemble, replica) => new LogReplicator({ servers, key, ensemble, replica, now }),
+          replicator: (ensemble, replica) => new LogReplicator({ servers, key, ensemble, replica, now }),
           storedEnsemble: async () => {
             const [url] = servers.keepers
             if (url === undefined) return null

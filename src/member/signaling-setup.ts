@@ -46,7 +46,7 @@ export interface SignalingSetup {
    * Has signaling servers keep the log of this ensemble. Left out where there is no secret, or no
    * server.
    */
-  readonly keeping?: (ensemble: EnsembleId, replica: RecordedReplica) => LogReplicator
+  readonly replicator?: (ensemble: EnsembleId, replica: RecordedReplica) => LogReplicator
   /** What a page needs to use the vote of a signaling server. Left out where `keeping` is. */
   readonly vote?: (...of: Rest<ConstructorParameters<typeof PageVote>>) => PageVote
   /**

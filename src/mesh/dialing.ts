@@ -115,6 +115,12 @@ export class Dialing {
     return this.ticked(now)
   }
 
+  /** See `Mesh.votes`. */
+  votes(id: ReplicaId): boolean | null {
+    const peer = this.#peers.get(id)
+    return peer === undefined ? null : votes(peer.stands)
+  }
+
   /** From now on links to these members are needed, besides those that the protocol needs. */
   needAlso(peers: readonly ReplicaId[]): void {
     this.#neededAlso = new Set(peers)

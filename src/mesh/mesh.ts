@@ -85,6 +85,11 @@ export class Mesh {
     this.ticked()
   }
 
+  /** Returns whether a member votes according to its announcements, or null if it is gone. */
+  votes(peer: ReplicaId): boolean | null {
+    return this.#dialing.votes(peer)
+  }
+
   /** From now on links to these members are needed, besides those that the protocol needs. */
   readonly needAlso = (peers: readonly ReplicaId[]): void => {
     this.#dialing.needAlso(peers)

@@ -105,7 +105,15 @@ export interface ReplicaListener {
   notLeading(): void
   /** Trouble that the page reports as an event of the keeper. */
   notice(
-    code: 'NoQuorum' | 'WentBackwards' | 'Diverged' | 'SetAside' | 'BadPeer' | 'StorageFailed' | 'UpdateNeeded',
+    code:
+      | 'NoQuorum'
+      | 'WentBackwards'
+      | 'Diverged'
+      | 'SetAside'
+      | 'BadPeer'
+      | 'StorageFailed'
+      | 'UpdateNeeded'
+      | 'Incompatible',
     message: string,
     peer?: ReplicaId,
   ): void

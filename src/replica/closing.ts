@@ -1,6 +1,6 @@
 import { TIMES } from '../base/limits.ts'
 import { configOf, configZxid } from '../zab/history.ts'
-import { amVoter, type Peer, speaksVersion } from '../zab/peer.ts'
+import { amVoter, type Peer } from '../zab/peer.ts'
 import type { Platform } from './api.ts'
 import { after } from './service/worker-platform.ts'
 
@@ -24,9 +24,8 @@ export function isNeeded(peer: Readonly<Peer>): boolean {
   const { role, options } = peer
   if (role.kind === 'looking' || role.phase !== 'broadcast') return false
   if (role.kind === 'leading') return true
-  // An adopted vote is removed anyway, and leaders of earlier builds (peer protocol 1 and 2) take
-  // no vote away.
-  return amVoter(peer) && options.adopted !== true && speaksVersion(peer, role.leader, 3)
+  // The leader removes an adopted vote anyway.
+  return amVoter(peer) && options.adopted !== true
 }
 
 /**

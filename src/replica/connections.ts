@@ -49,7 +49,7 @@ export class Connections {
     return this.#open.has(connection)
   }
 
-  carryOut(order: Exclude<ServerOrder, { kind: 'requested' | 'sync' }>): void {
+  carryOut(order: Exclude<ServerOrder, { kind: 'requested' | 'sync' | 'olderClientRefused' }>): void {
     const { connection } = order
     if (order.kind === 'reply') this.#reply(connection, order.frame)
     else if (order.kind === 'closeConnection') this.close(connection)

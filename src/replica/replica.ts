@@ -26,6 +26,9 @@ import { ReplicaClock } from './replica-clock.ts'
 import { SnapshotMeter } from './snapshot-progress.ts'
 import { Ticker } from './ticker.ts'
 
+const OLDER_CLIENT =
+  'A client without a replica runs an older release, and was refused: reload that page, or update that program.'
+
 /** An event that waits for the next turn of a replica. */
 type InboxItem = Fact | ClientEvent | { readonly kind: 'sessionGone'; readonly session: SessionId }
 
@@ -145,11 +148,6 @@ export class Replica implements RunningReplica {
     const storage = { ...usage, state: this.#disk.failed ? 'failed' : 'open' } as const
     const current = { role: this.#role, leader: this.#leader, serving: this.#serving }
     return inspectReplica(this.#peer, this.#server, current, this.#links, this.#marks, storage)
-  }
-
-  /** The lowest version of the peer protocol that it speaks with a linked member. */
-  get lowestVersion(): number {
-    return Math.min(...[...this.#peer.links.values()].map(({ about }) => about.version ?? 1))
   }
 
   /** The core's state, to read only. */
@@ -415,6 +413,7 @@ export class Replica implements RunningReplica {
         this.#hasRequested = true
         this.#step(order)
       } else if (order.kind === 'sync') this.#step({ kind: 'syncRequested', tag: order.tag })
+      else if (order.kind === 'olderClientRefused') this.#options.listener.notice('Incompatible', OLDER_CLIENT)
       else this.#connections.carryOut(order)
     }
   }

@@ -4,6 +4,7 @@ import { NO_SESSION, type SessionId } from '../base/ids.ts'
 import { LIMITS, TIMES } from '../base/limits.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { BroughtNode } from '../jute/headers.ts'
+import { ADDITIONS_VERSION_MIN } from '../jute/headers.ts'
 import { EVENT_TYPES, KEEPER_STATES, PERMISSIONS } from '../jute/opcodes.ts'
 import { splitPackets } from '../jute/packets.ts'
 import {
@@ -41,9 +42,8 @@ const NO_SUCH_SESSION = encodeConnectResponse({
 })
 
 /**
- * Sent in place of the connect response, before the connection is closed. Clients of earlier builds
- * cannot decode it, and ask another replica. A client over TCP gets no reply, as from a ZooKeeper
- * server.
+ * Sent in place of the connect response, before the connection is closed. A client over TCP gets no
+ * reply, as from a ZooKeeper server.
  */
 const TOO_MANY_SESSIONS = encodeError({ xid: 0, zxid: 0, err: ERROR_CODES.ThrottledOp })
 
@@ -71,6 +71,7 @@ export class Clients {
    * count even if their clients have left.
    */
   readonly #outsideSessions = new Set<SessionId>()
+  #hasReportedOlder = false
   readonly #out: Outbox
   readonly #superDigest: string | undefined
   readonly #onActivity: (session: SessionId, now: number) => void
@@ -216,7 +217,7 @@ export class Clients {
    * or the one that belongs to a new znode.
    */
   #nodeToBring(watcher: ServerEnd, { type, path }: ZnodeChange): BroughtNode | undefined {
-    if (watcher.additions < 3 || this.#out.bytesFor(watcher.id) > BROUGHT_BYTES_MAX) return undefined
+    if (watcher.additions === 0 || this.#out.bytesFor(watcher.id) > BROUGHT_BYTES_MAX) return undefined
     const at = type === 'NodeDataChanged' ? path : type === 'NodeCreated' ? this.#nodeToBringWith(path) : null
     const node = at === null ? 'NoNode' : readableBy(watcher, this.#state.tree.get(at))
     if (typeof node === 'string' || (node.data?.length ?? 0) > BROUGHT_BYTES_MAX) return undefined
@@ -225,6 +226,7 @@ export class Clients {
 
   #connect(connection: ServerEnd, packet: Uint8Array, entropy: () => Uint8Array): void {
     const asked = decodeConnectRequest(packet)
+    if (asked.offer !== undefined && asked.offer.version < ADDITIONS_VERSION_MIN) return this.#refuseOlder(connection)
     if (asked.lastZxidSeen > this.#state.applied) return this.#close(connection, 'the client has seen a later state')
     const isNew = asked.sessionId === NO_SESSION
     // A session outlives its connection, so a client that connects again and again could leave any
@@ -245,6 +247,13 @@ export class Clients {
     connection.takeOffer(asked.offer)
     const kind = isNew ? 'createSession' : 'moveSession'
     this.#sendToLeader({ kind, session, origin: ids.origin, timeout, password, numberingId: connection.numberingId })
+  }
+
+  /** Refuses a client of an older release. Such clients retry, so only the first is reported. */
+  #refuseOlder(connection: ServerEnd): void {
+    if (!this.#hasReportedOlder) this.#out.order({ kind: 'olderClientRefused' })
+    this.#hasReportedOlder = true
+    this.#close(connection, 'a client of an older release')
   }
 
   #onSessionReady(connection: ServerEnd, password: Uint8Array, zxid: Zxid, applied: Applied): void {

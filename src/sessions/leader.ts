@@ -50,7 +50,7 @@ export class Leader {
 
   prepare(zxid: Zxid, request: Uint8Array, now: number, wall: number): Uint8Array {
     const txn = this.#preparer.prepare(zxid, request, wall)
-    this.#prepared?.add(zxid, txn, this.#preparer.missing)
+    this.#prepared?.add(zxid, txn)
     if (showsActivity(txn.body)) this.touch(txn.session, now)
     return this.#txns.copy(encodeTxn(txn, this.#scratch))
   }

@@ -39,6 +39,8 @@ export type ServerOrder =
    * leader got this question.
    */
   | { readonly kind: 'sync'; readonly tag: number }
+  /** Report that a client of an older release was refused. */
+  | { readonly kind: 'olderClientRefused' }
 
 /** Where a connection comes from, and what it may do. */
 export interface ConnectionInfo {

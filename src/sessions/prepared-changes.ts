@@ -14,10 +14,7 @@ export class PreparedChanges {
     this.#below = `${below}/`
   }
 
-  /** `missing`: see Preparer. */
-  add(zxid: Zxid, { body, time }: Txn, missing: string | null): void {
-    if (missing?.startsWith(this.#below))
-      this.#changes.push({ kind: 'missing', path: missing, data: null, version: 0, zxid, time })
+  add(zxid: Zxid, { body, time }: Txn): void {
     if (body.kind === 'multi') for (const op of body.ops) this.#addOne(zxid, op, time)
     else if (body.kind === 'closeSession') {
       for (const path of body.paths) this.#addOne(zxid, { kind: 'delete', path }, time)

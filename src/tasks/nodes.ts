@@ -19,18 +19,14 @@ export const REPAIRS_MAX = 3
  * Creates the fixed nodes of a queue, unless it exists. They are created in one transaction, so
  * that a queue exists as a whole or not at all.
  *
- * The buckets of tasks and keys are made when they are needed (see `needBuckets`), because each tab
- * holds all nodes of all queues. Pages of earlier builds expect all buckets in every queue. So all
- * are made at once unless a leader's dispatcher offers to add them when a page misses one: see
- * ADDS_BUCKETS.
+ * The buckets of tasks and keys are created on demand (see `needBuckets`), because each tab
+ * holds all nodes of all queues.
  */
 export async function ensureQueue(client: ZnodeClient, paths: QueuePaths, signal?: AbortSignal): Promise<void> {
-  const exists = (path: string) => untilAnswered(client, (call) => client.exists(path, call), signal)
-  if ((await exists(paths.root)) !== null) return
+  if ((await untilAnswered(client, (call) => client.exists(paths.root, call), signal)) !== null) return
   await ensureNode(client, QUEUES_ROOT, 'persistent', signal)
   const { root, ctl, stat, poke, tasks, workers, mailboxes, dead, schedules, keys } = paths
-  const buckets = (await exists(ADDS_BUCKETS)) === null ? allBuckets(paths) : []
-  const nodes = [root, ctl, stat, poke, tasks, workers, mailboxes, dead, schedules, keys, ...buckets]
+  const nodes = [root, ctl, stat, poke, tasks, workers, mailboxes, dead, schedules, keys]
   const creates = nodes.map((path): Op => ({ op: 'create', path }))
   try {
     await untilAnswered(client, (call) => client.multi(creates, call), signal)
@@ -40,12 +36,10 @@ export async function ensureQueue(client: ZnodeClient, paths: QueuePaths, signal
 }
 
 /**
- * Ephemeral, of the dispatcher in the leader's process: it adds the buckets that a page misses. It
- * is missing while the leader is of an earlier build or linked to such a member, on ZooKeeper
- * servers, and before there is a queue: an ensemble without queues has no nodes for them. So the
- * first queue gets all buckets.
+ * An ephemeral node of the dispatcher that runs in the leader's process. It is missing on ZooKeeper
+ * servers, and until the ensemble has a queue. The previous release reads it under this path.
  */
-export const ADDS_BUCKETS = '/tk/adds-buckets'
+export const LEADERS_DISPATCHER = '/tk/adds-buckets'
 
 const allBuckets = (paths: QueuePaths): readonly string[] =>
   Array.from({ length: BUCKETS }, (_, i) => [paths.bucket(i), paths.keyBucket(i)]).flat()

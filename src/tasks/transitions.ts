@@ -319,12 +319,11 @@ export const givenBackRecord = (record: TaskRecord, delay = 0): TaskRecord =>
 
 /**
  * After a worker has given the task back because its page cannot do it. This counts towards
- * nothing, and dispatchers do not give the task to that worker again. Those of earlier builds do:
- * then `wait` is the task's delay, unless it is 0.
+ * nothing, and dispatchers do not give the task to that worker again.
  */
-export function unfitRecord(record: TaskRecord, worker: UnfitWorker, wait = 0): TaskRecord {
+export function unfitRecord(record: TaskRecord, worker: UnfitWorker): TaskRecord {
   const { unfit, delay } = withUnfit(record, worker)
-  return { ...givenBackRecord(record, wait || delay), unfit }
+  return { ...givenBackRecord(record, delay), unfit }
 }
 
 /** A task that was cancelled because a newer one has replaced it. */

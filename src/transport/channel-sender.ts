@@ -1,4 +1,4 @@
-import { isHeartbeat, PEER_VERSION } from './codec.ts'
+import { BASE_LAYOUT, isHeartbeat } from './codec.ts'
 import { endStream, FrameQueue } from './framing.ts'
 import { isIntroduction } from './introduction.ts'
 
@@ -19,10 +19,10 @@ const CONTROL_BYTES_MAX = 128 * 1024
 
 /** The type byte of a mark. The types of Zab's messages count up from 1 (see codec.ts). */
 const MARK_TYPE = 129
-const MARK = new Uint8Array([PEER_VERSION, MARK_TYPE])
+const MARK = new Uint8Array([BASE_LAYOUT, MARK_TYPE])
 
 export const isStreamMark = (message: Uint8Array): boolean =>
-  message.length === 2 && message[0] === PEER_VERSION && message[1] === MARK_TYPE
+  message.length === 2 && message[0] === BASE_LAYOUT && message[1] === MARK_TYPE
 
 /** May this message be read before others that were sent earlier? */
 export const mayOvertake = (message: Uint8Array): boolean => isHeartbeat(message) || isIntroduction(message)

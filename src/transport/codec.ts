@@ -18,14 +18,15 @@ import { type EpochStart, LINEAGE_MAX, type Lineage } from '../zab/lineage.ts'
 import type { Message } from '../zab/messages.ts'
 
 /**
- * The first byte of every message after the handshake is a version. A message that carries no later
- * additions has this one, the first.
+ * The first byte of every message after the handshake is the version of the peer protocol that last
+ * changed the message's layout. Most messages have this one.
  */
-export const PEER_VERSION = 1
+export const BASE_LAYOUT = 1
 /**
- * The highest version that this build speaks. Later versions add fields at the end of some
- * messages, and send those only to peers that speak them too.
+ * The versions of the peer protocol that this build speaks. The lowest is that of the previous
+ * release, so the handshake refuses older tabs and gateways.
  */
+export const PEER_VERSION_MIN = 4
 export const PEER_VERSION_MAX = 4
 
 /** A reason is text for people, in characters. */
@@ -39,6 +40,8 @@ type Optional<M> = { [K in keyof M]-?: undefined extends M[K] ? K : never }[keyo
 interface Format<M extends Message> {
   /** The second byte of the message. Never reused. */
   readonly type: number
+  /** The version in which `fields` got their layout. Default: BASE_LAYOUT. */
+  readonly since?: number
   readonly fields: Fields<Omit<M, 'kind' | Optional<M>>>
   /**
    * The fields that later versions have added at the end, by version. A message that has the first
@@ -143,8 +146,8 @@ const FORMATS: { readonly [K in Kind]: Format<Extract<Message, { kind: K }>> } =
   ackEpoch: { type: 4, fields: { nonce, currentEpoch: epochFrom(-1), lastZxid: zxid, epochEnds } },
   sync: {
     type: 5,
-    fields: { nonce, mode, from: zxid, voting: bool, config: optionalEntry },
-    added: { 4: { history: record({ lineage, last: zxid }) } },
+    since: 4,
+    fields: { nonce, mode, from: zxid, voting: bool, config: optionalEntry, history: record({ lineage, last: zxid }) },
   },
   snapshotChunk: { type: 6, fields: { nonce, last: bool, bytes } },
   newLeader: { type: 7, fields: { nonce, epoch, last: zxid } },
@@ -162,8 +165,8 @@ const FORMATS: { readonly [K in Kind]: Format<Extract<Message, { kind: K }>> } =
   },
   pong: {
     type: 16,
-    fields: { nonce, token: long, touched: bytes },
-    added: { 2: { hidden: bool }, 3: { alone: bool, leaves: bool } },
+    since: 3,
+    fields: { nonce, token: long, touched: bytes, hidden: bool, alone: bool, leaves: bool },
   },
   request: { type: 17, fields: { nonce, requests: listOf(bytes, 4) } },
   syncRequest: { type: 18, fields: { nonce, tag: long } },
@@ -191,9 +194,9 @@ interface Part {
 }
 
 const PARTS = new Map<Kind | number, { readonly kind: Kind; readonly type: number; readonly parts: readonly Part[] }>()
-for (const [name, { type, fields, added }] of Object.entries(FORMATS)) {
+for (const [name, { type, since = BASE_LAYOUT, fields, added }] of Object.entries(FORMATS)) {
   const kind = name as Kind
-  const parts = Object.entries({ [PEER_VERSION]: fields, ...added }).map(([version, part]) => ({
+  const parts = Object.entries({ [since]: fields, ...added }).map(([version, part]) => ({
     version: Number(version),
     first: Object.keys(part)[0] as string,
     codec: record(part as Fields<object>),
@@ -231,13 +234,13 @@ function formatOf(message: Kind | number) {
 /** Encodes one message: version byte, type byte, jute fields. */
 export function encodeMessage(message: Message): Uint8Array<ArrayBuffer> {
   const { type, parts } = formatOf(message.kind)
-  const last = parts.findLast(({ first }) => Reflect.get(message, first) !== undefined)?.version ?? PEER_VERSION
+  const last = parts.findLast(({ first }) => Reflect.get(message, first) !== undefined)?.version ?? BASE_LAYOUT
   const writer = new Writer(roomFor(message)).byte(last).byte(type)
   for (const { version, codec } of parts) if (version <= last) codec.write(writer, message)
   return writer.pack()
 }
 
-const isVersion = (byte = 0): boolean => byte >= PEER_VERSION && byte <= PEER_VERSION_MAX
+const isVersion = (byte = 0): boolean => byte >= BASE_LAYOUT && byte <= PEER_VERSION_MAX
 
 /** Is this encoded message a ping or a pong? */
 export const isHeartbeat = (message: Uint8Array): boolean =>
@@ -254,7 +257,7 @@ export function decodeMessage(bytes: Uint8Array): Message {
   if (!isVersion(version)) throw new DecodeError(`message version ${version}`)
   const type = reader.byte()
   const { kind, parts } = formatOf(type)
-  if (version > (parts.at(-1)?.version ?? 0))
+  if (version < (parts[0]?.version ?? 0) || version > (parts.at(-1)?.version ?? 0))
     throw new DecodeError(`unknown message type ${type} of version ${version}`)
   const message = { kind }
   for (const part of parts) if (part.version <= version) Object.assign(message, part.codec.read(reader))

@@ -3,7 +3,7 @@ import { isEnsembleId, isReplicaId, type ReplicaId } from '../base/ids.ts'
 import { DecodeError, Reader } from '../jute/reader.ts'
 import { Writer } from '../jute/writer.ts'
 import type { PeerAbout } from '../zab/facts.ts'
-import { PEER_VERSION_MAX, REASON_LENGTH_MAX } from './codec.ts'
+import { REASON_LENGTH_MAX } from './codec.ts'
 import { PROOF_BYTES } from './link-proof.ts'
 import type { Hello } from './peer-link.ts'
 
@@ -142,13 +142,15 @@ export interface HandshakeRefusal {
   readonly reason: string
 }
 
-/** Does the peer's hello fit ours? Returns null if it does. */
+/** Both sides show this text, so it must be true from the view of each. */
+const describeOlder = (older: Hello, newer: Hello): string =>
+  `Replica ${older.replica} runs an older release (${older.build}) that cannot work together with ${newer.build}: ${older.lasting === true ? 'update that gateway' : 'reload that page'}.`
+
+/** Returns the reason to refuse the peer, or null if its hello is compatible with ours. */
 export function checkHello(self: Hello, peer: Hello, checks: HelloChecks): HandshakeRefusal | null {
   const refuse = (code: RefusalCode, reason: string): HandshakeRefusal => ({ kind: 'refuse', code, reason })
-  if (peer.versionMax < self.versionMin || self.versionMax < peer.versionMin) {
-    const spoken = (hello: Hello): string => `${hello.versionMin} to ${hello.versionMax} (${hello.build})`
-    return refuse('UpdateNeeded', `no common peer protocol: ${spoken(self)} and ${spoken(peer)}; reload the older page`)
-  }
+  if (peer.versionMax < self.versionMin) return refuse('UpdateNeeded', describeOlder(peer, self))
+  if (self.versionMax < peer.versionMin) return refuse('UpdateNeeded', describeOlder(self, peer))
   if (peer.ensemble !== self.ensemble) {
     return refuse('EnsembleMismatch', `ensembles ${self.ensemble} and ${peer.ensemble} share a name`)
   }
@@ -157,7 +159,7 @@ export function checkHello(self: Hello, peer: Hello, checks: HelloChecks): Hands
   if (peer.incarnation < known) {
     return refuse(
       'StorageFailed',
-      `replica ${peer.replica} was claimed anew: incarnation ${peer.incarnation} after ${known}`,
+      `replica ${peer.replica} was claimed again: incarnation ${peer.incarnation} after ${known}`,
     )
   }
   return null
@@ -168,7 +170,6 @@ export const aboutOf = (peer: Hello): PeerAbout => ({
   incarnation: peer.incarnation,
   browser: peer.browser,
   format: peer.format,
-  version: Math.min(peer.versionMax, PEER_VERSION_MAX),
   ...(peer.adopted === true ? { adopted: true } : {}),
   ...(peer.lasting === true ? { lasting: true } : {}),
   ...(peer.phone === true ? { phone: true } : {}),

@@ -1,7 +1,7 @@
 import { isReplicaId, type ReplicaId } from '../base/ids.ts'
 import { DecodeError, Reader } from '../jute/reader.ts'
 import { Writer } from '../jute/writer.ts'
-import { PEER_VERSION } from './codec.ts'
+import { BASE_LAYOUT } from './codec.ts'
 
 /**
  * A text from one member to another, or to all. It comes over a link between the two, or one member
@@ -21,11 +21,11 @@ const TYPE = 128
 /** Of the text, in UTF-16 units. */
 export const INTRODUCTION_LENGTH_MAX = 64 * 1024
 
-export const isIntroduction = (message: Uint8Array): boolean => message[0] === PEER_VERSION && message[1] === TYPE
+export const isIntroduction = (message: Uint8Array): boolean => message[0] === BASE_LAYOUT && message[1] === TYPE
 
 export const encodeIntroduction = ({ from, to, forward, text }: Introduction): Uint8Array<ArrayBuffer> =>
   new Writer(64 + text.length)
-    .byte(PEER_VERSION)
+    .byte(BASE_LAYOUT)
     .byte(TYPE)
     .long(from)
     .long(to ?? 0)
@@ -37,7 +37,7 @@ export const encodeIntroduction = ({ from, to, forward, text }: Introduction): U
 export function decodeIntroduction(message: Uint8Array): Introduction {
   if (message.length > 3 * INTRODUCTION_LENGTH_MAX) throw new DecodeError(`introduction of ${message.length} bytes`)
   const reader = new Reader(message)
-  if (reader.byte() !== PEER_VERSION || reader.byte() !== TYPE) throw new DecodeError('no introduction')
+  if (reader.byte() !== BASE_LAYOUT || reader.byte() !== TYPE) throw new DecodeError('no introduction')
   const from = reader.long()
   if (!isReplicaId(from)) throw new DecodeError(`${from} is no replica id`)
   const to = reader.long()

@@ -16,13 +16,10 @@ import type { State } from './state.ts'
 export class PrepareError extends Error {
   override readonly name = 'PrepareError'
   readonly code: number
-  /** The znode that a client's operation needs, and that does not exist. */
-  readonly missing: string | null
 
-  constructor(code: keyof typeof ERROR_CODES & ErrorCode, missing: string | null = null) {
+  constructor(code: keyof typeof ERROR_CODES & ErrorCode) {
     super(code)
     this.code = ERROR_CODES[code]
-    this.missing = missing
   }
 }
 
@@ -98,7 +95,7 @@ export function prepareOp(context: OpContext, op: TreeRequest): TreeTxn {
 function existing({ overlay }: OpContext, path: string): Draft {
   if (!isValidPath(path)) throw new PrepareError('BadArguments')
   const node = overlay.node(path)
-  if (node === undefined) throw new PrepareError('NoNode', path)
+  if (node === undefined) throw new PrepareError('NoNode')
   return node
 }
 

@@ -23,8 +23,6 @@ export class Preparer {
   readonly #state: State
   readonly #overlay: Overlay
   readonly #options: PrepareOptions
-  /** The znode for lack of which the last request was refused; null if it was not. */
-  missing: string | null = null
 
   constructor(state: State, options: PrepareOptions) {
     this.#state = state
@@ -38,7 +36,6 @@ export class Preparer {
   }
 
   prepare(zxid: Zxid, bytes: Uint8Array, time: number): Txn {
-    this.missing = null
     try {
       return this.#toTxn(zxid, decodeLeaderRequest(bytes), time)
     } catch (error) {
@@ -138,7 +135,6 @@ export class Preparer {
         txns.push(prepareOp(context, op))
       } catch (error) {
         if (!(error instanceof PrepareError)) throw error
-        this.missing = error.missing
         this.#overlay.rollBack(mark)
         const later = ERROR_CODES.RuntimeInconsistency
         const codes = ops.map((_, at) => (at < txns.length ? 0 : at === txns.length ? error.code : later))
@@ -198,7 +194,6 @@ export class Preparer {
     } catch (error) {
       this.#overlay.rollBack(mark)
       if (!(error instanceof PrepareError)) throw error
-      this.missing = error.missing
       return refusal(error.code)
     }
   }

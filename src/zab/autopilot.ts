@@ -24,12 +24,11 @@ import { giveWay } from './leading-without-vote.ts'
 import { countingLearner, type Learner, sendToLearner } from './learner.ts'
 import { keepChangeOpen, votesAlone } from './leaving.ts'
 import { type Config, encodeConfig, isVoter } from './membership.ts'
-import { type Leading, mark, type Peer, speaksVersion, type VoterChange } from './peer.ts'
+import { type Leading, mark, type Peer, type VoterChange } from './peer.ts'
 import { majority, quorumConfig } from './quorum.ts'
 import { raiseFormat } from './raise-format.ts'
 import { stepDown } from './roles.ts'
 import { pingAll } from './sync-read.ts'
-import { LINEAGE_VERSION } from './two-histories.ts'
 import { isHiddenForLong } from './visibility.ts'
 import { votesAtServer } from './witness.ts'
 
@@ -141,10 +140,9 @@ function membersOf(peer: Peer, role: Leading, config: Config): VoterCandidate[] 
   const { timing } = peer.options
   // A leader without a vote may get one back.
   const ids = new Set<ReplicaId>([...config.voters, ...role.learners.keys(), peer.options.id])
-  // The vote of a dead tab goes to a live replica; with `keepVote`, to none in another browser's
-  // page.
-  // The vote stays at home. Or a voter of an earlier build could not go on with a witness.
-  const keepsOut = peer.options.keepVote === true || config.voters.some((id) => isOfEarlierBuild(peer, id))
+  // With `keepVote` the witness gets no vote. The vote of a dead tab then goes to a live replica of
+  // this browser or to a gateway, but not to a page in another browser.
+  const excludesWitness = peer.options.keepVote === true
   const adoptedKeeps = peer.options.adopted === true && peer.options.keepVote === true
   return [...ids].map((id) => {
     const self = id === peer.options.id
@@ -173,8 +171,8 @@ function membersOf(peer: Peer, role: Leading, config: Config): VoterCandidate[] 
           learner !== undefined &&
           learner.stage === 'active' &&
           peer.now - learner.activeAt >= timing.steady &&
-          !(witness && keepsOut)),
-      evictable: adopted || leaves || (!self && away) || (witness && keepsOut),
+          !(witness && excludesWitness)),
+      evictable: adopted || leaves || (!self && away) || (witness && excludesWitness),
       shortLived: peer.links.get(id)?.about.phone === true || isHiddenForLong(peer, id),
       witness,
       onServer: self ? peer.options.lasting === true : runsOnServer(peer, id),
@@ -182,9 +180,6 @@ function membersOf(peer: Peer, role: Leading, config: Config): VoterCandidate[] 
     }
   })
 }
-
-const isOfEarlierBuild = (peer: Peer, id: ReplicaId): boolean =>
-  peer.links.has(id) && !speaksVersion(peer, id, LINEAGE_VERSION)
 
 /**
  * The configuration from which a change of voters may begin, or null. The leader must be

@@ -147,7 +147,6 @@ export function learnerOnLeaderInfo(peer: Peer, role: Following, info: LeaderInf
   }
   role.epoch = info.epoch
   role.epochLeader = info.leader
-  // A relay of an earlier build does not say it, and follows the leader itself.
   role.relay.level = info.leader === role.leader ? 1 : (info.level ?? 1) + 1
   role.progressAt = peer.now
   if (info.epoch === peer.acceptedEpoch) {

@@ -11,7 +11,7 @@ import type { Order } from './facts.ts'
 import { configOf, configZxid } from './history.ts'
 import { type Learner, sendToLearner } from './learner.ts'
 import { type Config, isVoter } from './membership.ts'
-import { type Following, type Leading, type Peer, speaksVersion } from './peer.ts'
+import { type Following, type Leading, type Peer } from './peer.ts'
 import { hasQuorum } from './quorum.ts'
 
 /**
@@ -29,7 +29,7 @@ function decidesWith(peer: Peer, { id, demoted }: Learner): boolean {
 export function commitEarly(peer: Peer, role: Leading, learner: Learner, orders: Order[]): void {
   const { zxid } = peer.durable
   if (zxid <= Math.max(peer.committed, learner.informedUpTo) || role.late !== null) return
-  if (!speaksVersion(peer, learner.id, 4) || !decidesWith(peer, learner)) return
+  if (!decidesWith(peer, learner)) return
   role.earlyUpTo = zxid
   learner.informedUpTo = zxid
   sendToLearner(learner, { kind: 'commit', nonce: learner.nonce, zxid, early: true }, orders)

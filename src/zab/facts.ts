@@ -89,8 +89,6 @@ export interface PeerAbout {
   readonly browser: string
   /** The highest log format that the peer can read. */
   readonly format: number
-  /** The highest version of the peer protocol that both sides speak. Absent means 1. */
-  readonly version?: number
   /**
    * Another tab runs this replica in place of a dead one, for its vote. It counts in quorums, but
    * it should not lead, and it is voted out as soon as a live replica can replace it.

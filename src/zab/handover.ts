@@ -12,7 +12,7 @@ import { countingLearner, type Learner, sendToLearner } from './learner.ts'
 import { prepareGoodbye, sayGoodbye, votesAlone } from './leaving.ts'
 import { isVoter, votersOf } from './membership.ts'
 import type { HandOver } from './messages.ts'
-import { amVoter, type Following, type Leading, mark, type Peer, sendToLeader, speaksVersion } from './peer.ts'
+import { amVoter, type Following, type Leading, mark, type Peer, sendToLeader } from './peer.ts'
 import { quorumConfig, quorumReached } from './quorum.ts'
 import { stepDown } from './roles.ts'
 import { isHiddenForLong, isSteadilyVisible, makePong } from './visibility.ts'
@@ -220,8 +220,7 @@ export function tryHandOver(peer: Peer, role: Leading, orders: Order[]): void {
     for (const one of role.learners.values()) {
       const message: HandOver = { kind: 'handOver', nonce: one.nonce }
       if (one.id === to) sendToLearner(one, message, orders)
-      else if (isVoter(configOf(peer.history), one.id) && speaksVersion(peer, one.id, 2))
-        sendToLearner(one, { ...message, to }, orders)
+      else if (isVoter(configOf(peer.history), one.id)) sendToLearner(one, { ...message, to }, orders)
     }
     stepDown(peer, 'handed over', orders)
   } else if (learner === undefined && peer.closing) {

@@ -89,8 +89,8 @@ export const isVoter = (config: Config | null, id: ReplicaId): boolean =>
 
 /**
  * The first two records of a new ensemble: its only voter, and the log's format. A new ensemble
- * begins in the first format, so that pages of earlier builds can join. A fork begins in the format
- * of the ensemble that it continues.
+ * begins in the first format, which its leader raises later (see raise-format.ts). A fork begins in
+ * the format of the ensemble that it continues.
  */
 export function bootstrapEntries(
   ensemble: EnsembleId,

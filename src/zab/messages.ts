@@ -72,7 +72,7 @@ export interface Notification {
   readonly accepted: number
   /** The sender follows the leader itself, and would take one more observer. */
   readonly room: boolean
-  /** An established leader says how many voters it has. Since version 4. */
+  /** An established leader says how many voters it has. */
   readonly voters?: number
 }
 
@@ -111,7 +111,7 @@ export interface LeaderInfo {
   readonly epoch: number
   /** The leader of the epoch: the sender, or the leader that the sender follows. */
   readonly leader: ReplicaId
-  /** Relay: how many links there are between it and the leader. Since version 4. */
+  /** Relay: how many links there are between it and the leader. */
   readonly level?: number
 }
 
@@ -149,8 +149,8 @@ export interface Sync {
   readonly voting: boolean
   /** With `snap`: the configuration record in force at `from`. */
   readonly config: Entry | null
-  /** Who wrote the sender's log, and where it will end for the learner. Since version 4. */
-  readonly history?: { readonly lineage: Lineage; readonly last: Zxid }
+  /** Who wrote the sender's log, and where it will end for the learner. */
+  readonly history: { readonly lineage: Lineage; readonly last: Zxid }
 }
 
 /** Leader → learner: a part of the snapshot, in order, after a Sync with `snap`. */
@@ -223,7 +223,7 @@ export interface Commit {
   readonly kind: 'commit'
   readonly nonce: number
   readonly zxid: Zxid
-  /** Only as far as the follower has acknowledged it (see early-commit.ts). Since version 4. */
+  /** Only as far as the follower has acknowledged it (see early-commit.ts). */
   readonly early?: boolean
 }
 
@@ -251,7 +251,7 @@ export interface Ping {
   readonly wanted: boolean
   /**
    * These replicas shall follow the leader itself, to become voters: a relay tells those that
-   * follow it. Since version 2 of the peer protocol.
+   * follow it.
    */
   readonly named?: readonly ReplicaId[]
 }
@@ -265,18 +265,12 @@ export interface Pong {
   readonly nonce: number
   readonly token: number
   readonly touched: Uint8Array
-  /** Is the learner's page hidden? Since version 2. */
-  readonly hidden?: boolean
-  /**
-   * Does the learner have links to a quorum without the leader? Since version 3, which always sends
-   * `hidden` as well.
-   */
-  readonly alone?: boolean
-  /**
-   * The learner ends soon. Before that the leader is to take its vote away, if it has one. Since
-   * version 3.
-   */
-  readonly leaves?: boolean
+  /** Is the learner's page hidden? */
+  readonly hidden: boolean
+  /** Does the learner have links to a quorum without the leader? */
+  readonly alone: boolean
+  /** The learner is closing. The leader should first take its vote away, if it has one. */
+  readonly leaves: boolean
 }
 
 /** Learner → leader: client requests, in the order in which they came (each opaque to zab). */
@@ -311,7 +305,7 @@ export interface SyncReply {
 export interface HandOver {
   readonly kind: 'handOver'
   readonly nonce: number
-  /** Absent: the receiver itself. Since version 2. */
+  /** Absent: the receiver itself. */
   readonly to?: ReplicaId
 }
 
@@ -333,7 +327,7 @@ export interface Regressed extends DurableProgress {
   readonly kind: 'regressed'
   /**
    * The sender follows the receiver, which leads, and offers to lead in its place until the
-   * receiver has everything. Since version 4.
+   * receiver has everything.
    */
   readonly standsIn?: boolean
 }

@@ -25,8 +25,8 @@ export interface Vote {
 export interface Staged {
   readonly mode: 'diff' | 'trunc' | 'snap'
   readonly from: Zxid
-  /** The lineage of the leader's log. Null: the leader is of an earlier build. */
-  readonly lineage: Lineage | null
+  /** The lineage of the leader's log. */
+  readonly lineage: Lineage
   readonly config: Entry | null
   readonly chunks: Uint8Array[]
   complete: boolean
@@ -429,10 +429,6 @@ export const amVoter = (peer: Peer): boolean => !peer.demoted && isVoter(configO
 /** This replica's tree is not in doubt: it may serve clients and send snapshots. */
 export const hasTrustedTree = (peer: Peer, role: RoleState): boolean =>
   !peer.diverged && !(role.kind === 'following' && role.treeDiffers)
-
-/** Does this peer understand messages of this version of the peer protocol? */
-export const speaksVersion = (peer: Peer, id: ReplicaId, version: number): boolean =>
-  (peer.links.get(id)?.about.version ?? 1) >= version
 
 /** The next pseudo-random number, 0 ≤ x < 1 (mulberry32). */
 export function nextRandom(peer: Peer): number {

@@ -14,8 +14,8 @@ const VOTERS_MIN = 2
 
 /**
  * Leader: begins a later log format once every voter and every learner can read it, while no change
- * of voters is under way. A young ensemble waits until it has its voters. Until then a page of an
- * earlier build can still join, and the format stays one that it can read.
+ * of voters is under way. A new ensemble waits until it has its voters, so that a page that knows
+ * only an earlier format can still join it.
  */
 export function raiseFormat(peer: Peer, role: Leading, config: Config, orders: Order[]): void {
   if (peer.options.format <= formatOf(config) || role.handingOver !== null || role.preparing !== null) return

@@ -16,16 +16,7 @@ import { configOf, configZxid, entriesBetween } from './history.ts'
 import { type Learner, makeLearner, sendToLearner } from './learner.ts'
 import { isVoter } from './membership.ts'
 import type { FollowerInfo, FromLearner, Ping, SyncReply } from './messages.ts'
-import {
-  amVoter,
-  type Following,
-  hasTrustedTree,
-  leaderOf,
-  mark,
-  type Peer,
-  sendToLeader,
-  speaksVersion,
-} from './peer.ts'
+import { amVoter, type Following, hasTrustedTree, leaderOf, mark, type Peer, sendToLeader } from './peer.ts'
 import { refuse } from './roles.ts'
 import { planSync, sendHistory } from './synchronization.ts'
 import { relayTouched } from './touched.ts'
@@ -177,7 +168,7 @@ export function relayTurnEnded(peer: Peer, role: Following, orders: Order[]): vo
   }
   relayInform(peer, role, peer.delivered, orders)
   for (const learner of relay.learners.values()) {
-    if (learner.stage === 'info') admit(peer, role, learner, orders)
+    if (learner.stage === 'info') admit(role, learner, orders)
     else if (learner.stage === 'promised') synchronize(peer, role, learner, orders)
   }
 }
@@ -193,15 +184,15 @@ function offerRoom(peer: Peer, role: Following, orders: Order[]): void {
   for (const [to, { link }] of peer.links) if (to !== role.leader) orders.push({ kind: 'send', to, link, message })
 }
 
-function admit(peer: Peer, role: Following, learner: Learner, orders: Order[]): void {
+function admit(role: Following, learner: Learner, orders: Order[]): void {
   if (learner.promisedEpoch > role.epoch) {
     // Only a leader can begin the higher epoch that this learner can follow.
     return sendAway(role, learner, 'relay-learner-promised-later', orders)
   }
   learner.stage = 'promising'
-  const info = { kind: 'leaderInfo', nonce: learner.nonce, epoch: role.epoch, leader: leaderOf(role) } as const
-  const { level } = role.relay
-  sendToLearner(learner, speaksVersion(peer, learner.id, 4) ? { ...info, level } : info, orders)
+  const { epoch, relay } = role
+  const { nonce } = learner
+  sendToLearner(learner, { kind: 'leaderInfo', nonce, epoch, leader: leaderOf(role), level: relay.level }, orders)
 }
 
 /**
@@ -240,15 +231,15 @@ export function relayOnTick(peer: Peer, role: Following, orders: Order[]): void 
     const wanted = at-- === 0 || relay.named.includes(learner.id)
     if (learner.stage !== 'active') continue
     if (relay.token - learner.pongToken > UNANSWERED_MAX) drop(role, learner, 'too slow', orders)
-    else pingLearner(peer, role, learner, wanted, orders)
+    else pingLearner(role, learner, wanted, orders)
   }
 }
 
-function pingLearner(peer: Peer, role: Following, learner: Learner, wanted: boolean, orders: Order[]): void {
-  const { id, nonce, informedUpTo } = learner
+function pingLearner(role: Following, learner: Learner, wanted: boolean, orders: Order[]): void {
+  const { nonce, informedUpTo } = learner
   const ping: Ping = { kind: 'ping', nonce, token: role.relay.token, committed: informedUpTo, wanted }
   const { named } = role.relay
-  sendToLearner(learner, named.length > 0 && speaksVersion(peer, id, 2) ? { ...ping, named } : ping, orders)
+  sendToLearner(learner, named.length > 0 ? { ...ping, named } : ping, orders)
 }
 
 /** Only the leader can help this learner, so the relay sends it there. */

@@ -10,7 +10,7 @@ import type { Order } from './facts.ts'
 import { countingLearner, type Learner, sendToLearner } from './learner.ts'
 import type { Ping, SyncReply } from './messages.ts'
 import { needsObservers, observersToCall } from './parent.ts'
-import { type Following, type Leading, mark, type Peer, sendToLeader, speaksVersion } from './peer.ts'
+import { type Following, type Leading, mark, type Peer, sendToLeader } from './peer.ts'
 import { hasQuorum, quorumConfig } from './quorum.ts'
 import { relaySyncReply } from './relay.ts'
 import { RELAYED_TAGS } from './relay-state.ts'
@@ -50,9 +50,9 @@ export function pingAll(peer: Peer, role: Leading, orders: Order[]): void {
   const wanted = needsObservers(peer, role)
   const named = observersToCall(peer, role)
   for (const learner of role.learners.values()) {
-    const { id, nonce, mode } = learner
+    const { nonce, mode } = learner
     const ping: Ping = { kind: 'ping', nonce, token: role.token, committed: peer.committed, wanted }
-    const names = named.length > 0 && mode === 'follower' && speaksVersion(peer, id, 2)
+    const names = named.length > 0 && mode === 'follower'
     sendToLearner(learner, names ? { ...ping, named } : ping, orders)
   }
 }

@@ -27,14 +27,13 @@ import {
 } from './history.ts'
 import { recordProgress, setLineage, takeProgressChange } from './known-progress.ts'
 import { type Learner, sendToLearner } from './learner.ts'
-import { cutLineage, type Lineage, withEpoch } from './lineage.ts'
 import { isVoter } from './membership.ts'
 import type { AckNewLeader, NewLeader, SnapshotChunk, Sync, UpToDate } from './messages.ts'
 import { redirectIfFull } from './parent.ts'
-import { type Following, type Leading, mark, type Peer, type Staged, sendToLeader, speaksVersion } from './peer.ts'
+import { type Following, type Leading, mark, type Peer, sendToLeader } from './peer.ts'
 import { hasQuorum, quorumConfig } from './quorum.ts'
 import { stepDown } from './roles.ts'
-import { LINEAGE_VERSION, partsFromLeader, presentEpoch, refuseTakingBack } from './two-histories.ts'
+import { partsFromLeader, refuseTakingBack } from './two-histories.ts'
 import { write } from './writes.ts'
 
 export interface SyncPlan {
@@ -98,9 +97,16 @@ export function sendHistory(
   const { history, lineage } = peer
   const { id: to, link, nonce } = learner
   const config = mode === 'snap' ? configEntryAt(history, from) : null
-  const sync: Sync = { kind: 'sync', nonce, mode, from, voting: learner.mode === 'follower', config }
-  const knowsLineage = speaksVersion(peer, to, LINEAGE_VERSION)
-  sendToLearner(learner, knowsLineage ? { ...sync, history: { lineage, last } } : sync, orders)
+  const sync: Sync = {
+    kind: 'sync',
+    nonce,
+    mode,
+    from,
+    voting: learner.mode === 'follower',
+    config,
+    history: { lineage, last },
+  }
+  sendToLearner(learner, sync, orders)
   if (mode === 'snap') orders.push({ kind: 'sendSnapshot', to, link, nonce, zxid: from })
   for (const entries of syncBatches(entriesBetween(history, from, last)))
     sendToLearner(learner, { kind: 'proposal', nonce, entries }, orders)
@@ -134,7 +140,7 @@ export function learnerOnSync(peer: Peer, role: Following, sync: Sync, orders: O
   role.staged = {
     mode: sync.mode,
     from: sync.from,
-    lineage: sync.history?.lineage ?? null,
+    lineage: sync.history.lineage,
     config: sync.config,
     chunks: [],
     complete: sync.mode !== 'snap',
@@ -186,7 +192,7 @@ export function learnerOnNewLeader(peer: Peer, role: Following, message: NewLead
     changes.push({ kind: 'truncate', zxid: staged.from })
   }
   if (staged.entries.length > 0) changes.push({ kind: 'append', entries: staged.entries })
-  setLineage(peer, staged.lineage ?? lineageAfter(peer, role, staged))
+  setLineage(peer, staged.lineage)
   changes.push({ kind: 'currentEpoch', epoch: role.epoch }, ...takeProgressChange(peer))
   role.phase = 'awaitingUpToDate'
   role.staged = null
@@ -200,17 +206,6 @@ export function learnerOnNewLeader(peer: Peer, role: Following, message: NewLead
     { kind: 'ackNewLeader', generation: peer.generation, epoch: role.epoch, zxid: message.last },
     orders,
   )
-}
-
-/**
- * The lineage of this log after a synchronization with a leader of an earlier build: what stays of
- * the present one, and the leader's epoch.
- */
-function lineageAfter(peer: Peer, role: Following, { mode, from, entries }: Staged): Lineage {
-  const kept = mode === 'snap' ? [] : cutLineage(peer.lineage, from)
-  const known = kept.find(({ epoch }) => epoch === role.epoch)
-  const before = [from, ...entries.map(({ zxid }) => zxid)].findLast((zxid) => epochOf(zxid) < role.epoch)
-  return withEpoch(kept, presentEpoch(peer, role, known?.after ?? before ?? null))
 }
 
 /** 5. Learner: the write is durable, so it acknowledges NewLeader. */

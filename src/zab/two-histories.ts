@@ -9,38 +9,15 @@ import { currentNotification, NO_LOG, noWorse, ownVote } from './election.ts'
 import type { Order } from './facts.ts'
 import { configOf, lastZxid } from './history.ts'
 import { setLineage, takeProgressChange } from './known-progress.ts'
-import { type EpochStart, type Line, partingPoint, withEpoch } from './lineage.ts'
-import type { Rival } from './link-state.ts'
+import { partingPoint, withEpoch } from './lineage.ts'
+import type { LinkState, Rival } from './link-state.ts'
 import { isVoter } from './membership.ts'
 import type { Notification, Sync } from './messages.ts'
-import { type Following, type Leading, leaderOf, mark, type Peer, speaksVersion, type Vote } from './peer.ts'
+import { type Following, type Leading, leaderOf, mark, type Peer, type Vote } from './peer.ts'
 import { hasQuorum, quorumConfig } from './quorum.ts'
 import { stepDown } from './roles.ts'
 import { reachesQuorum } from './visibility.ts'
 import { write } from './writes.ts'
-
-/** The first version of the peer protocol in which leaders send the lineage of their log. */
-export const LINEAGE_VERSION = 4
-
-/**
- * The beginning of the epoch in which this learner follows, as far as it knows. Below a relay, the
- * leader's incarnation is not known: the leader may have started again since, without the relay
- * having noticed, and a link to it would then give the new one.
- */
-export const presentEpoch = (peer: Peer, role: Following, after: Zxid | null): EpochStart => {
-  const leader = leaderOf(role)
-  const incarnation = leader === role.leader ? (peer.links.get(leader)?.about.incarnation ?? 0) : 0
-  return { epoch: role.epoch, leader, incarnation, after }
-}
-
-/**
- * What is known of the log of a leader whose build does not send its lineage: who leads the present
- * epoch. So an epoch that was given twice is noticed while it lasts.
- */
-function inferredLine(peer: Peer, role: Following): Line {
-  const { after = null } = peer.lineage.find(({ epoch }) => epoch === role.epoch) ?? {}
-  return { lineage: withEpoch(peer.lineage, presentEpoch(peer, role, after)), last: null }
-}
 
 /**
  * 1. Learner: compares the leader's log with its own, before anything changes. Returns true if the
@@ -48,7 +25,7 @@ function inferredLine(peer: Peer, role: Following): Line {
  */
 export function partsFromLeader(peer: Peer, role: Following, sync: Sync, orders: Order[]): boolean {
   const { lineage, history, committed } = peer
-  const theirs = sync.history ?? inferredLine(peer, role)
+  const theirs = sync.history
   const common = partingPoint({ lineage, last: lastZxid(history) }, theirs) as Zxid
   if (common >= committed) {
     if (sync.mode === 'snap' || sync.from <= common) return false
@@ -61,8 +38,7 @@ export function partsFromLeader(peer: Peer, role: Following, sync: Sync, orders:
   // This replica knows entries to be committed that the leader lacks. With healthy disks that
   // cannot be: a leader synchronizes others only once a quorum has promised its epoch, and none of
   // it has more (`leaderOnAckEpoch`).
-  if ((theirs.last ?? sync.from) > common) setAside(peer, role, orders)
-  else if (sync.history === undefined) return false
+  if (theirs.last > common) setAside(peer, role, orders)
   // A replica that has forgotten something itself cannot lead in its place.
   else if (peer.demoted && role.leader === role.epochLeader) setAside(peer, role, orders)
   else leaderLacks(peer, role, orders)
@@ -72,7 +48,7 @@ export function partsFromLeader(peer: Peer, role: Following, sync: Sync, orders:
 /**
  * 2. Learner: the leader's history has gone on without entries that this replica knows to be
  * committed. A quorum is there, so that history is the ensemble's. This replica's host stores a
- * copy of its tree; then the log is emptied, and the replica joins anew. A voter that has forgotten
+ * copy of its tree; then the log is emptied, and the replica joins again. A voter that has forgotten
  * what the leader has counted is told so, and demoted, as always.
  */
 function setAside(peer: Peer, role: Following, orders: Order[]): void {
@@ -103,7 +79,8 @@ function leaderLacks(peer: Peer, role: Following, orders: Order[]): void {
   const last = lastZxid(peer.history)
   // If the epoch was given twice, this replica has entered another one of that number already.
   if (epoch > peer.currentEpoch) {
-    setLineage(peer, withEpoch(peer.lineage, presentEpoch(peer, role, last)))
+    const { incarnation } = (peer.links.get(leader) as LinkState).about
+    setLineage(peer, withEpoch(peer.lineage, { epoch, leader, incarnation, after: last }))
     write(peer, [{ kind: 'currentEpoch', epoch }, ...takeProgressChange(peer)], { kind: 'nothing' }, orders)
   }
   const { acceptedEpoch } = peer
@@ -115,19 +92,13 @@ function leaderLacks(peer: Peer, role: Following, orders: Order[]): void {
 
 /**
  * 3b. Learner: the synchronization would remove entries that this replica knows to be committed. So
- * the attempt ends, and in the next one, after a pause, the leader may have as much. A leader of an
- * earlier build that was restored from a backup never does, so the page is told. `snapshotWanted`
- * is cleared; if the log does not fit, the next attempt sets it again.
+ * the attempt ends, and in the next one, after a pause, the leader may have caught up.
+ * `snapshotWanted` is cleared; if the log does not fit, the next attempt sets it again.
  */
-export function refuseTakingBack(peer: Peer, { leader, epochLeader }: Following, orders: Order[]): void {
+export function refuseTakingBack(peer: Peer, { leader }: Following, orders: Order[]): void {
   mark(orders, 'sync-behind-committed')
   peer.snapshotWanted = false
   peer.avoids = { leader, until: peer.now + peer.options.timing.silence }
-  if (leader === epochLeader && !speaksVersion(peer, leader, LINEAGE_VERSION) && !peer.noQuorumReported) {
-    peer.noQuorumReported = true
-    const reason = `Replica ${leader} has lost what this page has, and its build is too old to take it back: update it.`
-    orders.push({ kind: 'notice', code: 'NoQuorum', reason, peer: leader })
-  }
   stepDown(peer, 'this would remove committed entries', orders)
 }
 
@@ -192,9 +163,8 @@ export function yieldToRival(peer: Peer, role: Leading, orders: Order[]): void {
   const own = currentNotification(peer)
   for (const [to, { link, rival, about }] of peer.links) {
     if (rival === null || role.learners.has(to)) continue
-    const message = speaksVersion(peer, to, LINEAGE_VERSION) ? { ...own, voters } : own
-    orders.push({ kind: 'send', to, link, message })
-    // Earlier builds do not repeat it, and do not say how many voters they have.
+    orders.push({ kind: 'send', to, link, message: { ...own, voters } })
+    // A leader reports its voters only once it knows of this rival.
     if (rival.voters === null || !isRecent(peer, rival) || peer.now - rival.since <= peer.options.timing.establish)
       continue
     const theirs = rankOf(rival.voters, about.lasting, rival)

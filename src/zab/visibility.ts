@@ -6,7 +6,7 @@ import type { ReplicaId } from '../base/ids.ts'
 import type { Learner } from './learner.ts'
 import type { LinkState } from './link-state.ts'
 import type { Pong } from './messages.ts'
-import { type Following, type Peer, speaksVersion } from './peer.ts'
+import { type Following, type Peer } from './peer.ts'
 import { hasQuorum, quorumConfig } from './quorum.ts'
 
 export interface Visibility {
@@ -32,11 +32,16 @@ export function onVisibilityChanged(peer: Peer, hidden: boolean): void {
  * that this replica is closing.
  */
 export function makePong(peer: Peer, { leader, nonce, pingToken }: Following, touched: Uint8Array): Pong {
-  const pong: Pong = { kind: 'pong', nonce, token: pingToken, touched }
-  if (!speaksVersion(peer, leader, 2)) return pong
-  const second = { ...pong, hidden: peer.visibility.hidden }
-  if (!speaksVersion(peer, leader, 3)) return second
-  return { ...second, alone: reachesQuorum(peer, leader), leaves: peer.closing }
+  const { hidden } = peer.visibility
+  return {
+    kind: 'pong',
+    nonce,
+    token: pingToken,
+    touched,
+    hidden,
+    alone: reachesQuorum(peer, leader),
+    leaves: peer.closing,
+  }
 }
 
 /**
@@ -53,9 +58,9 @@ export function reachesQuorum(peer: Peer, without: ReplicaId | null = null): boo
 export function recordPong(peer: Peer, { id }: Learner, { hidden, alone, leaves }: Pong): void {
   // The pong has just come over this link.
   const link = peer.links.get(id) as LinkState
-  if (hidden !== undefined && link.visibility?.hidden !== hidden) link.visibility = { hidden, since: peer.now }
-  link.reachesQuorumAlone = alone ?? null
-  link.closing = leaves === true
+  if (link.visibility?.hidden !== hidden) link.visibility = { hidden, since: peer.now }
+  link.reachesQuorumAlone = alone
+  link.closing = leaves
 }
 
 const visibilityOf = (peer: Peer, id: ReplicaId): Visibility | null =>

@@ -138,7 +138,15 @@ async function staleOrders(here: Here): Promise<void> {
         const forged = { zxid: unborn, kind: 'txn', bytes: new Uint8Array(40) } as const
         const orders: Parameters<typeof link.send>[0] = [
           { kind: 'leaderInfo', nonce, epoch: 0, leader: link.peer },
-          { kind: 'sync', nonce, mode: 'trunc', from: old, voting: true, config: null },
+          {
+            kind: 'sync',
+            nonce,
+            mode: 'trunc',
+            from: old,
+            voting: true,
+            config: null,
+            history: { lineage: [], last: old },
+          },
           { kind: 'newLeader', nonce, epoch: 0, last: old },
           { kind: 'proposal', nonce, entries: [forged] },
           { kind: 'commit', nonce, zxid: unborn },

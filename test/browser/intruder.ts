@@ -3,7 +3,7 @@ import type { LinkBinding } from '../../src/base/link.ts'
 import { setUpSignaling } from '../../src/keeper/joining/page-signaling.ts'
 import { Mesh } from '../../src/mesh/mesh.ts'
 import { openRtcConnection } from '../../src/mesh/rtc-connection.ts'
-import { PEER_VERSION, PEER_VERSION_MAX } from '../../src/transport/codec.ts'
+import { PEER_VERSION_MAX, PEER_VERSION_MIN } from '../../src/transport/codec.ts'
 import { openPeerLink } from '../../src/transport/open-peer-link.ts'
 import type { PeerLink } from '../../src/transport/peer-link.ts'
 import { rtcByteChannel } from '../../src/transport/rtc-byte-channel.ts'
@@ -45,7 +45,7 @@ export class Intruder {
       ensemble,
       replica: alias ?? self,
       incarnation: Date.now() * 1000,
-      versionMin: PEER_VERSION,
+      versionMin: PEER_VERSION_MIN,
       versionMax: PEER_VERSION_MAX,
       format: HIGHEST_FORMAT,
       browser: 'elsewhere',

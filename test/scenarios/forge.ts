@@ -1,5 +1,5 @@
 import type { ReplicaId } from '../../src/base/ids.ts'
-import type { Zxid } from '../../src/base/zxid.ts'
+import { makeZxid, type Zxid } from '../../src/base/zxid.ts'
 import { encodeMessage } from '../../src/transport/codec.ts'
 import type { Entry } from '../../src/zab/entry.ts'
 import type { Message } from '../../src/zab/messages.ts'
@@ -38,10 +38,11 @@ const DEFAULTS: Readonly<Record<string, object>> = {
   notification: { state: 'looking', established: false, accepted: 0, room: false },
   followerInfo: { acceptedEpoch: 0, snapshotWanted: false, demoted: false, insists: false },
   leaderInfo: { leader: 1 },
-  sync: { mode: 'diff', voting: true, config: null },
+  // The sender claims a log that lacks nothing, so that the learner has to check the plan itself.
+  sync: { mode: 'diff', voting: true, config: null, history: { lineage: [], last: makeZxid(1000, 1) } },
   snapshotChunk: { last: true, bytes: none },
   ping: { wanted: false },
-  pong: { touched: none },
+  pong: { touched: none, hidden: false, alone: true, leaves: false },
   request: { requests: [] },
   syncRequest: { tag: 1 },
   syncReply: { tag: 1 },

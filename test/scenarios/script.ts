@@ -1,6 +1,5 @@
 import type { EnsembleId, ReplicaId } from '../../src/base/ids.ts'
 import { makeZxid, type Zxid } from '../../src/base/zxid.ts'
-import { PEER_VERSION_MAX } from '../../src/transport/codec.ts'
 import type { Entry } from '../../src/zab/entry.ts'
 import { encodeConfig, encodeFormat, FIRST_FORMAT } from '../../src/zab/membership.ts'
 import { copyOf } from '../simulation/disk.ts'
@@ -92,7 +91,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   /**
    * Makes peers with the same disk: `voters` (default: all of them), `log`, `accepted`, `current`,
    * `target`, `history`, `room` (of a leader, and also of a relay unless there is `relayed`),
-   * `format`, `version`. `empty`: without a log; `adopted`: run for a dead tab; `phone`: on a
+   * `format`. `empty`: without a log; `adopted`: run for a dead tab; `phone`: on a
    * phone; `browser`: the browser that they share (default: each has its own); `keeps`: the only
    * vote stays in its browser; `witness`: the voter that a server keeps.
    */
@@ -116,7 +115,6 @@ const COMMANDS: Readonly<Record<string, Command>> = {
           keepVote: words.includes('keeps'),
           observersMax: Number(options.get('room') ?? 8),
           relayedMax: Number(options.get('relayed') ?? options.get('room') ?? 8),
-          version: Number(options.get('version') ?? PEER_VERSION_MAX),
         },
         entries,
         { accepted: Number(options.get('accepted') ?? current), current },

@@ -28,8 +28,6 @@ export interface ActorOptions {
   readonly keepVote: boolean
   /** It is the voter that a signaling server keeps. */
   readonly witness: boolean
-  /** The highest version of the peer protocol. */
-  readonly version: number
 }
 
 /** One peer, its disk, and what it has applied. */
@@ -211,7 +209,6 @@ export class Stage {
         incarnation: this.actor(other).disk.incarnation,
         browser: options.browser,
         format,
-        version: Math.min(options.version, this.actor(id).options.version),
         adopted: options.adopted,
         phone: options.phone,
       }

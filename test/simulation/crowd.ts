@@ -7,7 +7,6 @@ import type { ReplicaState } from '../../src/replica/api.ts'
 import { bootstrapLog } from '../../src/replica/bootstrap.ts'
 import { Replica } from '../../src/replica/replica.ts'
 import { Server } from '../../src/sessions/server.ts'
-import { PEER_VERSION_MAX } from '../../src/transport/codec.ts'
 import type { PeerLink } from '../../src/transport/peer-link.ts'
 import { HIGHEST_FORMAT } from '../../src/zab/membership.ts'
 import { MemoryDisk, MemoryTxnLog } from '../memory-txn-log.ts'
@@ -102,7 +101,7 @@ export class Member implements Station {
     this.#crowd = crowd
     this.id = id
     const browser = `b${id}`
-    this.about = { incarnation: 1, browser, format: HIGHEST_FORMAT, version: PEER_VERSION_MAX }
+    this.about = { incarnation: 1, browser, format: HIGHEST_FORMAT }
     const { world } = crowd
     const random = world.random('mesh')
     this.dialing = new Dialing(id, () => random.uint() / 2 ** 32)

@@ -30,12 +30,6 @@ export const EARLY_COMMIT_MUTANTS: readonly Mutant[] = [
     edit('early-commit', ' || configZxid(history) > committed', ''),
   ),
   byScenario(
-    'early-commit-to-an-earlier-build',
-    'no-early-commit',
-    'a follower of an earlier build gets a message that it cannot read',
-    edit('early-commit', '!speaksVersion(peer, learner.id, 4) || ', ''),
-  ),
-  byScenario(
     'early-commit-of-a-late-leader',
     'no-early-commit',
     'a leader that has slept lets a follower commit before a quorum has answered its ping',

@@ -54,8 +54,7 @@ class End implements PeerLink {
   }
 
   get about(): PeerAbout {
-    const { about } = this.other
-    return { ...about, version: Math.min(about.version ?? 1, this.self.about.version ?? 1) }
+    return this.other.about
   }
 
   send(messages: readonly Message[]): void {

@@ -6,7 +6,6 @@ import { Replica } from '../../src/replica/replica.ts'
 import type { ReplicaServer, ServerOrder } from '../../src/sessions/orders.ts'
 import { JournaledLog, recordAllowsJournal } from '../../src/storage/journaled-log.ts'
 import type { TxnLog } from '../../src/storage/txn-log.ts'
-import { PEER_VERSION_MAX } from '../../src/transport/codec.ts'
 import type { PeerLink } from '../../src/transport/peer-link.ts'
 import type { PeerAbout } from '../../src/zab/facts.ts'
 import { type History, makeHistory } from '../../src/zab/history.ts'
@@ -111,8 +110,6 @@ export class Node implements Station {
       incarnation: this.options.disk.incarnation,
       browser: this.options.browser,
       format: this.format,
-      // A build that knows no later log format also speaks no later protocol version.
-      version: this.options.deployedAt === null || this.options.deployedAt === 0 ? PEER_VERSION_MAX : this.format,
       lasting: this.options.lasting,
       phone: this.options.phone,
       adopted: this.adopted,

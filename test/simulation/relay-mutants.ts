@@ -96,7 +96,7 @@ export const RELAY_MUTANTS: readonly Mutant[] = [
     harness: 'scenario',
     budget: 1,
     shownBy: 'relay-levels',
-    edits: [edit('{ ...info, level }', 'info')],
+    edits: [edit(', level: relay.level }', ' }')],
   },
   {
     name: 'relay-keeps-its-room-to-itself',
@@ -112,7 +112,7 @@ export const RELAY_MUTANTS: readonly Mutant[] = [
     harness: 'scenario',
     budget: 1,
     shownBy: 'relay-levels',
-    edits: [edit('named.length > 0 && speaksVersion(peer, id, 2)', 'named.length < 0 && speaksVersion(peer, id, 2)')],
+    edits: [edit('named.length > 0', 'named.length < 0')],
   },
   {
     name: 'relay-ends-in-silence',

@@ -29,22 +29,6 @@ export const SCALE_MUTANTS: readonly Mutant[] = [
   ),
   shownBy(
     'tasks/buckets',
-    'earlier-leader-lacks-buckets',
-    'queues stay without buckets although a member of an earlier build, which expects all, may lead',
-    'tasks/dispatcher/dispatcher',
-    'const may = !this.#options.hasEarlierMembers()',
-    'const may = true',
-  ),
-  shownBy(
-    'tasks/buckets',
-    'earlier-page-lacks-buckets',
-    'a page of an earlier build never gets the bucket that its task needs',
-    'tasks/dispatcher/dispatcher',
-    'if (this.#completing.has(name)) return',
-    'if (name !== "") return',
-  ),
-  shownBy(
-    'tasks/buckets',
     'all-queues-read-at-once',
     'a new dispatcher holds up the leader until it has read all queues',
     'tasks/dispatcher/loads',

@@ -6,14 +6,10 @@ import type { FileKeeper, FileRef, KeepOptions, KeptFile, OpenOptions } from '..
 import { filesBehind } from '../../files/port.ts'
 import { BlobChannel, unreadable } from './blob-channel.ts'
 
-/**
- * How long a member may take to answer that it takes files, in milliseconds. Earlier builds never
- * answer.
- */
+/** How long a member may take to load its code for files and answer, in milliseconds. */
 const ANSWER_MAX = 5000
 
-const TOO_OLD =
-  'The page that serves this one runs an earlier build of this library, which takes no files: reload that page.'
+const NO_ANSWER = 'The page that serves this one could not load its code for files: reload that page.'
 
 /**
  * The files of a page without a replica. The member that serves it holds them, and so do others.
@@ -74,7 +70,7 @@ export class ThinClientFiles implements FileKeeper {
     } as unknown as MessagePort
     const receive = (data: unknown): unknown => port.onmessage?.({ data } as MessageEvent)
     const greeted = new Promise<FileKeeper>((resolve, reject) => {
-      const cancelTimeout = this.#clock.after(ANSWER_MAX, () => reject(new KeeperError('UpdateNeeded', TOO_OLD)))
+      const cancelTimeout = this.#clock.after(ANSWER_MAX, () => reject(new KeeperError('UpdateNeeded', NO_ANSWER)))
       const blobs = new BlobChannel(channel, {
         received: (message) => {
           if (message.tag > 0) return void receive(message)

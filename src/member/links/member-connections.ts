@@ -180,7 +180,7 @@ export class MemberConnections {
     }
     const attempt = this.#begin(peer, () => {
       close('not connected in time')
-      ended('it gave no answer through the signaling server; pages of earlier releases cannot')
+      ended('it gave no answer through the signaling server')
     })
     attempt.answered = true
     import('./server-link.ts').then(

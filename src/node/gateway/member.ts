@@ -26,9 +26,7 @@ async function loadWebRtc(notice: (message: string) => void): Promise<NativeWebR
   } catch (error) {
     const isMissing = (error as { readonly code?: string }).code === 'ERR_MODULE_NOT_FOUND'
     const why = isMissing ? 'is not installed' : `does not run here (${String(error)})`
-    notice(
-      `${WEBRTC} ${why}: the signaling server carries the links to pages. Pages of earlier releases cannot connect, and lose their sessions until they are reloaded.`,
-    )
+    notice(`${WEBRTC} ${why}: the signaling server carries the links to pages.`)
     return null
   }
 }

@@ -1,6 +1,6 @@
 import { BUILD } from '../../base/build.ts'
 import type { Recovered } from '../../storage/txn-log.ts'
-import { PEER_VERSION, PEER_VERSION_MAX } from '../../transport/codec.ts'
+import { PEER_VERSION_MAX, PEER_VERSION_MIN } from '../../transport/codec.ts'
 import type { Hello } from '../../transport/peer-link.ts'
 import { HIGHEST_FORMAT } from '../../zab/membership.ts'
 
@@ -12,7 +12,7 @@ export const ownHello = (
   ensemble,
   replica,
   incarnation,
-  versionMin: PEER_VERSION,
+  versionMin: PEER_VERSION_MIN,
   versionMax: PEER_VERSION_MAX,
   format: HIGHEST_FORMAT,
   browser,

@@ -2,7 +2,6 @@ import type { EnsembleId, LinkId, ReplicaId } from '../../base/ids.ts'
 import { witnessId } from '../../base/witness-id.ts'
 import type { Zxid } from '../../base/zxid.ts'
 import type { ReplicaServer } from '../../sessions/orders.ts'
-import { PEER_VERSION_MAX } from '../../transport/codec.ts'
 import type { PeerLink } from '../../transport/peer-link.ts'
 import { wouldWinWith } from '../../zab/election.ts'
 import { configEntryAt, configOf, configZxid, entriesBetween } from '../../zab/history.ts'
@@ -153,7 +152,7 @@ export class Witness {
   #link(log: WitnessLog, { replica, incarnation }: WitnessStart): readonly [PeerLink, PeerLink] {
     const { main, browser } = this.#parts
     const { id, incarnation: own = 0 } = main.peer.options
-    const both = { format: HIGHEST_FORMAT, version: PEER_VERSION_MAX }
+    const both = { format: HIGHEST_FORMAT }
     return localLink(
       {
         id: replica,

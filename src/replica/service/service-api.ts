@@ -243,7 +243,7 @@ export type WorkerEvent =
   | { readonly kind: 'changed'; readonly state: Parameters<ReplicaListener['changed']>[0] }
   | {
       readonly kind: 'notice'
-      readonly code: Parameters<ReplicaListener['notice']>[0] | 'Incompatible' | 'EnsembleMismatch' | 'WrongSecret'
+      readonly code: Parameters<ReplicaListener['notice']>[0] | 'EnsembleMismatch' | 'WrongSecret'
       readonly message: string
       readonly peer: ReplicaId | null
     }

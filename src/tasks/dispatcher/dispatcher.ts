@@ -15,9 +15,9 @@ import type { Op } from '../../client/api.ts'
 import { childrenOf, deleteNode, readNodes } from '../../recipes/nodes.ts'
 import { sessionIsOver, untilAnswered } from '../../recipes/retry.ts'
 import { isWord } from '../names.ts'
-import { ADDS_BUCKETS, completeQueue } from '../nodes.ts'
+import { LEADERS_DISPATCHER } from '../nodes.ts'
 import type { DispatcherContext } from '../queue-context.ts'
-import { isBucket, QUEUES_ROOT, QueuePaths, queueOf } from '../queue-paths.ts'
+import { QUEUES_ROOT, QueuePaths, queueOf } from '../queue-paths.ts'
 import { warnOnce } from '../warn-once.ts'
 import { Loads } from './loads.ts'
 import { QueueDispatcher } from './queue-dispatcher.ts'
@@ -36,11 +36,6 @@ export interface DispatcherOptions {
    */
   readonly depose?: boolean
   /**
-   * Is a member of a build linked that expects all buckets in every queue? It may lead next. Only
-   * asked in the leader's process. Default: there may be one.
-   */
-  readonly hasEarlierMembers?: () => boolean
-  /**
    * Called with errors that should not happen, such as a missing permission. Dispatching goes on,
    * unless `ended` resolves. By default the console names each of them once.
    */
@@ -48,20 +43,17 @@ export interface DispatcherOptions {
 }
 
 /**
- * How many queues are taken up at once. In the leader's process that takes one round of the
- * ensemble for all of them; elsewhere a server would close the connection if it were asked for too
- * much.
+ * How many queues are loaded concurrently. In the leader's process all of them share one round of
+ * the ensemble. A ZooKeeper server would close the connection if it were asked for too much.
  */
 const START_CONCURRENCY = 32
 const READ_CONCURRENCY = 4
 
-/** How often the dispatcher looks for members of earlier builds, in milliseconds. */
-const LOOK_MS = 500
+/** The pause before the dispatcher tries again to create its node, in milliseconds. */
+const ANNOUNCE_RETRY_MS = 500
 
 const warnOfProblem = (problem: unknown): void =>
   warnOnce(`tasks may have to wait, because their dispatcher has a problem: ${String(problem)}`)
-
-const isOf = (queue: string, { kind, path }: PreparedChange): boolean => kind !== 'missing' && queueOf(path) === queue
 
 /** `keep`: null if it was left out. */
 export type CheckedOptions = Required<Omit<DispatcherOptions, 'keep'>> & { readonly keep: number | null }
@@ -75,8 +67,6 @@ export class Dispatcher {
   readonly #context: DispatcherContext
   readonly #options: CheckedOptions
   readonly #queues = new Map<string, QueueDispatcher>()
-  /** The queues whose buckets are being made. */
-  readonly #completing = new Set<string>()
   readonly #loads: Loads
   readonly #stop = new AbortController()
   #resolveEnded: () => void = () => {}
@@ -93,7 +83,6 @@ export class Dispatcher {
     this.#options = {
       keep: options.keep ?? null,
       depose: options.depose ?? false,
-      hasEarlierMembers: options.hasEarlierMembers ?? (() => true),
       onProblem: options.onProblem ?? warnOfProblem,
     }
     this.ended = new Promise((resolve) => {
@@ -150,20 +139,15 @@ export class Dispatcher {
     this.#resolveEnded()
   }
 
-  /** Takes in changes, in their order. True if tasks were assigned at once. */
+  /** Passes each queue its changes, in order. Returns true if tasks were assigned immediately. */
   #take(changes: readonly PreparedChange[]): boolean {
     let hasAssigned = false
     try {
       for (let from = 0; from < changes.length; ) {
-        const { kind, path } = changes[from] as PreparedChange
+        const { path } = changes[from] as PreparedChange
         const name = queueOf(path) ?? ''
         let to = from + 1
-        if (kind === 'missing') {
-          if (isBucket(path)) void this.#addBuckets(name)
-          from = to
-          continue
-        }
-        while (to < changes.length && isOf(name, changes[to] as PreparedChange)) to++
+        while (to < changes.length && queueOf((changes[to] as PreparedChange).path) === name) to++
         if (this.#queue(name)?.take(changes.slice(from, to)) === true) hasAssigned = true
         from = to
       }
@@ -175,43 +159,19 @@ export class Dispatcher {
     return hasAssigned
   }
 
-  /**
-   * A page of an earlier build misses a bucket. It repeats its transaction a moment later, and a
-   * transaction may need many of them.
-   */
-  async #addBuckets(name: string): Promise<void> {
-    if (this.#completing.has(name)) return
-    this.#completing.add(name)
-    try {
-      await completeQueue(this.#context.client, new QueuePaths(name))
-    } catch (error) {
-      if (!sessionIsOver(error)) this.#options.onProblem(error)
-    } finally {
-      this.#completing.delete(name)
-    }
-  }
-
-  /**
-   * As long as no member of an earlier build is linked, pages may make queues without buckets. Once
-   * there is one, all queues get theirs, before it can lead. What fails is tried again.
-   */
-  async #offerBuckets(): Promise<void> {
+  /** Creates the node by which pages see that the leader's process dispatches (see RunRight). */
+  async #announce(): Promise<void> {
     const { client, clock } = this.#context
-    let offers: boolean | null = null
     while (!this.#stop.signal.aborted) {
-      const may = !this.#options.hasEarlierMembers()
       try {
-        if (may !== offers) {
-          // At first it may be that of the dispatcher before, whose session lasts a little longer.
-          await deleteNode(client, ADDS_BUCKETS)
-          if (may) await client.create(ADDS_BUCKETS, null, { mode: 'ephemeral' })
-          else for (const name of this.#queues.keys()) await completeQueue(client, new QueuePaths(name))
-          offers = may
-        }
+        // The node may belong to the previous dispatcher, whose session lasts a little longer.
+        await deleteNode(client, LEADERS_DISPATCHER)
+        await client.create(LEADERS_DISPATCHER, null, { mode: 'ephemeral' })
+        return
       } catch (error) {
         if (sessionIsOver(error)) return
       }
-      await new Promise<void>((resolve) => void clock.after(LOOK_MS, resolve))
+      await new Promise<void>((resolve) => void clock.after(ANNOUNCE_RETRY_MS, resolve))
     }
   }
 
@@ -245,7 +205,7 @@ export class Dispatcher {
     if (!isWord(name) || this.#stop.signal.aborted) return null
     let queue = this.#queues.get(name)
     if (queue === undefined) {
-      if (this.#queues.size === 0 && this.#context.nodeAt !== undefined) void this.#offerBuckets()
+      if (this.#queues.size === 0 && this.#context.nodeAt !== undefined) void this.#announce()
       queue = new QueueDispatcher(this.#context, name, this.#options, this.#loads)
       this.#queues.set(name, queue)
       queue.start()

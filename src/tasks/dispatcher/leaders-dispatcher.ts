@@ -14,12 +14,7 @@ interface LeaderReplica {
   clientConnected(pipe: FramePipe, info: { readonly from: 'worker'; readonly address: '' }): boolean
   followPrepared(below: string, listener: PreparedListener): void
   nodeAt(path: string): AppliedNode | null
-  /** The lowest version of the peer protocol that it speaks with a linked member. */
-  readonly lowestVersion?: number
 }
-
-/** Builds that speak only earlier versions of the peer protocol expect all buckets in a queue. */
-const KNOWS_FEW_BUCKETS = 4
 
 /**
  * The task dispatcher in the process of the ensemble's leader, which is a page's worker or a
@@ -49,11 +44,7 @@ export class LeadersDispatcher {
     )
     const followPrepared = replica.followPrepared.bind(replica)
     const nodeAt = replica.nodeAt.bind(replica)
-    const hasEarlierMembers = (): boolean => (replica.lowestVersion ?? KNOWS_FEW_BUCKETS) < KNOWS_FEW_BUCKETS
-    const dispatcher = new Dispatcher(
-      { ...this.#context, client, followPrepared, nodeAt },
-      { depose: true, hasEarlierMembers },
-    )
+    const dispatcher = new Dispatcher({ ...this.#context, client, followPrepared, nodeAt }, { depose: true })
     const stop = async (): Promise<void> => {
       await dispatcher.stop()
       await client.close()

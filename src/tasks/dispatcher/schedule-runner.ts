@@ -1,4 +1,5 @@
 import { hasCode } from '../../base/errors.ts'
+import { parentOf } from '../../base/paths.ts'
 import type { Op } from '../../client/api.ts'
 import { type QueuePaths, scheduledTaskId } from '../queue-paths.ts'
 import { dueTimes, isServed, nextTime, readSchedule, type Schedule } from '../records/schedule.ts'
@@ -80,9 +81,18 @@ export class ScheduleRunner {
       const last = schedule.overlap === 'skip' ? (tasks.at(-1) ?? schedule.last) : undefined
       const after = { ...schedule, next, ...(last === undefined ? {} : { last }) }
       const replaced = overlap === 'skip' || tasks.length === 0 ? [] : overlap
-      await this.#termClient.commit([...this.#writeOps(sid, node.stat.version, after, tasks), ...replaced])
+      const buckets = await this.#createBuckets(tasks)
+      await this.#termClient.commit([...buckets, ...this.#writeOps(sid, node.stat.version, after, tasks), ...replaced])
     }
     await this.read(sid)
+  }
+
+  /** Returns the operations that create the buckets of these tasks, where they are missing. */
+  async #createBuckets(ids: readonly string[]): Promise<readonly Op[]> {
+    const ops: Op[] = []
+    for (const path of new Set(ids.map((id) => parentOf(this.#paths.record(id)))))
+      if ((await this.#termClient.get(path)) === null) ops.push({ op: 'create', path })
+    return ops
   }
 
   /**

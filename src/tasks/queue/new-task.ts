@@ -2,7 +2,7 @@ import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { checkCallback, checkWait } from '../../recipes/arguments.ts'
 import { checkInteger, checkLabels, checkNumber, checkTaskName, checkWord } from '../names.ts'
-import { nonceOfThisBuild } from '../records/capabilities.ts'
+import { markNonce } from '../records/capabilities.ts'
 import { checkRetry } from '../records/retry-policy.ts'
 import type { OnDepFail, TaskRecord } from '../records/task-record.ts'
 import type { AddOptions, DedupOptions } from '../task-types.ts'
@@ -115,7 +115,7 @@ const AFTER_MAX = 64
 export const newRecord = (name: string, value: Value, nonce: string, options: AddOptions): TaskRecord => ({
   state: 'wait',
   name: checkTaskName('name', name),
-  nonce: nonceOfThisBuild(nonce),
+  nonce: markNonce(nonce),
   priority: checkInteger('priority', options.priority ?? 0, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
   delay: checkNumber('delay', options.delay ?? 0, 0, DAYS_3650),
   attempt: 0,

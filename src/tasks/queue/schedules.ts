@@ -60,7 +60,8 @@ export async function putSchedule(
   newSchedule(times, missed, template, context.wallTime(), overlap)
   if (every !== undefined && (tz ?? timezone) !== undefined) warn('the option tz has no effect together with every')
   await ensureQueue(client, paths)
-  // The tasks of a schedule come into all of them, and a dispatcher of an earlier build makes none.
+  // A schedule's tasks may fall into any bucket, and a dispatcher of the previous release expects
+  // all of them to exist.
   await completeQueue(client, paths)
   const { now } = await dispatcherTime(context, paths)
   const added = newSchedule(times, missed, template, now, overlap)

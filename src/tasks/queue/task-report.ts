@@ -155,7 +155,7 @@ function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaited
   if (fitting.length === 0) return `no worker has the labels ${JSON.stringify(requires)}`
   const noWorker = `no worker for ${record.name}${fitting.length < named.length ? ' with its labels' : ''}`
   if (hasValuesLabel(record.requires) && !fitting.some(({ labels }) => hasValuesLabel(labels))) {
-    return `${noWorker} can read its input or checkpoint: they run an earlier build of this library`
+    return `${noWorker} can read its input or checkpoint: they have too many labels of their own`
   }
   if (hasFilesLabel(record.requires) && !fitting.some(({ labels }) => hasFilesLabel(labels))) {
     return `${noWorker} can fetch its files: they are clients of ZooKeeper servers`

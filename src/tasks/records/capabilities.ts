@@ -1,12 +1,10 @@
 /*
- * Tabs stay open for weeks, so pages of several builds share a queue. Earlier builds only know JSON
- * and bytes as values, and when they rewrite a record, they drop each field that they do not know.
- * So what later builds need is in two fields that earlier builds keep: in labels among `requires`,
- * and at the end of the nonce.
+ * What a task needs of a worker beyond a handler: to decode values that JSON cannot express, or to
+ * fetch files. These needs are stored as labels with the prefix `tabkeeper:`, so dispatchers match
+ * them like any other label. The previous release reads these labels too.
  */
 import { KeeperError } from '../../base/errors.ts'
 import { LABELS_MAX, type Labels } from '../names.ts'
-import type { TaskRecord } from './task-record.ts'
 
 /**
  * A worker with this label can read every value. A task whose input or checkpoint is more than JSON
@@ -40,8 +38,8 @@ export function requireFilesLabel(requires: Labels): Labels {
 }
 
 /**
- * The labels of a worker of this build. If its own labels leave no space, it only gets tasks whose
- * values are JSON or bytes.
+ * Returns a worker's labels with VALUES_LABEL. If its own labels leave no space, it only gets tasks
+ * whose values are JSON or bytes.
  */
 export const offerValuesLabel = (labels: Labels): Labels =>
   Object.keys(labels).length < LABELS_MAX ? { ...labels, [VALUES_LABEL]: true } : labels
@@ -67,13 +65,8 @@ export function ownLabels(labels: Labels): Labels {
   return own
 }
 
-const READS_ALL = '+'
-
-/** The nonce of a task that a page of this build adds. */
-export const nonceOfThisBuild = (nonce: string): string => nonce + READS_ALL
-
 /**
- * Can the page that added the task read every value? If not, the task's result, progress and
- * checkpoint are written by `JSON.stringify`, as earlier builds do.
+ * Appends the `+` with which the nonce of every new task ends. Workers of the previous release
+ * write results and checkpoints as plain JSON if it is missing.
  */
-export const readsEveryValue = ({ nonce }: Pick<TaskRecord, 'nonce'>): boolean => nonce.endsWith(READS_ALL)
+export const markNonce = (nonce: string): string => `${nonce}+`

@@ -122,7 +122,7 @@ function checkGroup(argument: string, limits: GroupLimits): GroupLimits {
   if (ordered === true && concurrency !== undefined && concurrency > 1) {
     throw refuse(`${argument}.ordered`, 'does not go with a concurrency of more than 1')
   }
-  // Dispatchers of earlier builds do not know `ordered`.
+  // An ordered group is stored with a concurrency of 1, which the dispatcher enforces.
   if (ordered === true)
     return { ...checkGroup(argument, { ...limits, concurrency: concurrency ?? 1, ordered: false }), ordered }
   return {

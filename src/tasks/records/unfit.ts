@@ -2,11 +2,6 @@
  * Which workers cannot do a task although they have a handler for it: their page has the code of
  * another release, or cannot load its code. Such a worker gives the task back, and is named in the
  * task's record. Dispatchers do not give the task to it again.
- *
- * Dispatchers of earlier builds do not know the field, and would give the task to the same worker
- * at once. So from the second time on the task has a delay, which they heed, and when it is due
- * these workers leave it to others: see ../worker/offer.ts. When earlier builds rewrite a record,
- * they drop the field: then each worker may get the task once more.
  */
 import type { TaskRecord } from './task-record.ts'
 

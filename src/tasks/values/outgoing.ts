@@ -4,7 +4,7 @@ import type { FileRef } from '../../files/api.ts'
 import { isBlob, tagOf } from './binary.ts'
 import { type Binary, CopiedInput, SentFile } from './copier.ts'
 import { type FilePart, restoreFile } from './file-part.ts'
-import { checkSize, fromValue, type Reader, textValue, toValue, type Value, valueWithFiles } from './value.ts'
+import { checkSize, fromValue, textValue, toValue, type Value, valueWithFiles } from './value.ts'
 import { fromText, toText } from './value-text.ts'
 
 /** A file that is not stored yet: its content is with the sender. */
@@ -56,15 +56,10 @@ const nameOf = (content: Partial<File>): string | null => content.name ?? null
  * than `limit` bytes with them. All is copied now, because the caller may go on writing to its
  * bytes. Throws as `toValue` does.
  */
-export function toOutgoing(
-  argument: string,
-  original: unknown,
-  limit: number,
-  reader: Reader = 'every value',
-): OutgoingValue {
+export function toOutgoing(argument: string, original: unknown, limit: number): OutgoingValue {
   const value = original instanceof CopiedInput ? original.copy : original
   const isSmall = value === undefined || (value instanceof Uint8Array && value.length <= limit)
-  if (isSmall || reader === 'JSON') return new OutgoingValue(toValue(argument, value, limit, reader))
+  if (isSmall) return new OutgoingValue(toValue(argument, value, limit))
   const files: UnstoredFile[] = []
   let canShrink = false
   const takeLarger = (bytesMax: number) => (content: Binary, place: () => string) => {

@@ -9,14 +9,12 @@
 import { EMPTY, fromUtf8, utf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { refuse } from '../../client/arguments.ts'
-import { isBlob } from './binary.ts'
 import { CopiedInput } from './copier.ts'
 import { fromText, type SentText, toText } from './value-text.ts'
 
 /**
  * A task's input or output as it is stored: nothing, bytes, or text. The text is JSON, or `#` and
- * what devalue writes of a value that JSON cannot express. Earlier builds take that for JSON and
- * pass it on without reading it; a page of theirs that does read it gets an error.
+ * what devalue writes of a value that JSON cannot express.
  */
 export interface Value {
   readonly kind: 'none' | 'json' | 'bytes'
@@ -25,8 +23,6 @@ export interface Value {
 
 export const NO_VALUE: Value = { kind: 'none', bytes: EMPTY }
 
-const NO_FILES = 'the page that added this task runs an earlier build of this library, which cannot take any'
-
 const MARK = '#'
 const MARK_BYTE = 0x23
 /** Follows the mark if the value has files. What devalue writes never begins so. */
@@ -34,50 +30,23 @@ const FILES = 'F'
 const FILES_BYTE = 0x46
 
 /**
- * What the page can read that the value is for: every value, or only JSON and bytes, as earlier
- * builds do.
- */
-export type Reader = 'every value' | 'JSON'
-
-/**
  * A Uint8Array is stored as it is, undefined as nothing, and anything else as text. Throws
  * BadArguments, with the reason, if the value cannot be sent, and TooLarge if it takes more than
  * `limit` bytes.
  */
-export function toValue(argument: string, value: unknown, limit: number, reader: Reader = 'every value'): Value {
-  if (value instanceof CopiedInput) return toValue(argument, value.copy, limit, reader)
-  if (value instanceof PreparedResult) {
-    return reader === 'JSON' ? toValue(argument, value.output, limit, reader) : value.value
-  }
+export function toValue(argument: string, value: unknown, limit: number): Value {
+  if (value instanceof CopiedInput) return toValue(argument, value.copy, limit)
+  if (value instanceof PreparedResult) return value.value
   if (value === undefined) return NO_VALUE
   // A copy, because the caller may go on writing to its bytes, or transfer them.
   if (value instanceof Uint8Array) return { kind: 'bytes', bytes: new Uint8Array(checkedBytes(argument, value, limit)) }
-  return textValue(argument, reader === 'JSON' ? toJson(argument, value) : toText(argument, value), limit)
+  return textValue(argument, toText(argument, value), limit)
 }
 
 export const textValue = (argument: string, { text, isJson }: SentText, limit: number): Value => ({
   kind: 'json',
   bytes: checkedBytes(argument, utf8(isJson ? text : MARK + text), limit),
 })
-
-/**
- * The value as earlier builds write it: what JSON lacks becomes null, an empty object, or nothing.
- * But a file is refused, because it must not become an empty object.
- */
-function toJson(argument: string, value: unknown): SentText {
-  let text: string | undefined
-  try {
-    text = JSON.stringify(value, (_, one: unknown) => {
-      if (isBlob(one)) throw refuse(argument, `has a file: ${NO_FILES}`)
-      return one
-    })
-  } catch (cause) {
-    if (cause instanceof KeeperError && cause.path === argument) throw cause
-    throw new KeeperError('BadArguments', `${argument} cannot be written as JSON`, { path: argument, cause })
-  }
-  if (text !== undefined) return { text, isJson: true }
-  throw refuse(argument, 'must be a JSON value, a Uint8Array or undefined')
-}
 
 function checkedBytes(argument: string, bytes: Uint8Array, limit: number): Uint8Array {
   checkSize(argument, bytes.length, limit)
@@ -95,7 +64,7 @@ export function checkSize(argument: string, size: number, limit: number): void {
   throw new KeeperError('TooLarge', message, { path: argument })
 }
 
-/** Is this more than JSON, so that earlier builds cannot read it? */
+/** Returns true if the value is text that JSON cannot express. */
 export const isBeyondJson = ({ kind, bytes }: Value): boolean => kind === 'json' && bytes[0] === MARK_BYTE
 
 /**
@@ -156,9 +125,9 @@ function parseStored<T>(parse: () => T): T {
 const TEXT_KEY = 'tabkeeper:value'
 
 /** A checkpoint or progress, as a part of the record's JSON. Throws as `toValue` does. */
-export function toJsonPart(argument: string, value: unknown, limit: number, reader: Reader = 'every value'): unknown {
+export function toJsonPart(argument: string, value: unknown, limit: number): unknown {
   if (value === undefined) return undefined
-  const { text, isJson } = reader === 'JSON' ? toJson(argument, value) : toText(argument, value, 'part')
+  const { text, isJson } = toText(argument, value, 'part')
   checkedBytes(argument, utf8(text), limit)
   if (!isJson) return { [TEXT_KEY]: text }
   const part: unknown = JSON.parse(text)
@@ -198,12 +167,9 @@ export class UnfetchedValue {
 
 /** A result that can be written into the record: its files are stored. */
 export class PreparedResult {
-  /** What the handler has returned. */
-  readonly output: unknown
   readonly value: Value
 
-  constructor(output: unknown, value: Value) {
-    this.output = output
+  constructor(value: Value) {
     this.value = value
   }
 }

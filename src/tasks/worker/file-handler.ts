@@ -98,7 +98,7 @@ async function keepResult(
   context: TaskContext,
 ): Promise<unknown> {
   const sent = toOutgoing('result', output, bytesMax)
-  if (sent.files.length === 0) return new PreparedResult(output, sent.value())
+  if (sent.files.length === 0) return new PreparedResult(sent.value())
   const { value, ops, settle } = await storeFiles(queueContext, sent, paths.record(context.id), {
     signal: context.signal,
   })
@@ -107,7 +107,7 @@ async function keepResult(
   untilGone(queueContext.client, context.token.path)
     .then(settle)
     .catch(() => undefined)
-  return new PreparedResult(output, value)
+  return new PreparedResult(value)
 }
 
 /**

@@ -15,19 +15,6 @@ const KEPT_MAX = 60_000
 const TRY_AGAIN_AFTER = 10_000
 const TRY_AGAIN_AFTER_MAX = 300_000
 
-/*
- * A dispatcher of an earlier build does not know that this worker cannot do a task, and gives it to
- * the worker again. Then the task is given back so that it is due when a *round* begins: a multiple
- * of ROUND by the dispatcher's clock, in milliseconds. Around that time all workers that cannot do
- * such tasks have no handler for them, and the task goes to one that can. For the rest of the round
- * they do those of the name that they can do.
- */
-const ROUND = 15_000
-const RESTS_BEFORE = 1000
-const RESTS_AFTER = 3000
-/** The number of rounds in which the worker has no handler of a name, after one such task. */
-const RESTS = 20
-
 /**
  * How many tasks a worker can run at a time now, and whether it can do what it could not do before.
  * It outlives sessions, as handlers and Web Workers do.
@@ -47,12 +34,6 @@ export class Offer {
   #tryAgainAfter = TRY_AGAIN_AFTER
   #editionSince = Number.NEGATIVE_INFINITY
   #isUnfit = false
-  /** The names for which the worker has no handler now. Another list after each change. */
-  resting: readonly string[] = []
-  /** For how many more rounds the worker rests, by name. */
-  readonly #rests = new Map<string, number>()
-  /** Stop the timers for the next rests, by name. */
-  readonly #nextRests = new Map<string, () => void>()
   readonly #timers = new Set<() => void>()
   #isClosed = false
 
@@ -150,37 +131,5 @@ export class Offer {
       this.#pool?.tryAgain()
       this.#changed()
     })
-  }
-
-  /**
-   * The worker got a task again that it cannot do. `now`: milliseconds on the dispatcher's clock.
-   * Gives the milliseconds until the next round. In that one and in some that follow, the worker
-   * has no handler of this name. With only one such round, two workers could get the task in turn.
-   */
-  restFrom(name: string, now: number): number {
-    const wait = ROUND - (now % ROUND)
-    if (this.#isClosed) return wait
-    this.#rests.set(name, RESTS)
-    // Another leader may have another clock, and begin its rounds at other times.
-    if (!this.resting.includes(name)) this.#rest(name, wait)
-    return wait
-  }
-
-  #rest(name: string, wait: number): void {
-    this.#nextRests.get(name)?.()
-    const stop = this.#after(Math.max(0, wait - RESTS_BEFORE), () => {
-      this.resting = [...this.resting, name]
-      this.#changed()
-      this.#after(RESTS_BEFORE + RESTS_AFTER, () => {
-        this.resting = this.resting.filter((one) => one !== name)
-        this.#changed()
-        const left = (this.#rests.get(name) ?? 0) - 1
-        if (left > 0) {
-          this.#rests.set(name, left)
-          this.#rest(name, ROUND - RESTS_AFTER)
-        } else this.#rests.delete(name)
-      })
-    })
-    this.#nextRests.set(name, stop)
   }
 }

@@ -2,7 +2,6 @@ import { KeeperError } from '../../base/errors.ts'
 import type { Op } from '../../client/api.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, type QueuePaths } from '../queue-paths.ts'
-import { readsEveryValue } from '../records/capabilities.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import type { Handler, TaskContext } from '../task-types.ts'
 import { doneRecord } from '../transitions.ts'
@@ -103,8 +102,7 @@ export class OwnRuns {
   /** Null: the result cannot be written. The run that goes on with a lease says why. */
   #doneRecord(id: string, record: TaskRecord, output: unknown): TaskRecord | null {
     try {
-      const reader = readsEveryValue(record) ? 'every value' : 'JSON'
-      const value = toValue('result', output, this.#plan.valueBytesMax, reader)
+      const value = toValue('result', output, this.#plan.valueBytesMax)
       return doneRecord(record, `${this.#wid}/${leaseName(id, 0)}`, value)
     } catch {
       return null

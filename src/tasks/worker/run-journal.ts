@@ -1,8 +1,7 @@
 import type { Clock } from '../../client/clock.ts'
-import { readsEveryValue } from '../records/capabilities.ts'
 import { textOf } from '../records/failure.ts'
 import type { TaskRecord } from '../records/task-record.ts'
-import { type Reader, toJsonPart } from '../values/value.ts'
+import { toJsonPart } from '../values/value.ts'
 
 const PROGRESS_BYTES: number = 4 * 1024
 const CHECKPOINT_BYTES: number = 16 * 1024
@@ -22,7 +21,6 @@ const WRITE_EVERY = 1000
 export class RunJournal {
   readonly #clock: Clock
   readonly #write: () => Promise<void>
-  readonly #reader: Reader
   #progress: unknown
   #checkpoint: unknown
   #log: readonly string[]
@@ -35,7 +33,6 @@ export class RunJournal {
   constructor(clock: Clock, before: TaskRecord, write: () => Promise<void>) {
     this.#clock = clock
     this.#write = write
-    this.#reader = readsEveryValue(before) ? 'every value' : 'JSON'
     this.#progress = before.progress
     this.#checkpoint = before.checkpoint
     this.#log = before.log
@@ -50,7 +47,7 @@ export class RunJournal {
   }
 
   progress(value: unknown): void {
-    this.#progress = toJsonPart('progress', value, PROGRESS_BYTES, this.#reader)
+    this.#progress = toJsonPart('progress', value, PROGRESS_BYTES)
     this.#writeSoon()
   }
 
@@ -67,7 +64,7 @@ export class RunJournal {
   }
 
   async #save(state: unknown): Promise<void> {
-    this.#checkpoint = toJsonPart('checkpoint', state, CHECKPOINT_BYTES, this.#reader)
+    this.#checkpoint = toJsonPart('checkpoint', state, CHECKPOINT_BYTES)
     return this.#writeNow()
   }
 

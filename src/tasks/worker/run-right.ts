@@ -4,7 +4,7 @@ import { sleep } from '../../recipes/deadline.ts'
 import { untilTrue } from '../../recipes/node-change.ts'
 import { childrenOf, dataOrNull, deleteNode, type NodeData, readNodes } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
-import { ADDS_BUCKETS } from '../nodes.ts'
+import { LEADERS_DISPATCHER } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { hasLimits, readConfig } from '../records/queue-config.ts'
@@ -25,9 +25,9 @@ interface Moment {
 
 /**
  * The right of a worker's page to run tasks without asking the dispatcher. There is one while the
- * queue has no limits, is not paused, and has a dispatcher of today's build in the leader's
- * process. Then no task waits that this worker could do: the dispatcher would have given it the
- * task, if the worker has a free slot.
+ * queue has no limits, is not paused, and has its dispatcher in the leader's process. Then no task
+ * waits that this worker could do: the dispatcher would have assigned it, if the worker has a free
+ * slot.
  *
  * That no handler starts after a `pause()` has resolved rests on three rules:
  *
@@ -139,7 +139,7 @@ export class RunRight {
     const [config, lead, inLeader, ctl] = await Promise.all([
       client.getData(this.#paths.root, watch),
       dataOrNull(client, this.#paths.lead, watch),
-      dataOrNull(client, ADDS_BUCKETS),
+      dataOrNull(client, LEADERS_DISPATCHER),
       dataOrNull(client, this.#paths.ctl),
     ])
     if (this.#losses !== losses || lead === null || ctl === null || hasLimits(readConfig(config.data))) return

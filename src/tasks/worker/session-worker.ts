@@ -53,7 +53,6 @@ export class SessionWorker implements AsyncDisposable {
   readonly #plan: WorkerPlan
   #offeredSlots: number
   #offeredEdition: number
-  #resting: readonly string[] = []
   #writingOffer: Promise<void> = Promise.resolve()
   /** Runs of tasks that this page adds. */
   readonly own: OwnRuns
@@ -132,11 +131,10 @@ export class SessionWorker implements AsyncDisposable {
       this.#givesBack ||= mustGiveBack
       return
     }
-    const { slots: most, edition, resting } = this.#plan.offer
+    const { slots: most, edition } = this.#plan.offer
     const slots = state === 'visible' || (state === 'hidden' && whenHidden === 'keep') ? most : 0
     this.#givesBack = mustGiveBack
-    const isSame = this.#offeredSlots === slots && this.#offeredEdition === edition && this.#resting === resting
-    this.#resting = resting
+    const isSame = this.#offeredSlots === slots && this.#offeredEdition === edition
     this.#offeredSlots = slots
     this.#offeredEdition = edition
     if (!isSame) void this.#writeOffer()
@@ -146,8 +144,7 @@ export class SessionWorker implements AsyncDisposable {
   #writeOffer(): Promise<void> {
     this.#writingOffer = this.#writingOffer.then(async () => {
       const { client } = this.#context
-      const names = this.#record.names.filter((name) => !this.#resting.includes(name))
-      const data = encodeWorker({ ...this.#record, names, slots: this.#offeredSlots, edition: this.#offeredEdition })
+      const data = encodeWorker({ ...this.#record, slots: this.#offeredSlots, edition: this.#offeredEdition })
       try {
         await untilAnswered(client, () => client.setData(this.#paths.worker(this.id), data))
       } catch (error) {

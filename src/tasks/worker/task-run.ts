@@ -6,10 +6,8 @@ import { sleep } from '../../recipes/deadline.ts'
 import type { NodeData } from '../../recipes/nodes.ts'
 import { sessionIsOver, untilAnswered, untilConnected } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
-import { dispatcherTime } from '../queue/dispatcher-time.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, type QueuePaths, type TaskLease } from '../queue-paths.ts'
-import { readsEveryValue } from '../records/capabilities.ts'
 import { failureOf, isInstance } from '../records/failure.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { thisEdition } from '../records/unfit.ts'
@@ -243,8 +241,7 @@ export class TaskRun {
       const running = (async () => (begun === undefined ? handler(input, whole) : begun.goOn(whole)))()
       if (begun === undefined && !pool) void quick.began(record.name, this.#context.clock.now() - since, running)
       const output = await running
-      const reader = readsEveryValue(record) ? 'every value' : 'JSON'
-      const value = toValue('result', output, valueBytesMax, reader)
+      const value = toValue('result', output, valueBytesMax)
       return { record: (before) => transitions.doneRecord(before, this.#by, value), also: [...also], isResult: true }
     } catch (error) {
       return await this.#outcomeOfError(error, record)
@@ -275,13 +272,7 @@ export class TaskRun {
     await isOffered()
     if (unfit === null) return GIVEN_BACK
     const { message: why } = unfit
-    let wait = 0
-    if (record.unfit?.some((known) => known.worker === worker)) {
-      // If this fails, so will the write of the outcome.
-      const time = await dispatcherTime(this.#context, this.#paths).catch(() => null)
-      if (time !== null) wait = offer.restFrom(record.name, time.now)
-    }
-    return { ...GIVEN_BACK, record: (before) => transitions.unfitRecord(before, { worker, why }, wait) }
+    return { ...GIVEN_BACK, record: (before) => transitions.unfitRecord(before, { worker, why }) }
   }
 
   /**

@@ -17,7 +17,7 @@ let now = 0
 const open: LogReplicator[] = []
 beforeEach(async () => {
   now = 0
-  folder = await mkdtemp(join(tmpdir(), 'log-keeping-'))
+  folder = await mkdtemp(join(tmpdir(), 'log-replicator-'))
   server = await start({ firstStart: true, keepBytesPerEnsemble: 60_000 })
   key = await deriveSecretKeys(new Uint8Array(32), 'notes', crypto.subtle)
 })
@@ -54,7 +54,7 @@ class Texts implements RecordedReplica {
   }
 }
 
-function keeping(replica: RecordedReplica, keeps = () => true): LogReplicator {
+function replicator(replica: RecordedReplica, keeps = () => true): LogReplicator {
   const url = `ws://127.0.0.1:${server.address.port}`
   const servers = {
     get keepers() {
@@ -80,7 +80,7 @@ const ticking =
 describe('the log of an ensemble at a signaling server', () => {
   test('is written while the replica leads, also after the server was away, and begins anew when it is full', async () => {
     const replica = new Texts()
-    const leader = keeping(replica)
+    const leader = replicator(replica)
     const tick = ticking(leader)
     replica.texts.push('a')
     await tick()
@@ -106,7 +106,7 @@ describe('the log of an ensemble at a signaling server', () => {
   test('is read by a replica that is alone for two seconds, and later by one that is not', async () => {
     const [writes, reads] = [new Texts(), new Texts()]
     writes.texts.push('a')
-    const leader = keeping(writes)
+    const leader = replicator(writes)
     leader.changed({ role: 'leading', serving: true, electorate: [] })
     leader.ticked(() => true)
     await expect.poll(() => server.health.kept.bytes).toBeGreaterThan(10_000)
@@ -114,7 +114,7 @@ describe('the log of an ensemble at a signaling server', () => {
       [true, 2000],
       [false, 15_000],
     ] as const) {
-      const one = keeping(reads)
+      const one = replicator(reads)
       const began = now
       one.changed({ role: 'looking', serving: false, electorate: [] })
       const taken = async () => {

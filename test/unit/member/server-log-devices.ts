@@ -45,7 +45,7 @@ export class KeptDevice {
   readonly #time: RealTime
   readonly #key: SecretKeys
   readonly #url: () => string
-  #parts: { readonly log: ServerLogSync; readonly witness: Witness; readonly keeping: LogReplicator } | null = null
+  #parts: { readonly log: ServerLogSync; readonly witness: Witness; readonly replicator: LogReplicator } | null = null
   #server = new Server()
   #electorate: readonly ReplicaId[] = []
 
@@ -63,7 +63,7 @@ export class KeptDevice {
         changed: (state) => {
           this.role = state.role
           this.#electorate = state.electorate
-          this.#parts?.keeping.changed(state)
+          this.#parts?.replicator.changed(state)
         },
         leading: () => undefined,
         notLeading: () => this.#parts?.log.wake(),
@@ -85,7 +85,7 @@ export class KeptDevice {
       })
     }
     every(50, () => this.#parts?.witness.look())
-    every(250, () => this.#parts?.keeping.ticked(() => this.tab.links.length === 0))
+    every(250, () => this.#parts?.replicator.ticked(() => this.tab.links.length === 0))
   }
 
   get voters(): readonly ReplicaId[] {
@@ -108,7 +108,7 @@ export class KeptDevice {
   }
 
   #close(): void {
-    this.#parts?.keeping.close()
+    this.#parts?.replicator.close()
     this.#parts?.witness.end('the page has ended')
     this.#parts = null
   }
@@ -125,7 +125,7 @@ export class KeptDevice {
     const platform = this.#time.platform()
     const witness = new Witness({ ensemble: ENSEMBLE, main: replica, server, browser, platform })
     const url = this.#url
-    const keeping = new LogReplicator({
+    const replicator = new LogReplicator({
       servers: {
         get keepers() {
           return [url()]
@@ -158,7 +158,7 @@ export class KeptDevice {
         },
       },
     })
-    this.#parts = { log, witness, keeping }
-    keeping.changed({ role: 'looking', serving: false, electorate: this.#electorate })
+    this.#parts = { log, witness, replicator }
+    replicator.changed({ role: 'looking', serving: false, electorate: this.#electorate })
   }
 }

@@ -54,7 +54,7 @@ class Page implements RecordedReplica {
   #writes = 0
   /** The record of each write that has one. */
   readonly #records = new Map<number, number>()
-  readonly keeping: LogReplicator
+  readonly replicator: LogReplicator
   readonly timer: NodeJS.Timeout
   hurry = false
   silent = false
@@ -74,16 +74,16 @@ class Page implements RecordedReplica {
         page.hurry = hurry
       },
     }
-    this.keeping = new LogReplicator({ servers, key, ensemble, replica: this, now: () => performance.now() })
-    this.timer = setInterval(() => this.keeping.ticked(() => this.alone), 50)
+    this.replicator = new LogReplicator({ servers, key, ensemble, replica: this, now: () => performance.now() })
+    this.timer = setInterval(() => this.replicator.ticked(() => this.alone), 50)
     pages.push(this)
   }
   is(role: 'leading' | 'looking' | 'following', voter: ReplicaId = 5 as ReplicaId): void {
-    this.keeping.changed({ role, serving: role === 'leading', electorate: [voter] })
+    this.replicator.changed({ role, serving: role === 'leading', electorate: [voter] })
   }
   close(): void {
     clearInterval(this.timer)
-    this.keeping.close()
+    this.replicator.close()
   }
   async nextRecord(end: string | null): Promise<ServerLogRecord | null> {
     const at = end === null ? 0 : JSON.parse(end).last

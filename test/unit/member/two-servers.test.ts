@@ -16,9 +16,9 @@ test('a page votes at a second server only when it has ended its vote at the fir
       writeLog: (_: null, replica: { readonly vote: PageVoter }) => new Promise(() => voters.push(replica.vote)),
     }),
   }
-  const keeping = new LogReplicator(parts as unknown as LogReplicatorParts)
-  keeping.changed({ role: 'leading', serving: true, electorate: [] })
-  keeping.ticked(() => true)
+  const replicator = new LogReplicator(parts as unknown as LogReplicatorParts)
+  replicator.changed({ role: 'leading', serving: true, electorate: [] })
+  replicator.ticked(() => true)
   await expect.poll(() => voters.length).toBe(2)
   const [one, two] = voters as [PageVoter, PageVoter]
   expect(await Promise.all([one.runWitness('{}'), two.runWitness('{}')])).toEqual([true, false])

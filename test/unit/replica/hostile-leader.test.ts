@@ -46,7 +46,15 @@ test('a leader that sends an unreadable snapshot loses its learner, which has st
     if (message.kind !== 'ackEpoch') return []
     const { nonce } = message
     return [
-      { kind: 'sync', nonce, mode: 'snap', from: at, voting: false, config: config ?? null },
+      {
+        kind: 'sync',
+        nonce,
+        mode: 'snap',
+        from: at,
+        voting: false,
+        config: config ?? null,
+        history: { lineage: [], last: at },
+      },
       { kind: 'snapshotChunk', nonce, last: false, bytes: new Uint8Array([1, 2]) },
       { kind: 'snapshotChunk', nonce, last: true, bytes: new Uint8Array([3]) },
       { kind: 'newLeader', nonce, epoch: 1, last: at },

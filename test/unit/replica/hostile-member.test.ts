@@ -92,7 +92,7 @@ const old = makeZxid(0, 1)
 const forged = { zxid: makeZxid(7, 1), kind: 'txn', bytes: new Uint8Array(40) } as const
 const leaderMessages = (nonce: number): Message[] => [
   { kind: 'leaderInfo', nonce, epoch: 0, leader: HOSTILE },
-  { kind: 'sync', nonce, mode: 'trunc', from: old, voting: true, config: null },
+  { kind: 'sync', nonce, mode: 'trunc', from: old, voting: true, config: null, history: { lineage: [], last: old } },
   { kind: 'newLeader', nonce, epoch: 0, last: old },
   { kind: 'proposal', nonce, entries: [forged] },
   { kind: 'commit', nonce, zxid: forged.zxid },

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/errors.ts'
+import { NO_SESSION } from '../../../src/base/ids.ts'
 import { PERMISSIONS, XIDS } from '../../../src/jute/opcodes.ts'
 import type { Request } from '../../../src/jute/protocol.ts'
+import { encodeConnectRequest } from '../../../src/jute/protocol.ts'
 import { digestId } from '../../../src/tree/acl.ts'
 import { create } from '../tree/ensemble.ts'
 import { Pair } from './pair.ts'
@@ -31,18 +33,37 @@ describe('a connection on which a client offers to number its requests', () => {
   it('learns whether the numbering goes on; a client that offers nothing is answered as by ZooKeeper', () => {
     const pair = new Pair()
     const { sessionId, passwd, grant } = numbered(pair)
-    expect(grant).toEqual({ version: 1, continued: false })
+    expect(grant).toEqual({ version: 3, continued: false })
     pair.connect(1, 2, sessionId, passwd, 0, NUMBERING)
     pair.commit()
-    expect(pair.connected(2).grant).toEqual({ version: 1, continued: true })
+    expect(pair.connected(2).grant).toEqual({ version: 3, continued: true })
     pair.connect(0, 3, sessionId, passwd, 0, NUMBERING + 1)
     pair.commit()
-    expect(pair.connected(3).grant).toEqual({ version: 1, continued: false })
+    expect(pair.connected(3).grant).toEqual({ version: 3, continued: false })
     pair.connect(0, 4, sessionId, passwd)
     pair.commit()
     expect(pair.connected(4)).not.toHaveProperty('grant')
     pair.ask(0, 4, [XIDS.acknowledge, { kind: 'acknowledge', repliesRead: 1 }], [XIDS.setWatches, resume(0)])
     expect(pair.seen(4).map(({ err }) => err)).toEqual(Array(2).fill(ERROR_CODES.Unimplemented))
+  })
+
+  it('is refused before it gets a session if it has an older release, which is reported once', () => {
+    const pair = new Pair()
+    for (const id of [1, 2]) {
+      pair.carryOut(pair.servers[0].connectionOpened(id, { from: 'peer', address: '' }))
+      const connect = {
+        protocolVersion: 0,
+        lastZxidSeen: 0,
+        timeOut: 4000,
+        passwd: new Uint8Array(16),
+        readOnly: false,
+      }
+      const offer = { version: 2, numberingId: NUMBERING, since: 0 }
+      pair.frame(0, id, encodeConnectRequest({ ...connect, sessionId: NO_SESSION, offer }))
+      pair.commit()
+      expect([pair.closed.get(id), pair.frames.get(id)]).toEqual(['a client of an older release', undefined])
+    }
+    expect([pair.olderClients, pair.servers[0].status().sessions]).toEqual([1, 0])
   })
 
   it('gets from another replica the replies that the first one would have sent, and no request is executed twice', () => {

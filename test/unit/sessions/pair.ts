@@ -1,5 +1,6 @@
 import type { SessionId } from '../../../src/base/ids.ts'
 import { makeZxid, nextZxid, type Zxid } from '../../../src/base/zxid.ts'
+import { ADDITIONS_VERSION } from '../../../src/jute/headers.ts'
 import { XIDS } from '../../../src/jute/opcodes.ts'
 import { PacketBatch, splitPackets } from '../../../src/jute/packets.ts'
 import {
@@ -26,6 +27,8 @@ export class Pair {
   readonly frames = new Map<ConnectionId, Uint8Array[]>()
   readonly closed = new Map<ConnectionId, string>()
   readonly syncs: number[] = []
+  /** How often the servers have reported a client of an older release. */
+  olderClients = 0
   /** Proofs of keys that came over connections of the first replica, and are not checked yet. */
   readonly checks: Extract<ServerOrder, { readonly kind: 'checkKey' }>[] = []
   now = 1000
@@ -46,6 +49,7 @@ export class Pair {
       else if (order.kind === 'sync') this.syncs.push(order.tag)
       else if (order.kind === 'checkKey') this.checks.push(order)
       else if (order.kind === 'closeConnection') this.closed.set(order.connection, order.reason)
+      else if (order.kind === 'olderClientRefused') this.olderClients++
       else this.frames.set(order.connection, [...(this.frames.get(order.connection) ?? []), order.frame])
     }
   }
@@ -89,7 +93,7 @@ export class Pair {
     this.carryOut(this.servers[which].connectionOpened(id, { from: 'peer', address: '' }))
     const session = sessionId as SessionId
     const connect = { protocolVersion: 0, lastZxidSeen, timeOut: 4000, sessionId: session, passwd, readOnly: false }
-    const offer = numberingId === 0 ? {} : { offer: { version: 1, numberingId } }
+    const offer = numberingId === 0 ? {} : { offer: { version: ADDITIONS_VERSION, numberingId } }
     this.frame(which, id, encodeConnectRequest({ ...connect, ...offer }))
   }
 

@@ -1,10 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { Loads } from '../../../src/tasks/dispatcher/loads.ts'
-import { newRecord } from '../../../src/tasks/queue/new-task.ts'
 import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
-import { encodeRecord } from '../../../src/tasks/records/task-record.ts'
-import { NO_VALUE } from '../../../src/tasks/values/value.ts'
 import { type Jobs, QueueTabs } from './queue-tabs.ts'
 
 let tabs: QueueTabs
@@ -23,13 +20,7 @@ const bucketsOf = async (name: string): Promise<number> => {
   return found.reduce((sum, { children }) => sum + children.length, 0)
 }
 
-/** Opens the queue `mail`, after there was another one. */
-async function openMail() {
-  const { tab, queue: first } = await tabs.openQueue()
-  await tabs.until(first.configure({}))
-  await tabs.pass(200)
-  return { tab, queue: new TaskQueue<Jobs>(tab, 'mail') }
-}
+const openMail = async () => ({ queue: new TaskQueue<Jobs>(await tabs.open(), 'mail') })
 
 test('a queue has the buckets that its tasks need, in any order in which they are added', async () => {
   tabs.isInLeadersProcess = true
@@ -61,66 +52,13 @@ test('a queue that was deleted and is used again gets its buckets again', async 
   }
 })
 
-/** Adds a task as builds do that expect all buckets: it repeats what is refused three times. */
-async function addAsEarlierBuild(name: string, id: string): Promise<void> {
-  const { client } = await tabs.open()
-  const path = new QueuePaths(name).record(id)
-  const data = encodeRecord(newRecord('slow', NO_VALUE, 'nonce', {}))
-  for (let repairs = 0; ; repairs++) {
-    try {
-      await tabs.until(client.multi([{ op: 'create', path, data }]))
-      return
-    } catch (error) {
-      if (repairs === 3) throw error
-      await tabs.until(client.exists(new QueuePaths(name).root))
-    }
-  }
-}
-
-test('a page of an earlier build can add tasks to such a queue, because the leader adds what it misses', async () => {
-  tabs.isInLeadersProcess = true
+test('a queue gets all buckets for a schedule, and only then', async () => {
   await tabs.dispatch()
   const { queue } = await openMail()
   await tabs.until(queue.configure({}))
   expect(await bucketsOf('mail')).toBe(0)
-  for (const id of ['a', 'b', 'c']) await addAsEarlierBuild('mail', id)
+  await tabs.until(queue.schedule('hourly', { every: 3_600_000 }, { name: 'slow', input: 'x' }))
   expect(await bucketsOf('mail')).toBe(512)
-  // There is no such queue.
-  await expect(addAsEarlierBuild('none', 'a')).rejects.toMatchObject({ code: 'NoNode' })
-  const { client } = await tabs.open()
-  expect(await tabs.until(client.exists(new QueuePaths('none').root))).toBe(null)
-})
-
-test('while a member of an earlier build is linked, which may lead next, every queue has all buckets', async () => {
-  tabs.isInLeadersProcess = true
-  await tabs.dispatch()
-  const { tab, queue } = await openMail()
-  await tabs.until(queue.add('slow', 'x'))
-  expect(await bucketsOf('mail')).toBe(1)
-  tabs.hasEarlierMembers = true
-  await tabs.pass(2000)
-  expect(await bucketsOf('mail')).toBe(512)
-  await tabs.until(new TaskQueue<Jobs>(tab, 'later').configure({}))
-  expect(await bucketsOf('later')).toBe(512)
-  tabs.hasEarlierMembers = false
-  await tabs.pass(2000)
-  await tabs.until(new TaskQueue<Jobs>(tab, 'last').configure({}))
-  expect(await bucketsOf('last')).toBe(0)
-})
-
-test('a queue gets all buckets at once where no leader adds them, and for a schedule', async () => {
-  const { queue } = await openMail()
-  await tabs.until(queue.configure({}))
-  expect(await bucketsOf('mail')).toBe(512)
-  tabs.isInLeadersProcess = true
-  await tabs.dispatch()
-  await tabs.pass(200)
-  const { tab } = await tabs.openQueue()
-  const planned = new TaskQueue<Jobs>(tab, 'planned')
-  await tabs.until(planned.configure({}))
-  expect(await bucketsOf('planned')).toBe(0)
-  await tabs.until(planned.schedule('hourly', { every: 3_600_000 }, { name: 'slow', input: 'x' }))
-  expect(await bucketsOf('planned')).toBe(512)
 })
 
 test('a new dispatcher reads few queues at once: urgent ones first, then in the order in which they ask', async () => {

@@ -25,8 +25,6 @@ export class QueueTabs extends Tabs {
    * and they do not watch. Only others go on after a lost connection.
    */
   isInLeadersProcess = false
-  /** See DispatcherOptions. */
-  hasEarlierMembers = false
   /** The errors that dispatchers have reported. */
   readonly problems: unknown[] = []
 
@@ -40,7 +38,6 @@ export class QueueTabs extends Tabs {
     const context = this.isInLeadersProcess ? { ...tab, followPrepared, nodeAt } : watchQueues(tab)
     const dispatcher = new Dispatcher(context, {
       onProblem: (problem) => this.problems.push(problem),
-      hasEarlierMembers: () => this.hasEarlierMembers,
       ...options,
     })
     await this.until(dispatcher.start())

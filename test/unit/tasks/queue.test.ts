@@ -212,7 +212,7 @@ describe('adding', () => {
   test('refuses an id whose node has a record that this build cannot read', async () => {
     const { tab, queue } = await tabs.openQueue()
     await tabs.until(queue.add('double', 1))
-    await tabs.until(tab.client.create(new QueuePaths('q').record('x'), 'of a later version'))
+    await tabs.until(tab.client.create(new QueuePaths('q').record('x'), 'of a later version', { parents: true }))
     const multi = tab.client.multi.bind(tab.client)
     let transactions = 0
     tab.client.multi = async (...args) => {

@@ -4,7 +4,7 @@ import type { Op } from '../../../src/client/api.ts'
 import { DispatcherState } from '../../../src/tasks/dispatcher/state.ts'
 import { Term } from '../../../src/tasks/dispatcher/term.ts'
 import { watchQueues } from '../../../src/tasks/dispatcher/watch-queues.ts'
-import { ensureQueue } from '../../../src/tasks/nodes.ts'
+import { completeQueue, ensureQueue } from '../../../src/tasks/nodes.ts'
 import { newRecord } from '../../../src/tasks/queue/new-task.ts'
 import type { DispatcherContext } from '../../../src/tasks/queue-context.ts'
 import { QUEUES_ROOT, QueuePaths } from '../../../src/tasks/queue-paths.ts'
@@ -54,6 +54,7 @@ test.each([1, 2, 3, 4])('a watch tells a dispatcher the same as the leader does:
   tabs.lag = () => tabs.draw() * 20
   const { client } = await tabs.open()
   await tabs.until(ensureQueue(client, queue))
+  await tabs.until(completeQueue(client, queue))
   const followPrepared = tabs.server.followPrepared.bind(tabs.server)
   const byLeader = await follow({ ...(await tabs.open()), followPrepared })
   const byWatch = await follow(watchQueues(await tabs.open()))

@@ -68,8 +68,10 @@ describe('the message codec', () => {
     expect(encodeMessage(ping)[0]).toBe(1)
     expect(encodeMessage({ ...ping, named: [] })[0]).toBe(2)
     const pong = { kind: 'pong', nonce: 1, token: 2, touched: new Uint8Array(0), hidden: false } as const
-    expect(encodeMessage(pong)[0]).toBe(2)
-    expect(encodeMessage({ ...pong, alone: true })[0]).toBe(3)
+    const bytes = encodeMessage({ ...pong, alone: true, leaves: false })
+    expect(bytes[0]).toBe(3)
+    // Only older releases send the shorter layouts.
+    expect(() => decodeMessage(Uint8Array.of(2, ...bytes.subarray(1, -2)))).toThrow(/of version 2/)
     const candidate = encodeMessage({ kind: 'candidate', nonce: 1 })
     candidate[0] = 2
     expect(() => decodeMessage(candidate)).toThrow(/of version 2/)

@@ -167,7 +167,15 @@ const deed = (state: string): fc.Arbitrary<Deed> =>
 
 /** A leader replaces 1:1, which is committed. Random hardly ever makes these messages. */
 const replacing: readonly Message[] = [
-  { kind: 'sync', nonce: 1, mode: 'trunc', from: z(0, 2), voting: true, config: null },
+  {
+    kind: 'sync',
+    nonce: 1,
+    mode: 'trunc',
+    from: z(0, 2),
+    voting: true,
+    config: null,
+    history: { lineage: [], last: z(0, 2) },
+  },
   { kind: 'proposal', nonce: 1, entries: [txn(z(2, 1))] },
   { kind: 'newLeader', nonce: 1, epoch: 2, last: z(2, 1) },
 ]

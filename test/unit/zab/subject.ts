@@ -110,6 +110,7 @@ const diff = (voting: boolean): Message => ({
   from: z(1, 2),
   voting,
   config: null,
+  history: { lineage: [], last: z(1, 2) },
 })
 
 function following(
