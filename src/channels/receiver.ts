@@ -1,3 +1,4 @@
+import { backoff } from '../base/backoff.ts'
 import { ASK_AFTER, ASK_AGAIN_AFTER, ASK_AGAIN_MAX, GONE_AFTER } from './limits.ts'
 import { keyOf, type LocalStream } from './local-stream.ts'
 import { type Announcement, decodeState, decodeVersion, type Routed, type Shared } from './messages.ts'
@@ -129,7 +130,7 @@ export class Receiver {
 
   #stateArrived(own: LocalStream, other: RemoteStream, last: number, content: Uint8Array): void {
     const { shared, number, bytes } = decodeState(content)
-    other.askAgainAfter = ASK_AGAIN_AFTER
+    other.unanswered = 0
     if (other.state === 'here' && !other.toAll.lacks(last) && !other.toThis.lacks(number))
       return this.#show(own, other, shared)
     if (other.isListed) own.listener.left(other.session)
@@ -160,8 +161,7 @@ export class Receiver {
 
   #ask(own: LocalStream, other: RemoteStream): void {
     if (other.askAt <= this.#time.now) {
-      other.askAt = this.#time.now + other.askAgainAfter
-      other.askAgainAfter = Math.min(other.askAgainAfter * 2, ASK_AGAIN_MAX)
+      other.askAt = this.#time.now + backoff(ASK_AGAIN_AFTER, other.unanswered++, ASK_AGAIN_MAX)
       this.#sender.toOne(own, other, { kind: 'ask', number: 0 })
     }
     this.#time.due(other.askAt)

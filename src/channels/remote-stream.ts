@@ -1,6 +1,6 @@
 import { concat, EMPTY } from '../base/bytes.ts'
 import type { SessionId } from '../base/ids.ts'
-import { ASK_AGAIN_AFTER, REPORT_BYTES, TO_ALL_BYTES_MAX, TO_ONE_BYTES_MAX } from './limits.ts'
+import { REPORT_BYTES, TO_ALL_BYTES_MAX, TO_ONE_BYTES_MAX } from './limits.ts'
 import type { NodeId, Part, Shared } from './messages.ts'
 
 /** The difference between two numbers, which count modulo 2^32. */
@@ -83,8 +83,8 @@ export class RemoteStream {
   state: State = 'awaited'
   /** When to ask for its state. Infinite: there is no way to it. */
   askAt: number
-  /** How long the answer may take. */
-  askAgainAfter: number = ASK_AGAIN_AFTER
+  /** How often its state was requested since it last arrived. */
+  unanswered = 0
   /** When it counts as gone, because there is no way to it or it has ended; else null. */
   goneAt: number | null = null
   shared: Shared = { version: 0, content: EMPTY }

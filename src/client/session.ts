@@ -4,7 +4,6 @@ import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 import { ADDITIONS_VERSION_MIN, type ConnectResponse, type WatcherEvent } from '../jute/headers.ts'
 import { afterMicrotasks } from './after-microtasks.ts'
 import type { ClientState, StateChange } from './api.ts'
-import { Backoff } from './backoff.ts'
 import type { FailureCode, PendingCall } from './call.ts'
 import type { Clock } from './clock.ts'
 import { Connection } from './connection.ts'
@@ -12,6 +11,7 @@ import { Credentials } from './credentials.ts'
 import { EventCursor } from './event-cursor.ts'
 import type { Connector, FramePipe } from './frame-pipe.ts'
 import { type AskOffline, OfflineReads } from './offline-reads.ts'
+import { ReconnectTimer } from './reconnect-timer.ts'
 import { RequestNumbers } from './request-numbers.ts'
 
 /** What a session needs from its client, and what it reports to it. */
@@ -63,7 +63,7 @@ const GATHERING_MICROTASKS = 24
 export class Session {
   readonly #connector: Connector
   readonly #terms: SessionTerms
-  readonly #backoff: Backoff
+  readonly #reconnect: ReconnectTimer
   readonly #credentials: Credentials
   #state: ClientState = 'connecting'
   #id: SessionId
@@ -90,7 +90,7 @@ export class Session {
     this.#id = terms.resume?.id ?? NO_SESSION
     this.#password = terms.resume?.password ?? NO_PASSWORD
     this.#timeout = terms.timeout
-    this.#backoff = new Backoff(terms.clock, terms.random, terms.keptByHost)
+    this.#reconnect = new ReconnectTimer(terms.clock, terms.random, terms.keptByHost)
     this.#numbers = new RequestNumbers(terms.random)
     const { previous } = terms
     this.#credentials = new Credentials(previous === undefined ? previous : previous.#credentials)
@@ -229,7 +229,7 @@ export class Session {
     if (this.#end !== null) return
     this.#end = { code, reason }
     this.#state = code === 'Closed' ? 'closed' : 'lost'
-    this.#backoff.stop()
+    this.#reconnect.stop()
     this.#clearDeadline()
     this.#connection?.end(reason)
     this.#connection = null
@@ -273,7 +273,7 @@ export class Session {
           if (err === 0) this.#credentials.accepted()
           else this.finish('AuthFailed', 'the server refused the credentials')
         },
-        unanswered: () => this.#backoff.unanswered(),
+        unanswered: () => this.#reconnect.unanswered(),
         lost: (reason, repeatable, full) => {
           if (!full || !this.#endIfNew(reason)) this.#lost(reason, repeatable)
         },
@@ -290,7 +290,7 @@ export class Session {
       {
         clock: this.#terms.clock,
         pings: !this.#terms.keptByHost,
-        answerTimeout: this.#backoff.answerTimeout(Math.max(1000, this.#timeout / 3), Math.max(1000, this.#timeout)),
+        answerTimeout: this.#reconnect.answerTimeout(Math.max(1000, this.#timeout / 3), Math.max(1000, this.#timeout)),
       },
     )
     this.#connection = connection
@@ -332,7 +332,7 @@ export class Session {
     if (!this.#hasProvenKeys) return this.#proveKeys(connection, response)
     this.#state = 'connected'
     this.#clearDeadline()
-    this.#backoff.succeeded()
+    this.#reconnect.succeeded()
     this.#resumes = response.grant !== undefined
     if (response.grant?.continued !== true) this.#restartNumbers()
     this.#numbers.since = response.grant?.since
@@ -392,7 +392,7 @@ export class Session {
   }
 
   #retry(): void {
-    if (this.#end === null) this.#backoff.after(() => void this.#connect())
+    if (this.#end === null) this.#reconnect.after(() => void this.#connect())
   }
 
   #flushSoon(): void {

@@ -1,3 +1,4 @@
+import { backoff } from '../base/backoff.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { DIALING } from './dialing-limits.ts'
 import { type MemberStatus, partnersOf, type Standing, standingOf, votes } from './partners.ts'
@@ -213,7 +214,7 @@ export class Dialing {
 
   #failed(peer: Peer, refused: boolean, now: number): void {
     peer.link = null
-    const pause = Math.min(DIALING.backoffMax, refused ? DIALING.backoffMax : DIALING.backoffMin * 2 ** peer.failures)
+    const pause = refused ? DIALING.backoffMax : backoff(DIALING.backoffMin, peer.failures, DIALING.backoffMax)
     peer.retryAt = now + pause * (0.5 + this.#random() / 2)
     peer.failures += 1
   }

@@ -1,3 +1,4 @@
+import { backoff } from '../base/backoff.ts'
 import { KeeperError } from '../base/errors.ts'
 import { abortError } from '../client/abort.ts'
 import { isAmount, refuse } from '../client/arguments.ts'
@@ -79,7 +80,7 @@ export function limitWait(clock: Clock, options: WaitOptions, end: (reason: Keep
  * collide again. `attempt` counts from 0.
  */
 export function pause(clock: Clock, random: Random, attempt: number, signal?: AbortSignal): Promise<void> {
-  const longest = Math.min(5 * 2 ** attempt, 500)
+  const longest = backoff(5, attempt, 500)
   return sleep(clock, randomFraction(random) * longest, signal)
 }
 

@@ -1,3 +1,5 @@
+import { backoff } from '../base/backoff.ts'
+
 /** The part of a WebSocket that is used: the browser's, or one from a package. */
 export interface ServerSocket {
   readonly readyState: number
@@ -171,7 +173,7 @@ export class ServerConnection {
   #again(): void {
     if (this.#ended) return
     const longest = this.#hurry ? CONNECTION.backoffHurried : CONNECTION.backoffMax
-    const most = Math.min(longest, CONNECTION.backoffMin * 2 ** this.#failures)
+    const most = backoff(CONNECTION.backoffMin, this.#failures, longest)
     this.#failures += 1
     this.#timer(this.#parts.random() * most, () => this.#connect())
   }

@@ -8,6 +8,7 @@
  * says `observing` in place of `looking`; it may still support others. docs/protocol.md has the
  * others, under "Where this differs from ZooKeeper, and why".
  */
+import { backoff } from '../base/backoff.ts'
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Order } from './facts.ts'
@@ -215,7 +216,7 @@ function announce(peer: Peer, role: Looking, orders: Order[]): void {
   const message = currentNotification(peer)
   for (const [to, { link }] of peer.links) orders.push({ kind: 'send', to, link, message })
   role.resendAt = peer.now + role.resendPause * (0.75 + nextRandom(peer) / 2)
-  role.resendPause = Math.min(role.resendPause * 2, peer.options.timing.revoteMax)
+  role.resendPause = backoff(role.resendPause, 1, peer.options.timing.revoteMax)
 }
 
 /**

@@ -3,6 +3,7 @@
  * should lead. This is only a hint: the successor still needs a quorum for the election and for its
  * epoch.
  */
+import { backoff } from '../base/backoff.ts'
 import { EMPTY } from '../base/bytes.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { giveAwayVote } from './autopilot.ts'
@@ -183,7 +184,7 @@ export function yieldLead(peer: Peer, role: Leading, orders: Order[]): void {
   mark(orders, 'gives-way')
   const first = adopted ? PAUSE_ADOPTED : PAUSE_MIN
   const pause =
-    yieldPause === null || now - yieldPause.until > PAUSE_MAX ? first : Math.min(PAUSE_MAX, yieldPause.pause * 2)
+    yieldPause === null || now - yieldPause.until > PAUSE_MAX ? first : backoff(yieldPause.pause, 1, PAUSE_MAX)
   peer.yieldPause = { until: now + pause, pause }
   // The heir of the only vote needs no election.
   if (!sayGoodbye(peer, role, orders)) handOver(peer, role, best, orders)

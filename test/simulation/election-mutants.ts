@@ -56,7 +56,7 @@ export const ELECTION_MUTANTS: readonly Mutant[] = [
     harness: 'scenario',
     budget: 1,
     shownBy: 'hidden-leader',
-    edits: [edit('handover', 'Math.min(PAUSE_MAX, yieldPause.pause * 2)', 'PAUSE_MIN')],
+    edits: [edit('handover', 'backoff(yieldPause.pause, 1, PAUSE_MAX)', 'PAUSE_MIN')],
   },
   {
     name: 'votes-to-phones-first',

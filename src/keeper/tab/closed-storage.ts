@@ -1,3 +1,4 @@
+import { backoff } from '../../base/backoff.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 
 // A page loads this only when its browser has closed its databases.
@@ -34,7 +35,7 @@ export async function startAgain(start: () => Promise<void>, signal: AbortSignal
         throw fail(`The browser has closed the storage of this page (${why.message}). It does not open again: ${cause}`)
     }
     await new Promise((resolve) => {
-      setTimeout(resolve, Math.min(PAUSE_MAX_MS, PAUSE_MS * 2 ** attempt))
+      setTimeout(resolve, backoff(PAUSE_MS, attempt, PAUSE_MAX_MS))
       signal.addEventListener('abort', resolve)
     })
   }

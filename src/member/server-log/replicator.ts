@@ -1,3 +1,4 @@
+import { backoff } from '../../base/backoff.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import { isWitness } from '../../base/witness-id.ts'
 import type { StateChange } from '../../replica/api.ts'
@@ -59,7 +60,7 @@ const PAUSE_MAX_MS = 120_000
 /** The same while the replica waits for the vote at a server. */
 const VOTE_PAUSE_MS = 250
 const VOTE_PAUSE_MAX_MS = 4000
-/** An attempt that lasted so long was none that failed. */
+/** The backoff is reset once an attempt has lasted this long. */
 const STABLE_MS = 60_000
 /** The pause if there is no room even for a snapshot. */
 const FULL_PAUSE_MS = 3_600_000
@@ -96,8 +97,8 @@ const newAttempt = (): Attempt => ({
 })
 
 /**
- * Has the signaling servers keep the ensemble's log, as far as they do that, and reads there what
- * this device lacks while no other one is in reach. Each server has a log of its own. Once a second
+ * Replicates the ensemble's log to the signaling servers that store logs, and catches up from them
+ * while no other device is reachable. Each server has a log of its own. Once a second
  * device is expected, one of them has the ensemble's only vote, and the page that leads writes it
  * there. It has no timers: `ticked` drives it.
  */
@@ -195,7 +196,7 @@ export class LogReplicator {
         attempt.votes = false
         attempt.waitsSince = null
         const [least, most] = hurries ? [VOTE_PAUSE_MS, VOTE_PAUSE_MAX_MS] : [PAUSE_MS, PAUSE_MAX_MS]
-        const pause = Math.min(most, least * 2 ** attempt.failures++)
+        const pause = backoff(least, attempt.failures++, most)
         const isFull = reason === 'full'
         // If it is full, a new snapshot may still have room.
         if (reason === 'failed' || (isFull && attempt.full)) this.#parts.replica.vote?.refused(reason)

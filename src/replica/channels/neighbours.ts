@@ -1,3 +1,4 @@
+import { backoff } from '../../base/backoff.ts'
 import { SILENCE, SILENCE_MAX } from '../../channels/limits.ts'
 import type { NodeId } from '../../channels/messages.ts'
 import type { Router } from '../../channels/router.ts'
@@ -49,7 +50,7 @@ export class Neighbours {
     const { heardAt, patience } = neighbour
     neighbour.heardAt = Math.max(heardAt ?? at, at)
     if (heardAt !== null) return
-    neighbour.patience = Math.min(patience * 2, SILENCE_MAX)
+    neighbour.patience = backoff(patience, 1, SILENCE_MAX)
     this.#router.linkOpened(peer)
   }
 

@@ -1,3 +1,5 @@
+import { backoff } from '../../base/backoff.ts'
+
 /**
  * A worker rests when so many failures in a row would come by chance in fewer than one of this
  * number of cases, by how often such tasks fail at the other workers.
@@ -40,7 +42,7 @@ export class Failures {
     // Those that rest, or have done nothing since, say nothing about the tasks.
     const shares = elsewhere.flatMap((other) => (other === undefined ? 0 : other.restsUntil > 0 ? [] : other.#share))
     const usual = Math.max(SHARE_MIN, shares.reduce((sum, share) => sum + share, 0) / Math.max(1, shares.length))
-    if (usual ** this.row * UNLIKELY < 1) this.restsUntil = now + Math.min(REST_MAX, REST * 2 ** this.#rests++)
+    if (usual ** this.row * UNLIKELY < 1) this.restsUntil = now + backoff(REST, this.#rests++, REST_MAX)
   }
 
   /** An attempt has succeeded. */

@@ -3,6 +3,7 @@
  * another release, or cannot load its code. Such a worker gives the task back, and is named in the
  * task's record. Dispatchers do not give the task to it again.
  */
+import { backoff } from '../../base/backoff.ts'
 import type { TaskRecord } from './task-record.ts'
 
 export interface UnfitWorker {
@@ -55,6 +56,6 @@ export function withUnfit(
   })
   return {
     unfit: latestFirst.toReversed(),
-    delay: mustWait ? Math.min(Math.max(2 * delay, DELAY), DELAY_MAX) : 0,
+    delay: mustWait ? Math.max(DELAY, backoff(delay, 1, DELAY_MAX)) : 0,
   }
 }

@@ -1,3 +1,4 @@
+import { backoff } from '../../base/backoff.ts'
 import { hasCode } from '../../base/errors.ts'
 import { sleep } from '../../recipes/deadline.ts'
 import { untilGone } from '../../recipes/node-change.ts'
@@ -130,7 +131,7 @@ export const lacksFiles = ({ state, delay, failure }: TaskRecord): boolean =>
   state === 'wait' && delay > 0 && failure?.name === MISSING_FILE
 
 function waitingRecord(record: TaskRecord, message: string): TaskRecord {
-  const delay = lacksFiles(record) ? Math.min(2 * record.delay, RETRY_AFTER_MAX) : RETRY_AFTER
+  const delay = lacksFiles(record) ? backoff(record.delay, 1, RETRY_AFTER_MAX) : RETRY_AFTER
   const returned = givenBackRecord(record, delay)
   return isTerminal(returned) ? returned : { ...returned, failure: { name: MISSING_FILE, message } }
 }

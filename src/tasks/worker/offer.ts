@@ -1,3 +1,4 @@
+import { backoff } from '../../base/backoff.ts'
 import type { Clock } from '../../client/clock.ts'
 import { warn } from '../../client/known-options.ts'
 import { after } from '../../recipes/deadline.ts'
@@ -123,7 +124,7 @@ export class Offer {
     const wait = this.#tryAgainAfter
     // It was fit for longer than it had waited before.
     const isNew = this.#clock.now() - this.#editionSince > wait
-    this.#tryAgainAfter = isNew ? TRY_AGAIN_AFTER : Math.min(2 * wait, TRY_AGAIN_AFTER_MAX)
+    this.#tryAgainAfter = isNew ? TRY_AGAIN_AFTER : backoff(wait, 1, TRY_AGAIN_AFTER_MAX)
     this.#after(this.#tryAgainAfter, () => {
       this.#isUnfit = false
       this.edition++

@@ -1,3 +1,4 @@
+import { backoff } from '../base/backoff.ts'
 import type { Clock } from './clock.ts'
 import { microtask } from './microtask.ts'
 
@@ -10,7 +11,7 @@ const FIRST = 50
 const LONGEST = 2000
 
 /** Decides when a client connects again, and how long a server may take to answer. */
-export class Backoff {
+export class ReconnectTimer {
   readonly #clock: Clock
   readonly #random: () => number
   readonly #eager: boolean
@@ -38,7 +39,7 @@ export class Backoff {
       microtask(then)
       return
     }
-    const pause = Math.min(LONGEST, FIRST * 2 ** Math.min(this.#failures, 10)) * this.#random()
+    const pause = backoff(FIRST, this.#failures, LONGEST) * this.#random()
     this.#failures++
     this.#cancel = this.#clock.after(pause, then)
   }
