@@ -1,3 +1,4 @@
+import { LINGER_MS } from '../base/closing-timeouts.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import type { Negotiation, Signal, SignalHead } from '../signaling/signal.ts'
 import {
@@ -15,11 +16,6 @@ import type { MemberStatus } from './partners.ts'
 import type { PortOffer, Taken } from './port-exchange.ts'
 import { transferChannels, type WorkerEnds } from './transfer-channels.ts'
 
-/**
- * How long the connection to a member that is gone stays open, for what it sent last, in
- * milliseconds.
- */
-const LAST_MESSAGES_MS = 500
 /** The most members that are remembered because there is no path to them. */
 const PATHLESS_MAX = 256
 
@@ -119,7 +115,7 @@ export class Mesh {
     if (link?.opened === true && orders.length > 0) {
       // So the order to close it finds no link. It closes later.
       this.#links.delete(peer)
-      this.#lingering.push({ connection: link.connection, until: this.#options.now() + LAST_MESSAGES_MS })
+      this.#lingering.push({ connection: link.connection, until: this.#options.now() + LINGER_MS })
     }
     this.#carryOut(orders)
   }

@@ -1,20 +1,9 @@
+import { SHUTDOWN_DURING_CHANGE_MS, SHUTDOWN_MS } from '../base/closing-timeouts.ts'
 import { TIMES } from '../base/limits.ts'
 import { configOf, configZxid } from '../zab/history.ts'
 import { amVoter, type Peer } from '../zab/peer.ts'
 import type { Platform } from './api.ts'
 import { after } from './service/worker-platform.ts'
-
-/**
- * How long a replica that closes waits, in milliseconds: a leader until another replica has the
- * whole log, a follower until its leader begins to take its vote away.
- */
-const HAND_OVER_MS = 1200
-/**
- * The same once the change of the voters has begun. If the replica ended halfway, those that remain
- * might not be able to decide anything. It must be less than the 3 s after which the page ends the
- * worker.
- */
-const CHANGE_MS = 2700
 
 /**
  * Do others need this replica for a moment longer? They do if it leads, or if its leader is going
@@ -39,7 +28,7 @@ export function untilNotNeeded(platform: Platform, peer: Readonly<Peer>, ended: 
     const { history, committed, options } = peer
     const config = configOf(history)
     const voteMoves = configZxid(history) > committed || config?.oldVoters != null
-    if (platform.now() > began + (voteMoves ? CHANGE_MS : HAND_OVER_MS)) return false
+    if (platform.now() > began + (voteMoves ? SHUTDOWN_DURING_CHANGE_MS : SHUTDOWN_MS)) return false
     // It may have become the only voter while it was closing, because the leader closed as well and
     // left it the vote. It is that also while its vote is just going to another replica.
     const voters = config?.oldVoters ?? config?.voters

@@ -3,8 +3,10 @@
  * should lead. This is only a hint: the successor still needs a quorum for the election and for its
  * epoch.
  */
+
 import { backoff } from '../base/backoff.ts'
 import { EMPTY } from '../base/bytes.ts'
+import { HAND_OVER_MS } from '../base/closing-timeouts.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { giveAwayVote } from './autopilot.ts'
 import type { Order } from './facts.ts'
@@ -18,11 +20,6 @@ import { quorumConfig, quorumReached } from './quorum.ts'
 import { stepDown } from './roles.ts'
 import { isHiddenForLong, isSteadilyVisible, makePong } from './visibility.ts'
 
-/**
- * Milliseconds for which a leader waits until its successor has its whole log, before it steps down
- * anyway. If the successor gets the log in time, voters prefer it for as long afterwards.
- */
-export const HAND_OVER_MAX = 1000
 /**
  * Milliseconds. A leader that has handed over because its page was hidden does not do so again for
  * this long. The pause doubles each time that it hands over again, up to PAUSE_MAX.
@@ -199,7 +196,7 @@ function announceClosing(peer: Peer, role: Following, orders: Order[]): void {
 }
 
 function handOver(peer: Peer, role: Leading, { id }: Learner, orders: Order[]): void {
-  role.handingOver = { to: id, until: peer.now + HAND_OVER_MAX }
+  role.handingOver = { to: id, until: peer.now + HAND_OVER_MS }
   tryHandOver(peer, role, orders)
 }
 
@@ -217,7 +214,7 @@ export function tryHandOver(peer: Peer, role: Leading, orders: Order[]): void {
   if (hasAll) {
     mark(orders, 'handed-over')
     const to = learner.id
-    peer.preferredLeader = { leader: to, until: peer.now + HAND_OVER_MAX }
+    peer.preferredLeader = { leader: to, until: peer.now + HAND_OVER_MS }
     for (const one of role.learners.values()) {
       const message: HandOver = { kind: 'handOver', nonce: one.nonce }
       if (one.id === to) sendToLearner(one, message, orders)
@@ -236,6 +233,6 @@ export function tryHandOver(peer: Peer, role: Leading, orders: Order[]): void {
 /** 3. Voter: the leader steps down, and has named this replica or another one as its successor. */
 export function learnerOnHandOver(peer: Peer, { to }: HandOver, orders: Order[]): void {
   if (to === undefined || to === peer.options.id) mark(orders, 'successor')
-  else if (amVoter(peer)) peer.preferredLeader = { leader: to, until: peer.now + HAND_OVER_MAX }
+  else if (amVoter(peer)) peer.preferredLeader = { leader: to, until: peer.now + HAND_OVER_MS }
   stepDown(peer, 'the leader hands over', orders)
 }

@@ -3,9 +3,10 @@
  * to. So the leader waits until the witness has the whole log, and steps down. Its host then stops
  * the witness, and another page runs it, which has or gets everything from there.
  */
+import { HAND_OVER_MS } from '../base/closing-timeouts.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import type { Order } from './facts.ts'
-import { HAND_OVER_MAX, isStaying, tryHandOver } from './handover.ts'
+import { isStaying, tryHandOver } from './handover.ts'
 import { type Leading, mark, type Peer } from './peer.ts'
 import { quorumConfig } from './quorum.ts'
 import { isHiddenForLong, isSteadilyVisible } from './visibility.ts'
@@ -26,7 +27,7 @@ export function leaveWitness(peer: Peer, closes: boolean, orders: Order[]): bool
   peer.closing ||= closes
   if (!closes && !hasOtherPage(peer, role, () => true)) mark(orders, 'no-successor')
   else {
-    role.handingOver ??= { to, until: peer.now + HAND_OVER_MAX }
+    role.handingOver ??= { to, until: peer.now + HAND_OVER_MS }
     tryHandOver(peer, role, orders)
   }
   return true

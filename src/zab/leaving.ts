@@ -4,12 +4,18 @@
  * there: it proposes the joint record [heir ← holder], and leaves this change open. The second
  * record, which completes the change, is its *goodbye*. See docs/protocol.md, "The only vote".
  */
+import {
+  CLOSING_VOTER_WAIT_MS,
+  HAND_OVER_MS,
+  TAKE_OVER_AFTER_MS,
+  VOTE_GOODBYE_WAIT_MS,
+} from '../base/closing-timeouts.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { becomeCandidate } from './autopilot.ts'
 import { proposeRecord } from './broadcast.ts'
 import { entryBytes } from './entry.ts'
 import type { HowGone, Order } from './facts.ts'
-import { HAND_OVER_MAX, heir, heirRank, isStaying } from './handover.ts'
+import { heir, heirRank, isStaying } from './handover.ts'
 import { configOf, configZxid, entriesBetween, holdsZxid, lastZxid } from './history.ts'
 import { takeProgressChange } from './known-progress.ts'
 import type { Learner } from './learner.ts'
@@ -18,16 +24,6 @@ import { type Following, type Leading, mark, type OpenChange, type Peer } from '
 import { quorumConfig } from './quorum.ts'
 import { stepDown } from './roles.ts'
 import { write } from './writes.ts'
-
-/**
- * Milliseconds for which the link to a dead process stays open, because its goodbye may still be on
- * its way.
- */
-const GOODBYE_WAIT = 500
-/** The same for a page in another browser that is being closed: it lives for another 100 ms. */
-const CLOSING_WAIT = 150
-/** Milliseconds within which a leader that was voted out says so, if it is alive. */
-const STEPS_DOWN_WITHIN = 400
 
 export const votesAlone = ({ voters, oldVoters }: Config, id: ReplicaId): boolean =>
   oldVoters === null && voters.length === 1 && voters[0] === id
@@ -169,7 +165,7 @@ export function sayGoodbye(peer: Peer, role: Leading, orders: Order[]): boolean 
   }
   mark(orders, 'goodbye')
   // It takes no more requests, because they would come after its goodbye.
-  role.handingOver = { to: to.id, until: peer.now + HAND_OVER_MAX }
+  role.handingOver = { to: to.id, until: peer.now + HAND_OVER_MS }
   proposeRecord(peer, role, 'config', encodeConfig({ ...openChange.previousConfig, voters: [to.id] }), orders)
   return true
 }
@@ -205,7 +201,7 @@ export function takeOver(peer: Peer, role: Following, orders: Order[]): boolean 
   const { now, history, durable, options } = peer
   const config = configOf(history)
   if (config === null || !votesAlone(config, options.id)) return false
-  if (durable.zxid < configZxid(history) || now - role.heardAt < STEPS_DOWN_WITHIN) return false
+  if (durable.zxid < configZxid(history) || now - role.heardAt < TAKE_OVER_AFTER_MS) return false
   mark(orders, 'takes-over')
   stepDown(peer, 'the leader gave it the only vote', orders)
   return true
@@ -237,8 +233,9 @@ function goodbyeWait(peer: Peer, id: ReplicaId, how: HowGone): number {
     if (role.phase === 'broadcast' && !isVoter(config, id)) return 0
     const { voters = [], oldVoters = null } = config ?? {}
     const [holder, ...others] = oldVoters ?? voters
-    if (holder === id && others.length === 0 && (oldVoters === null || voters[0] === options.id)) return GOODBYE_WAIT
+    if (holder === id && others.length === 0 && (oldVoters === null || voters[0] === options.id))
+      return VOTE_GOODBYE_WAIT_MS
   } else if (!isVoter(config, id) || (role.kind === 'following' && isStaying(peer, role.leader))) return 0
   const isElsewhere = links.get(id)?.about.browser !== options.browser
-  return isElsewhere && how === 'closed' ? CLOSING_WAIT : 0
+  return isElsewhere && how === 'closed' ? CLOSING_VOTER_WAIT_MS : 0
 }

@@ -1,3 +1,4 @@
+import { PAGEHIDE_HOLD_MS } from '../../src/base/closing-timeouts.ts'
 import type { EnsembleId, ReplicaId } from '../../src/base/ids.ts'
 import { Client } from '../../src/client/client.ts'
 import { memoryPipe } from '../../src/client/memory-pipe.ts'
@@ -19,8 +20,6 @@ const CONNECT_MS = 300
 /** How soon a browser notices that the other end of a connection has crashed, in milliseconds. */
 export const NOTICED_MS = 1500
 const TICK_MS = 250
-/** How long a page that is closed lives on, if another browser needs its vote. */
-const GOODBYE_MS = 100
 const ENSEMBLE = '0123456789abcdef0123456789abcdef' as EnsembleId
 
 /** The members of one ensemble in virtual time, each in a browser of its own. */
@@ -243,7 +242,7 @@ export class Member implements Station {
         to.dialing.gone(this.id, 1, 'it said goodbye')
         to.replica.peerGone(this.id, 'closed')
       })
-    world.after(GOODBYE_MS, this, () => {
+    world.after(PAGEHIDE_HOLD_MS, this, () => {
       this.#end()
       network.crashed(this.id, () => network.latency(), true)
     })

@@ -254,7 +254,7 @@ export const QUIET_MUTANTS: readonly Mutant[] = [
     'closing-page-not-heard-out',
     'replica/left-pages',
     'three browsers are closed one after the other, and the last one does not hear what the others do for it',
-    edit('zab/leaving', "'closed' ? CLOSING_WAIT : 0", "'closed' ? 0 : 0"),
+    edit('zab/leaving', "'closed' ? CLOSING_VOTER_WAIT_MS : 0", "'closed' ? 0 : 0"),
   ),
   byUnitTest(
     'closing-page-waits-for-a-tick',

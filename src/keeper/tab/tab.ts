@@ -1,3 +1,4 @@
+import { PAGEHIDE_HOLD_MS, WORKER_EXIT_MS } from '../../base/closing-timeouts.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { type EnsembleId, type ReplicaId, type SessionId, sessionToHex } from '../../base/ids.ts'
 import type { FramePipe } from '../../client/frame-pipe.ts'
@@ -32,13 +33,6 @@ export interface TabListener {
   progress(progress: KeeperEvents['progress']): void
 }
 
-/** How long the worker may take to hand over the lead and to end, in milliseconds. */
-const CLOSE_MS = 3000
-/**
- * For how many milliseconds a page that is being left keeps the browser from ending its worker, if
- * members in other browsers need its vote to go on without it.
- */
-const GOODBYE_MS = 100
 /** After how many milliseconds a page asks again whether its replica serves. */
 const RETRY_MS = 1000
 /** How long another member may take to lead, in milliseconds. */
@@ -257,12 +251,12 @@ export class Tab implements Backend {
     this.#session?.release()
   }
 
-  /** Resolves when the worker has released its replica, or after CLOSE_MS. */
+  /** Resolves when the worker has released its replica, or after WORKER_EXIT_MS. */
   async #closeReplica(): Promise<void> {
     this.#closing = true
     let late: ReturnType<typeof setTimeout> | undefined
     const timer = new Promise((resolve) => {
-      late = setTimeout(resolve, CLOSE_MS)
+      late = setTimeout(resolve, WORKER_EXIT_MS)
     })
     await Promise.race([this.#host.replica.close().catch(() => undefined), timer])
     clearTimeout(late)
@@ -299,7 +293,7 @@ export class Tab implements Backend {
       for (const pipe of this.#pipes) pipe.onclose = null
       // The browser ends the worker and its connections soon after this function has returned. A
       // page that is being left cannot wait in any other way.
-      if (this.#givesVoteAway()) while (performance.now() - began < GOODBYE_MS);
+      if (this.#givesVoteAway()) while (performance.now() - began < PAGEHIDE_HOLD_MS);
       return
     }
     // Browsers do not cache a page that has connections. `freeze` is the last chance to close them.

@@ -1,5 +1,6 @@
 import * as Comlink from 'comlink'
 import { BUILD } from '../../base/build.ts'
+import { SUSPEND_HOLD_MS, WORKER_EXIT_MS } from '../../base/closing-timeouts.ts'
 import { abortedBySignal, KeeperError } from '../../base/errors.ts'
 import { Lifetime } from '../../base/lifetime.ts'
 import type { FileKeeper } from '../../files/api.ts'
@@ -23,15 +24,6 @@ import { reportWait, SCRIPT_ADVICE, type WaitReason } from './start-wait.ts'
  * does not is not the replica's.
  */
 const ANSWER_MS = 15_000
-/**
- * How long the worker of a page that comes back may take to release its replica, in milliseconds.
- */
-const LEAVE_MS = 3000
-/**
- * How long a page that is left waits until its worker has sent what others need, in milliseconds,
- * where the browser would stop the worker with its locks.
- */
-const SEND_MS = 50
 
 type Calls = Omit<ReplicaService, 'hello' | 'start' | 'leave'>
 
@@ -163,14 +155,14 @@ export class WorkerHost {
     if (suspendsWorkers()) {
       // This thread can learn nothing from the worker before it is stopped. What that has not sent
       // by now is missing as after a crash.
-      for (const until = performance.now() + SEND_MS; performance.now() < until; );
+      for (const until = performance.now() + SUSPEND_HOLD_MS; performance.now() < until; );
       this.#worker.terminate()
       return { sent: Promise.resolve(), ended: Promise.resolve() }
     }
     // The browser may freeze the page and its worker before the worker is done. It goes on when the
     // page is shown again.
     const late = new Promise((resolve) => {
-      addEventListener('pageshow', () => setTimeout(resolve, LEAVE_MS), { once: true })
+      addEventListener('pageshow', () => setTimeout(resolve, WORKER_EXIT_MS), { once: true })
     })
     return { sent, ended: Promise.race([left, late]).then(() => this.#worker.terminate()) }
   }

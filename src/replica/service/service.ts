@@ -1,4 +1,5 @@
 import { BUILD } from '../../base/build.ts'
+import { SESSION_GOODBYE_WAIT_MS } from '../../base/closing-timeouts.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { type ReplicaId, sessionFromHex } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
@@ -34,13 +35,6 @@ import { after } from './worker-platform.ts'
 const TICK_MS = 250
 /** How often the locks of this browser are looked through, in milliseconds. */
 const LOCKS_EVERY_MS = 1000
-
-/**
- * A page whose lock is free has crashed or is saying goodbye. A goodbye ends its session too, and
- * gives its tasks back. So the session is ended as after a crash only this number of milliseconds
- * later.
- */
-const GOODBYE_WAIT_MS = 100
 
 interface Parts extends ServiceParts {
   claim(options: StartOptions): Promise<ClaimedReplica & Partial<Pick<Claim, 'closed'>>>
@@ -277,7 +271,7 @@ export class Service implements ReplicaService {
     const siblings = new SiblingWatcher(this.#parts.locks, ensemble, self, {
       died: (holder) => {
         if (holder.kind === 'session') {
-          after(platform, GOODBYE_WAIT_MS, () => deadSessions.add(holder.session, 'crashed'))
+          after(platform, SESSION_GOODBYE_WAIT_MS, () => deadSessions.add(holder.session, 'crashed'))
           return
         }
         replica.peerGone(holder.replica, 'died')

@@ -1,3 +1,4 @@
+import { PAGEHIDE_HOLD_MS } from '../../../src/base/closing-timeouts.ts'
 import type { EnsembleId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import { lastZxid } from '../../../src/zab/history.ts'
@@ -29,11 +30,6 @@ export interface VisitsReport {
 }
 
 const DAYS = 3
-/**
- * For so many milliseconds a page that is closed keeps its worker, if another browser needs its
- * vote (see src/keeper/tab/tab.ts).
- */
-const GOODBYE_MS = 100
 /**
  * A browser that was closed last by more than this many milliseconds opens alone. Of three, the
  * first two were closed as far apart.
@@ -328,7 +324,7 @@ export class VisitsRun {
         if (page.boot === boot || !page.alive) other.replica?.peerGone(page.id, 'closed')
       })
     }
-    this.#world.after(isHeld ? GOODBYE_MS : random.int(1, 20), null, () => {
+    this.#world.after(isHeld ? PAGEHIDE_HOLD_MS : random.int(1, 20), null, () => {
       if (page.boot === boot) this.#die(page, random, () => 20)
     })
   }

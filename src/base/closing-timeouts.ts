@@ -1,0 +1,55 @@
+/**
+ * The timeouts of closing a page, in milliseconds. A page ends in one of two ways. The browser may
+ * unload it, and then its worker has only moments to say goodbye. Or `keeper.close()` shuts it down
+ * gracefully, and then the page waits for its worker. See docs/protocol.md, "The only vote".
+ */
+import { TIMES } from './limits.ts'
+
+// The browser unloads the page.
+
+/**
+ * How long a page blocks in `pagehide` if a member in another browser needs its vote. The browser
+ * ends the worker soon after that handler returns.
+ */
+export const PAGEHIDE_HOLD_MS = 100
+/**
+ * How long a page blocks before it terminates its worker, where the browser would suspend the
+ * worker with its locks. The worker only has to send, and waits for no answer.
+ */
+export const SUSPEND_HOLD_MS: number = PAGEHIDE_HOLD_MS / 2
+/**
+ * How long a session whose lock is free may still be ended by its page's goodbye, which also gives
+ * its tasks back. After that, another tab ends it as after a crash.
+ */
+export const SESSION_GOODBYE_WAIT_MS: number = PAGEHIDE_HOLD_MS
+/** How long the core keeps the link to a voter in another browser whose page is unloading. */
+export const CLOSING_VOTER_WAIT_MS: number = PAGEHIDE_HOLD_MS + TIMES.tick
+/** How long the connection to a member that is gone stays open, for messages still in flight. */
+export const LINGER_MS: number = 5 * PAGEHIDE_HOLD_MS
+/** How long the core waits for the goodbye of the only voter: as long as its connection lingers. */
+export const VOTE_GOODBYE_WAIT_MS: number = LINGER_MS
+/**
+ * How long an heir waits for a leader that has given its vote away, before it takes over. A leader
+ * that is still alive is heard within a heartbeat and a few ticks.
+ */
+export const TAKE_OVER_AFTER_MS: number = TIMES.heartbeat + 3 * TIMES.tick
+
+// The page shuts down gracefully.
+
+/**
+ * How long a leader waits until its successor has the whole log, before it steps down anyway. If
+ * the successor gets the log in time, voters prefer it for as long afterwards.
+ */
+export const HAND_OVER_MS = 1000
+/**
+ * How long a closing replica stays for the others: a leader until its handover is over, a follower
+ * until its leader begins to take its vote away.
+ */
+export const SHUTDOWN_MS: number = HAND_OVER_MS + 4 * TIMES.tick
+/**
+ * The same once a change of voters has begun. If the replica ended halfway through that change, the
+ * others might be left without a quorum.
+ */
+export const SHUTDOWN_DURING_CHANGE_MS: number = SHUTDOWN_MS + TIMES.silence
+/** How long a page waits for its worker to release the replica, before it terminates the worker. */
+export const WORKER_EXIT_MS: number = SHUTDOWN_DURING_CHANGE_MS + 6 * TIMES.tick
