@@ -1,3 +1,4 @@
+import { KeeperError } from '../base/errors.ts'
 import type { FramePipe } from '../base/frame-pipe.ts'
 
 export type { FramePipe } from '../base/frame-pipe.ts'
@@ -8,5 +9,13 @@ export type { FramePipe } from '../base/frame-pipe.ts'
  * - `TooManySessions`: the servers take no more clients. A client that never had a session ends
  *   then; for others it is called again.
  * - `SessionExpired`: there will never be a connection again. Every client ends then.
+ * - A `SessionEndedError`: only the present session ends.
  */
 export type Connector = () => Promise<FramePipe>
+
+/** A connector throws this if it knows, without asking a server, that the session is over. */
+export class SessionEndedError extends KeeperError {
+  constructor() {
+    super('SessionExpired', 'the session is over')
+  }
+}

@@ -3,7 +3,7 @@ import type { CallOptions, ClientState, StateChange, WatchNotice, ZnodeClient } 
 import { checkObject } from './arguments.ts'
 import { signalOf } from './call-options.ts'
 import { Client, type ClientOptions } from './client.ts'
-import type { Connector } from './frame-pipe.ts'
+import { type Connector, SessionEndedError } from './frame-pipe.ts'
 import { KEY_AUTH } from './key-auth.ts'
 import { microtask } from './microtask.ts'
 import { StateListeners, uncaught } from './state-listeners.ts'
@@ -38,7 +38,7 @@ export class Sessions {
       try {
         return await connector()
       } catch (error) {
-        this.#isLast ||= error instanceof KeeperError && error.code === 'SessionExpired'
+        this.#isLast ||= hasCode(error, 'SessionExpired') && !(error instanceof SessionEndedError)
         throw error
       }
     }

@@ -146,6 +146,7 @@ function partsOf(options: CheckedOptions, backend: Backend): Omit<KeeperParts, '
     clock,
     random: crypto.getRandomValues.bind(crypto),
     wallTime: () => Date.now(),
+    isOnZooKeeper: options.server !== undefined,
     ...('document' in globalThis ? { page: pageLifecycle() } : {}),
     ...(files === undefined ? {} : { files }),
   }

@@ -180,13 +180,12 @@ export class Replica implements RunningReplica {
   }
 
   /**
-   * Ends the replica as in a crash. Its log has `changes` then, up to `committed`, and another
-   * replica begins with them. `first` is called when nothing more is applied here. If it rejects,
-   * or the disk refuses the changes, the log stays as it was.
+   * Ends the replica without a handover, and then writes `changes` to its log, committed up to
+   * `committed`, for the next replica to start from. `first` is called once nothing more is applied.
+   * If it rejects, or the disk refuses the changes, the log stays as it was.
    */
   async endWith(changes: readonly DurableChange[], committed: Zxid, first = async () => {}): Promise<void> {
-    const why = new KeeperError('StorageFailed', 'its log was replaced by one that a server has kept')
-    await this.#end(why, () => first().then(() => this.#options.log.write(changes, { relaxed: false, committed })))
+    await this.#end(null, () => first().then(() => this.#options.log.write(changes, { relaxed: false, committed })))
   }
 
   #enqueue(item: InboxItem): void {

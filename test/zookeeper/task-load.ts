@@ -24,4 +24,5 @@ export const taskWorld = (client: Client): QueueContext => ({
   clock: nodeClock,
   random: (into) => crypto.getRandomValues(into),
   wallTime: () => Date.now(),
+  isOnZooKeeper: true,
 })

@@ -1,7 +1,7 @@
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { Clock } from '../../client/clock.ts'
-import type { FramePipe } from '../../client/frame-pipe.ts'
+import { type FramePipe, SessionEndedError } from '../../client/frame-pipe.ts'
 import type { AskOffline } from '../../client/offline-reads.ts'
 import type { FileKeeper } from '../../files/api.ts'
 import type { SetAsideCopies } from '../admin/set-aside.ts'
@@ -17,25 +17,6 @@ import { noticeCode } from './worker-host.ts'
  * of milliseconds.
  */
 const NOTICED_MS = 1000
-
-/**
- * What a ZooKeeper server answers to a client whose session is over: a ConnectResponse with the
- * timeout 0. The first field is the length of the rest, and the last but one that of the password.
- */
-const NO_SESSION_LEFT = new Uint8Array(41)
-NO_SESSION_LEFT[3] = 37
-NO_SESSION_LEFT[23] = 16
-
-/** A connection over which the client learns that its session is over. */
-function overPipe(): FramePipe {
-  const pipe: FramePipe = {
-    send: () => queueMicrotask(() => pipe.onframe?.(NO_SESSION_LEFT)),
-    close: () => undefined,
-    onframe: null,
-    onclose: null,
-  }
-  return pipe
-}
 
 /**
  * A page's replica, which starts again in three cases. The client waits meanwhile, and goes on with
@@ -107,7 +88,7 @@ export class ReopeningTab implements Backend {
     if (ended !== undefined && (await Promise.race([ended, this.#back().then(() => false)]))) {
       this.#sessionEnded = null
       this.#session = null
-      return overPipe()
+      throw new SessionEndedError()
     }
     await this.#back()
     if (this.#failure !== null) throw new KeeperError('SessionExpired', this.#failure.message, { cause: this.#failure })
@@ -196,7 +177,7 @@ export class ReopeningTab implements Backend {
 
   #attend(tab: Tab): void {
     tab.onleave = this.#left
-    tab.oninterrupt = this.#interrupted
+    tab.onrestart = this.#interrupted
   }
 
   readonly #left = (endsSession: boolean): void => {

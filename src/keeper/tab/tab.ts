@@ -49,10 +49,10 @@ export class Tab implements Backend {
    */
   onleave: ((endsSession: boolean) => void) | null = null
   /**
-   * Called before the tab ends because the browser has closed its database. If this is null, the
-   * page is told of it as of any failure.
+   * Called before the tab ends because its replica must start again: the browser has closed its
+   * database, or its log was replaced. If this is null, the end is reported like any failure.
    */
-  oninterrupt: ((why: KeeperError) => void) | null = null
+  onrestart: ((why: KeeperError) => void) | null = null
   /**
    * Resolves when the tab has ended in one of these ways and another worker may have its replica.
    */
@@ -246,7 +246,7 @@ export class Tab implements Backend {
     this.#end(new KeeperError('Closed', 'The keeper was closed.'))
   }
 
-  /** For a tab after `oninterrupt`, which goes on holding the lock: releases it. Idempotent. */
+  /** For a tab after `onrestart`, which goes on holding the lock: releases it. Idempotent. */
   releaseSession(): void {
     this.#session?.release()
   }
@@ -263,15 +263,16 @@ export class Tab implements Backend {
   }
 
   /**
-   * The browser has closed the database, and the replica has ended as in a crash: all that it has
-   * acknowledged is on the disk. The page goes on with its session and another worker, so it keeps
-   * the session's lock.
+   * The replica has ended without a goodbye, and all that it has acknowledged is on the disk. The
+   * page continues its session with another worker, so it keeps the session's lock.
    */
-  #interrupt(why: KeeperError): void {
+  #restart(why: KeeperError): void {
+    if (this.#why !== null) return
+    if (this.onrestart === null || this.#closing) return this.#host.died(why)
     this.left = this.#closeReplica().then(() => this.#host.terminate())
     this.#quit(true)
     this.#member.close()
-    this.oninterrupt?.(why)
+    this.onrestart?.(why)
     this.#finish(new KeeperError('Closed', why.message), true)
   }
 
@@ -364,11 +365,12 @@ export class Tab implements Backend {
       }
       case 'progress':
         return this.#listener.progress({ what: 'snapshot', from: 'member', ...event.snapshot })
+      case 'logReplaced':
+        return this.#restart(new KeeperError('Closed', 'its log was replaced by the server log'))
       case 'ended': {
         if (event.error === null || this.#why !== null) return
         const why = new KeeperError(event.error.code, event.error.message, { path: event.error.path })
-        const continues = event.closed === true && this.oninterrupt !== null && !this.#closing
-        return continues ? this.#interrupt(why) : this.#host.died(why)
+        return event.databaseClosed === true ? this.#restart(why) : this.#host.died(why)
       }
       default:
         // The member handles all others.

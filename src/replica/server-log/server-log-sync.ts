@@ -38,7 +38,7 @@ export class ServerLogSync {
   readonly #setAside: () => void
   readonly #waiting: (() => void)[] = []
   /** Has this replica ended because it took over the log of a server? */
-  taken = false
+  hasReplacedLog = false
 
   /**
    * `server`: the replica's. `newServer` makes an empty one. `setAside` is called when a copy of
@@ -120,7 +120,7 @@ export class ServerLogSync {
       if (taken === null) return false
       this.#setAside()
     }
-    this.taken = true
+    this.hasReplacedLog = true
     // A page that leads has gone on during the first copy.
     await this.#replica.endWith(taken.changes, taken.committed, taken.aside ? copy : undefined)
     return true

@@ -267,8 +267,12 @@ export type WorkerEvent =
   /** The lock of this incarnation is free: its worker is gone. */
   | { readonly kind: 'lockFreed'; readonly peer: ReplicaId; readonly incarnation: number }
   /**
-   * The last event. `closed`: the browser has closed the log's database, or the log was replaced by
-   * one that a server has kept. If the database is still there, another worker can go on with it,
-   * once this one has released it.
+   * The last event of a replica that has replaced its log by the server log. Another worker can
+   * start from that log once this one has released it.
    */
-  | { readonly kind: 'ended'; readonly error: ErrorData | null; readonly closed?: boolean }
+  | { readonly kind: 'logReplaced' }
+  /**
+   * The last event otherwise. `databaseClosed`: the browser has closed the log's database. If that
+   * still exists, another worker can continue with it once this one has released it.
+   */
+  | { readonly kind: 'ended'; readonly error: ErrorData | null; readonly databaseClosed?: boolean }

@@ -407,11 +407,11 @@ export class Service implements ReplicaService {
         for (const stop of this.#stops.splice(0)) stop()
         this.#started?.serverLog.wake()
         this.#started?.witness.end('the page has ended')
+        if (why === null && this.#started?.serverLog.hasReplacedLog) return this.#post({ kind: 'logReplaced' })
         const error = why === null ? null : errorData(why)
         if (error?.code !== 'StorageFailed') return this.#post({ kind: 'ended', error })
-        if (this.#started?.serverLog.taken) return this.#post({ kind: 'ended', error, closed: true })
         const { platform, closed } = this.#running
-        void wasClosed(platform, closed).then((closed) => this.#post({ kind: 'ended', error, closed }))
+        void wasClosed(platform, closed).then((databaseClosed) => this.#post({ kind: 'ended', error, databaseClosed }))
       },
     }
   }

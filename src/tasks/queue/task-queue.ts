@@ -232,11 +232,10 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   /**
    * If a reply is lost, a ZooKeeper server does not repeat it. Then this page writes the task
    * again, as long as its session lives. If the first write was applied, the task must still be
-   * there then, or it would run twice.
+   * there then, or it would run twice. The stored field `throttle` keeps an ended task for longer.
    */
   #keptForRepeats(record: TaskRecord): TaskRecord {
-    const { client, files } = this.#context
-    const isOnZooKeeper = files === undefined
+    const { client, isOnZooKeeper = false } = this.#context
     if (!isOnZooKeeper || client.sessionTimeout <= COLLECT_AFTER) return record
     return { ...record, throttle: Math.max(record.throttle, client.sessionTimeout + COLLECT_AFTER) }
   }

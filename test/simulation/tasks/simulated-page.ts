@@ -95,6 +95,7 @@ export function openPage(
     clock,
     random: (into) => into.set(random.bytes(into.length)),
     wallTime: () => wallOf(world) + ahead(),
+    isOnZooKeeper: plain,
     drop,
     freeze: () => {
       frozen = true

@@ -133,7 +133,7 @@ function interruptedPage(open: (attempt: number) => Promise<Tab>) {
     (_, known) => (known ? open(++attempts) : Promise.reject(new Error('not known'))),
     ({ code, message }) => void told.push(`${code}: ${message}`),
   )
-  const interrupt = (): void => first.tab.oninterrupt?.(new KeeperError('StorageFailed', 'closed'))
+  const interrupt = (): void => first.tab.onrestart?.(new KeeperError('StorageFailed', 'closed'))
   return { backing, interrupt, told, released, first, attempts: () => attempts }
 }
 

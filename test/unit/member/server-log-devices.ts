@@ -70,7 +70,7 @@ export class KeptDevice {
         delivered: () => this.#parts?.log.wake(),
         notice: (code, message) => void this.tab.notices.push(`${code}: ${message}`),
         ended: () => {
-          const wasTaken = this.#parts?.log.taken === true
+          const wasTaken = this.#parts?.log.hasReplacedLog === true
           this.#close()
           if (wasTaken) setTimeout(() => this.on(), 50)
         },

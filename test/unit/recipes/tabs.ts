@@ -131,6 +131,7 @@ export class Tabs {
       clock,
       random: this.random,
       wallTime: () => this.server.wall,
+      isOnZooKeeper: this.plain,
       cut: () => pipe?.close(),
       freeze: () => page.freeze(),
       thaw: () => page.thaw(),

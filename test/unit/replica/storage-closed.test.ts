@@ -60,7 +60,7 @@ it('a replica whose database the browser has closed says so, and the next worker
   const { service, started, ended, closeDatabases, hangUp } = await worker(here, first)
   if (!started.ok) throw new Error(started.error.message)
   closeDatabases()
-  expect(await ended).toMatchObject({ closed: true, error: { code: 'StorageFailed' } })
+  expect(await ended).toMatchObject({ databaseClosed: true, error: { code: 'StorageFailed' } })
   await service.close()
   const next = await worker(here, { ...first, create: 'never', join: started.value.ensemble, known: true })
   expect(next.started).toMatchObject({ ok: true, value: { replica: started.value.replica } })
