@@ -10,6 +10,7 @@ import { type Plugin, rolldown } from 'rolldown'
 import { bundleDeclarations } from './declarations.ts'
 import { bundleLevelDb, LEVELDB } from './leveldb.ts'
 import { slimPeer } from './slim-peer.ts'
+import { stampBuild } from './stamp-build.ts'
 import { bundleWorker, TARGET, workerTexts } from './worker-texts.ts'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '..')
@@ -83,8 +84,11 @@ rmSync(lib, { recursive: true, force: true })
 mkdirSync(lib)
 const inside: string[] = []
 const written = new Set<string>()
+/** The names that each entry point exports at run time. */
+const exported = new Map<string, readonly string[]>()
+const stamp = stampBuild(top)
 for (const [file, name] of Object.entries(WORKERS)) {
-  const { code, map, moduleIds } = await bundleWorker(name)
+  const { code, map, moduleIds } = await bundleWorker(name, [stamp])
   inside.push(...moduleIds)
   writeFileSync(join(lib, `${file}.js`), `${code}//# sourceMappingURL=${file}.js.map\n`)
   writeFileSync(join(lib, `${file}.js.map`), JSON.stringify(map))
@@ -120,8 +124,10 @@ async function bundle(input: Record<string, string>, plugins: readonly Plugin[],
       }
       follow(join(top, 'src/keeper/keeper.ts'), keeper)
       follow(join(top, 'src/tasks/worker/serve-tasks.ts'), taskWorkers)
-      for (const id of [...keeper])
-        for (const next of this.getModuleInfo(id)?.dynamicallyImportedIds ?? []) follow(next, later)
+      // Lazy chunks load further ones. A set's iterator also visits what is added meanwhile.
+      for (const modules of [keeper, later])
+        for (const id of modules)
+          for (const next of this.getModuleInfo(id)?.dynamicallyImportedIds ?? []) follow(next, later)
     },
   }
   const made = await rolldown({
@@ -132,7 +138,7 @@ async function bundle(input: Record<string, string>, plugins: readonly Plugin[],
     transform: TARGET,
     // src/react has a directive, which stays at the top of its file.
     checks: { moduleLevelDirective: false },
-    plugins: [...plugins, followImports],
+    plugins: [...plugins, stamp, followImports],
     // package.json says of all sources that to import them has no effect, and it is right but for
     // this.
     treeshake: { moduleSideEffects: [{ test: /testing\/missing-globals/, sideEffects: true }] },
@@ -165,7 +171,9 @@ async function bundle(input: Record<string, string>, plugins: readonly Plugin[],
   for (const one of output) {
     if (written.has(one.fileName)) throw new Error(`Two bundles have written lib/${one.fileName}.`)
     written.add(one.fileName)
-    if (one.type === 'chunk') inside.push(...one.moduleIds)
+    if (one.type !== 'chunk') continue
+    inside.push(...one.moduleIds)
+    if (one.isEntry) exported.set(one.name, one.exports)
   }
 }
 
@@ -184,7 +192,7 @@ const modulesOfPage: Plugin = {
   name: 'tabkeeper:modules-of-page',
   resolveId: (id) => (id in SHARED_WITH_PAGE ? { id: SHARED_WITH_PAGE[id] as string, external: true } : null),
 }
-await bundle({ ...sourcesOf(PAGE), errors: ERRORS }, [workerTexts(), workerFiles, slimPeer()], 'shared')
+await bundle({ ...sourcesOf(PAGE), errors: ERRORS }, [workerTexts([stamp]), workerFiles, slimPeer()], 'shared')
 for (const entry of Object.entries(BESIDE))
   await bundle(sourcesOf(Object.fromEntries([entry])), [modulesOfPage, errorsOfPage], null)
 const levelDb: Plugin = {
@@ -201,7 +209,7 @@ writeFileSync(join(lib, 'licences.txt'), licences(inside, levelDbParts.licences)
 for (const [name, { source, types }] of Object.entries({ ...PAGE, ...NODE })) {
   const entry = `dist/${source}.d.ts`
   if (!existsSync(join(top, entry))) throw new Error(`${entry} is missing: run \`npm run build\`.`)
-  if (types !== null) bundleDeclarations(top, entry, join(lib, `${name}.d.ts`), types)
+  if (types !== null) bundleDeclarations(top, entry, join(lib, `${name}.d.ts`), types, exported.get(name) ?? [])
 }
 writeFileSync(join(lib, 'worker.d.ts'), 'export {}\n')
 
@@ -220,5 +228,5 @@ for (const [name, { source, types }] of Object.entries(BESIDE)) {
     const text = readFileSync(join(from, file), 'utf8')
     writeFileSync(join(beside, name, file), text.replaceAll("'../index.ts'", "'tabkeeper'"))
   }
-  bundleDeclarations(top, `dist/beside/${name}/index.d.ts`, join(lib, `${name}.d.ts`), types)
+  bundleDeclarations(top, `dist/beside/${name}/index.d.ts`, join(lib, `${name}.d.ts`), types, exported.get(name) ?? [])
 }

@@ -1,11 +1,14 @@
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { Extractor, ExtractorConfig, ExtractorLogLevel } from '@microsoft/api-extractor'
 
 /**
  * Without this, programs whose `lib` is older do not compile, because they lack `AsyncDisposable`.
  */
 const HEAD = '/// <reference lib="esnext.disposable" />\n'
+
+/** API Extractor leaves a comment that begins so in place of an internal member. */
+const EXCLUDED = '/* Excluded from this release type'
 
 /** Programs for Node lack the DOM, whose type the gateway's options use. */
 const ICE_SERVER = `
@@ -18,14 +21,55 @@ interface RTCIceServer {
 `
 
 /**
- * Joins `entry`, a .d.ts file that tsc has made, and all that it imports into the file `into`.
- * `top`: the project's folder. `types`: packages whose types it uses.
+ * Bundles `entry`, a .d.ts file that tsc has written, and all that it imports into the file `into`.
+ * `top` is the project's folder, `types` are the packages whose types it uses, and `values` are the
+ * names that the entry point exports at run time.
  */
-export function bundleDeclarations(top: string, entry: string, into: string, types: readonly string[]): void {
+export function bundleDeclarations(
+  top: string,
+  entry: string,
+  into: string,
+  types: readonly string[],
+  values: readonly string[],
+): void {
+  const first = join(top, dirname(entry), 'bundled.d.ts')
+  rollUp(top, join(top, entry), first, types)
+  // The first pass drops the members tagged `@internal`, but keeps the types that only these used.
+  if (readFileSync(first, 'utf8').includes(EXCLUDED)) rollUp(top, first, into, types)
+  else copyFileSync(first, into)
+  rmSync(first)
+  const text = readFileSync(into, 'utf8')
+    .replace(/^ *\/\* Excluded from this release type.*\n/gm, '')
+    // Before TypeScript 5.7 this type takes no argument.
+    .replaceAll('Uint8Array<ArrayBuffer>', 'Uint8Array')
+  writeFileSync(into, HEAD + restoreTypeExports(text, values) + (types.includes('node') ? ICE_SERVER : ''))
+}
+
+/**
+ * API Extractor turns `export type { SomeClass }` into the export of a value. A program that used
+ * it in `instanceof` would compile and then fail to load, so this restores the type-only export.
+ */
+function restoreTypeExports(text: string, values: readonly string[]): string {
+  const typeOnly: string[] = []
+  const declared = text
+    .replace(/^export (declare (?:abstract )?class (\w+))/gm, (whole, declaration: string, name: string) => {
+      if (values.includes(name)) return whole
+      typeOnly.push(name)
+      return declaration
+    })
+    // A name that the DOM also has is declared under another one.
+    .replace(/^export (\{ \w+ as (\w+) \})/gm, (whole, list: string, name: string) =>
+      values.includes(name) ? whole : `export type ${list}`,
+    )
+  return declared + typeOnly.map((name) => `export type { ${name} }\n`).join('')
+}
+
+function rollUp(top: string, entry: string, into: string, types: readonly string[]): void {
   const config = ExtractorConfig.prepare({
     configObject: {
       projectFolder: top,
-      mainEntryPointFilePath: join(top, entry),
+      mainEntryPointFilePath: entry,
+      newlineKind: 'lf',
       compiler: {
         overrideTsconfig: {
           compilerOptions: {
@@ -40,10 +84,10 @@ export function bundleDeclarations(top: string, entry: string, into: string, typ
             // import: copied classes would be other types.
             preserveSymlinks: true,
           },
-          files: [join(top, entry)],
+          files: [entry],
         },
       },
-      dtsRollup: { enabled: true, untrimmedFilePath: into },
+      dtsRollup: { enabled: true, untrimmedFilePath: '', publicTrimmedFilePath: into },
       apiReport: { enabled: false },
       docModel: { enabled: false },
       tsdocMetadata: { enabled: false },
@@ -63,7 +107,4 @@ export function bundleDeclarations(top: string, entry: string, into: string, typ
     },
   })
   if (!succeeded) throw new Error(`The declarations of ${entry} cannot be put together.`)
-  // Before TypeScript 5.7 this type takes no argument.
-  const text = readFileSync(into, 'utf8').replaceAll('Uint8Array<ArrayBuffer>', 'Uint8Array')
-  writeFileSync(into, HEAD + text + (types.includes('node') ? ICE_SERVER : ''))
 }

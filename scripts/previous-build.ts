@@ -1,13 +1,14 @@
 // Builds the fixtures of a release into test/releases/<commit>:
 // `npx tsx scripts/previous-build.ts <commit>`. test/releases/releases.ts describes the files.
 import { execFileSync } from 'node:child_process'
-import { existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { rolldown } from 'rolldown'
 import { build } from 'vite'
 import { PREVIOUS_RELEASE } from '../test/releases/releases.ts'
+import { withBuildId } from './stamp-build.ts'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '..')
 const git = (...args: string[]): Buffer => execFileSync('git', args, { cwd: top, maxBuffer: 2 ** 30 })
@@ -71,6 +72,8 @@ try {
   const sources = git('archive', commit, 'package.json', 'src', 'workers', 'scripts', 'tsconfig.base.json')
   execFileSync('tar', ['-x', '-C', source], { input: sources })
   symlinkSync(join(top, 'node_modules'), join(source, 'node_modules'))
+  const name = join(source, 'src/base/build.ts')
+  writeFileSync(name, withBuildId(readFileSync(name, 'utf8'), commit))
   rmSync(into, { recursive: true, force: true })
   await buildPage(source, join(into, 'page'))
   await buildForNode(source, 'src/node/cli.ts', join(into, 'cli.js'))

@@ -23,11 +23,12 @@ export const TARGET = {
 export const NO_HINTS = { legal: true, annotation: false, jsdoc: false }
 
 /** Bundles workers/<name>.ts as one minified module without imports. */
-export async function bundleWorker(name: string) {
+export async function bundleWorker(name: string, plugins: readonly Plugin[] = []) {
   const bundle = await rolldown({
     input: { [name]: join(top, `workers/${name}.ts`) },
     platform: 'browser',
     transform: TARGET,
+    plugins: [...plugins],
   })
   const { output } = await bundle.generate({
     format: 'es',
@@ -42,12 +43,12 @@ export async function bundleWorker(name: string) {
 }
 
 /** A plugin for rolldown and Vite that provides the texts of the workers as modules. */
-export const workerTexts = (): Plugin => ({
+export const workerTexts = (plugins: readonly Plugin[] = []): Plugin => ({
   name: 'tabkeeper:worker-texts',
   resolveId: (id: string) => (id.startsWith(PREFIX) ? `\0${id}` : null),
   async load(id: string) {
     if (!id.startsWith(`\0${PREFIX}`)) return null
-    const { code } = await bundleWorker(id.slice(PREFIX.length + 1))
+    const { code } = await bundleWorker(id.slice(PREFIX.length + 1), plugins)
     return `export default ${JSON.stringify(code)}`
   },
 })

@@ -1,8 +1,7 @@
-/**
- * ZooKeeper's error codes (KeeperException.Code, 3.8), in PascalCase. The number is what the wire
- * carries. `npx tsx scripts/error-page.ts` makes docs/guides/errors.md of the comments in this
- * file: the first sentence says what a code means, the others what to do.
- */
+// `npx tsx scripts/error-page.ts` generates docs/guides/errors.md from the comments in this file. The
+// first sentence of each says what a code means, and the others what to do.
+
+/** ZooKeeper's error codes (KeeperException.Code, 3.8), in PascalCase, with their wire numbers. */
 export const ERROR_CODES = {
   /** This operation of a `multi` would have succeeded. Look for the other codes in `results`. */
   Ok: 0,

@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util'
-import { BUILD } from '../base/build.ts'
+import { RELEASE } from '../base/build.ts'
 import { KeeperError } from '../base/errors.ts'
 import { probablyMeant } from '../client/known-options.ts'
 import { Gateway, type GatewayOptions } from './gateway/gateway.ts'
@@ -42,7 +42,7 @@ export async function runCommand(args: readonly string[]): Promise<number> {
       return shell(rest)
     case '--version':
     case '-v':
-      process.stdout.write(`${BUILD}\n`)
+      process.stdout.write(`${RELEASE}\n`)
       return 0
     case '--help':
     case '-h':

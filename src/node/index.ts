@@ -1,6 +1,6 @@
-export { Gateway, type GatewayOptions } from './gateway/gateway.ts'
+export { type EnsembleOptions, Gateway, type GatewayOptions } from './gateway/gateway.ts'
 export type { Address } from './net/address.ts'
-export { connectTcp } from './net/tcp-pipe.ts'
+export { type ConnectOptions, connectTcp } from './net/tcp-pipe.ts'
 export { type ProxyOptions, WebSocketProxy } from './proxy/proxy.ts'
 export type { SignalHealth, SignalOptions } from './signal/hub.ts'
 export { type AttachedSignal, attachSignal, SignalServer } from './signal/server.ts'

@@ -31,6 +31,7 @@ export class Barrier extends Opaque {
   readonly #context: RecipeContext
   readonly #path: string
 
+  /** @internal */
   constructor(context: RecipeContext, name: string) {
     super()
     this.#context = context
@@ -88,6 +89,7 @@ export class DoubleBarrier extends Opaque {
   readonly #path: string
   readonly #members: number
 
+  /** @internal */
   constructor(context: RecipeContext, name: string, members: number) {
     super()
     checkWhole(members, 'members', 1)

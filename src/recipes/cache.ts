@@ -76,6 +76,7 @@ export class Cache extends Opaque implements AsyncDisposable {
   #toRead: 'changed' | 'missed' | 'all' = 'all'
   #zxid = 0 as Zxid
 
+  /** @internal */
   constructor(context: RecipeContext, path: string) {
     super()
     this.#context = context

@@ -71,6 +71,7 @@ export class Cell<T> extends Opaque {
   readonly #context: RecipeContext
   readonly #writer: ExactlyOnceWriter
 
+  /** @internal */
   constructor(context: RecipeContext, name: string, root: string = CELLS_ROOT) {
     super()
     this.#context = context

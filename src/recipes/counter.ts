@@ -21,6 +21,7 @@ const IDS_ROOT = '/tk/ids'
 export class Counter extends Opaque {
   readonly #cell: Cell<number>
 
+  /** @internal */
   constructor(context: RecipeContext, name: string, root: string = COUNTERS_ROOT) {
     super()
     this.#cell = new Cell(context, name, root)
@@ -66,6 +67,7 @@ export class IdGenerator extends Opaque {
   readonly #mutex = new AsyncMutex()
   readonly #clock: Clock
 
+  /** @internal */
   constructor(context: RecipeContext, name: string, block: number) {
     super()
     checkWhole(block, 'block', 1, 1_000_000)

@@ -72,6 +72,7 @@ export class Election extends Opaque {
   readonly #id: string
   readonly #queue: string
 
+  /** @internal */
   constructor(context: RecipeContext, name: string, id: string) {
     super()
     this.#context = context

@@ -24,6 +24,7 @@ export class CountdownLatch extends Opaque {
   readonly #cell: Cell<Stored>
   readonly #count: number
 
+  /** @internal */
   constructor(context: RecipeContext, name: string, count: number) {
     super()
     checkWhole(count, 'count', 1)

@@ -65,6 +65,7 @@ export class Leases extends Opaque {
   readonly #context: RecipeContext
   readonly #writer: ExactlyOnceWriter
 
+  /** @internal */
   constructor(context: RecipeContext) {
     super()
     this.#context = context

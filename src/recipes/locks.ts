@@ -92,6 +92,7 @@ export class Locks extends Opaque {
   readonly #context: RecipeContext
   readonly #root: string
 
+  /** @internal */
   constructor(context: RecipeContext, root: string = LOCKS_ROOT) {
     super()
     this.#context = context

@@ -50,6 +50,7 @@ export class Group extends Opaque {
   readonly #context: RecipeContext
   readonly #path: string
 
+  /** @internal */
   constructor(context: RecipeContext, name: string, root: string = GROUPS_ROOT) {
     super()
     this.#context = context

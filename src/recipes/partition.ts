@@ -74,6 +74,7 @@ export class Partition extends Opaque {
   /** The path of the items' locks. */
   readonly #locks: string
 
+  /** @internal */
   constructor(context: RecipeContext, name: string, items: readonly string[]) {
     super()
     const texts = Array.isArray(items) && items.every((item) => typeof item === 'string')

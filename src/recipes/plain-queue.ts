@@ -44,6 +44,7 @@ export class PlainQueue extends Opaque {
   readonly #path: string
   readonly #writer: ExactlyOnceWriter
 
+  /** @internal */
   constructor(context: RecipeContext, name: string) {
     super()
     this.#context = context

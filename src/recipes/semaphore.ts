@@ -57,6 +57,7 @@ export class Semaphore extends Opaque {
   readonly #max: number
   readonly #path: string
 
+  /** @internal */
   constructor(context: RecipeContext, name: string, permits: number) {
     super()
     checkWhole(permits, 'permits', 1, 100_000)

@@ -74,7 +74,10 @@ export class Services extends Opaque {
   readonly #context: RecipeContext
   readonly #calls: () => Promise<Calls>
 
-  /** `calls`: loads what services with functions need. */
+  /**
+   * `calls`: loads what services with functions need.
+   * @internal
+   */
   constructor(context: RecipeContext, calls: () => Promise<Calls> = noCalls) {
     super()
     this.#context = context
@@ -184,6 +187,7 @@ export class ServiceProvider extends Opaque implements AsyncDisposable {
   #following: Promise<void> = Promise.resolve()
   #failure: unknown = null
 
+  /** @internal */
   constructor(context: RecipeContext, { strategy, failures, downFor, signal }: ProviderTerms) {
     super()
     this.#context = context

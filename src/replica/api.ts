@@ -63,7 +63,7 @@ export interface ReplicaState {
   readonly demoted: boolean
   /**
    * The format of the log. It is raised once every voter and every learner of the leader knows a
-   * later one, and the ensemble has its voters (see zab/raise-format.ts).
+   * later one, and the ensemble has its voters.
    */
   readonly format: number
   readonly links: readonly {

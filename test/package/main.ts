@@ -3,7 +3,7 @@
 // tries the quick set-ups, `-- --all` all of them, `-- NAME…` those whose names hold one of the
 // words, `-- commands` the commands of README and guides, and `-- testing` the examples of the
 // testing guide.
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -12,6 +12,7 @@ import { launchChromium } from '../browser/chromium.ts'
 import { program } from './app.ts'
 import { checkBrowserNames } from './browser-names.ts'
 import { checkCommands } from './commands.ts'
+import { checkDeclarations } from './declarations.ts'
 import { checkOtherPlatforms } from './other-platforms.ts'
 import { npmInstall, run } from './run.ts'
 import type { Setup } from './setup.ts'
@@ -83,6 +84,14 @@ async function twoTabs(context: BrowserContext, url: string): Promise<void> {
   }
 }
 
+/** The page, both copies of the worker, and the code for Node must all carry one hash. */
+function checkBuildName(lib: string): void {
+  const ids = readdirSync(lib)
+    .filter((name) => name.endsWith('.js'))
+    .flatMap((name) => /\+(source|[0-9a-f]{8})\\?[`"']/.exec(readFileSync(join(lib, name), 'utf8'))?.[1] ?? [])
+  if (ids.length < 4 || new Set(ids).size > 1 || ids[0] === 'source') throw new Error(`The builds are named ${ids}.`)
+}
+
 async function check(tarball: string, temporary: string): Promise<void> {
   await run(bin('publint'), ['run', tarball, '--strict'], temporary)
   say('publint has nothing to say')
@@ -105,28 +114,12 @@ async function check(tarball: string, temporary: string): Promise<void> {
   await run(process.execPath, [join(top, 'test/package/undocumented.mjs'), declarations], folder)
   say('an editor shows documentation for every public method')
 
-  writeFileSync(
-    join(folder, 'main.ts'),
-    `import { Keeper, KeeperError } from 'tabkeeper'
-export const open = (): Promise<Keeper> => Keeper.open({ ensemble: 'typed' })
-export const isOurs = (error: unknown): boolean => error instanceof KeeperError && error.code === 'NoNode'
-`,
-  )
-  writeFileSync(
-    join(folder, 'component.ts'),
-    `import { createElement } from 'react'
-import { Keeper } from 'tabkeeper'
-import { KeeperProvider, useKeeper } from 'tabkeeper/react'
-export const App = ({ keeper }: { keeper: Keeper }) => createElement(KeeperProvider, { keeper, children: null })
-export const useOurs = (): Keeper | null => useKeeper()
-`,
-  )
-  await run(
-    bin('tsc'),
-    ['--noEmit', '--strict', '--target', 'es2022', '--module', 'nodenext', 'main.ts', 'component.ts'],
-    folder,
-  )
-  say('a strict program compiles, declarations included, without a `lib` of its own')
+  await checkDeclarations(folder, bin('tsc'))
+  say('its declarations match its code, and a strict program compiles without a `lib` of its own')
+  await run(bin('tsx'), ['scripts/api-report.ts', '--check'], top)
+  say('its API is that of the report')
+  checkBuildName(join(folder, 'node_modules/tabkeeper/lib'))
+  say('page, workers and servers have the same name of the build')
   await checkOtherPlatforms(folder)
   say('where it brings no LevelDB, its servers use the one that the application installs')
 }

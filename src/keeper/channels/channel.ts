@@ -90,7 +90,10 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
     },
   }
 
-  /** `open`: connects it, once the code is here. */
+  /**
+   * `open`: connects it, once the code is here.
+   * @internal
+   */
   constructor(name: string, open: (user: ChannelUser) => Promise<Subscription>) {
     super()
     this.name = name

@@ -1,4 +1,4 @@
-import { BUILD } from '../../base/build.ts'
+import { RELEASE } from '../../base/build.ts'
 import type { ReplicaState } from '../../replica/api.ts'
 import type { ConnectionReport } from './tcp-connection.ts'
 import type { Traffic } from './traffic.ts'
@@ -21,7 +21,7 @@ export const refusalOf = (text: string): string | null =>
  * Begins with the version of ZooKeeper whose client protocol the gateway speaks: clients decide by
  * it which requests they may send.
  */
-const VERSION = `3.8.0-${BUILD.replace(' ', '-')}`
+const VERSION = `3.8.0-${RELEASE.replace(' ', '-')}`
 
 const NOT_SERVING = 'This ZooKeeper instance is not currently serving requests\n'
 

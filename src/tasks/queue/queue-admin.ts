@@ -48,6 +48,7 @@ export abstract class QueueAdmin extends Opaque {
   readonly #context: QueueContext
   readonly #paths: QueuePaths
 
+  /** @internal */
   constructor(context: QueueContext, paths: QueuePaths) {
     super()
     this.name = paths.name

@@ -102,6 +102,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   /**
    * Throws BadArguments, which names what is wrong. Writes nothing: the first call that must write
    * creates the queue.
+   * @internal
    */
   constructor(context: QueueContext, name: string, options: TaskQueueOptions<M> = {}) {
     const paths = new QueuePaths(checkWord('name', name))

@@ -11,7 +11,7 @@ export interface RetryOptions {
   readonly backoff?: number | BackoffOptions
 }
 
-interface BackoffOptions {
+export interface BackoffOptions {
   /**
    * `exponential` (the default): each delay is twice as long as the one before. `fixed`: it stays
    * the same.

@@ -61,7 +61,10 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
     this.ended.catch(() => {})
   }
 
-  /** Resolves when the worker is registered and gets tasks. */
+  /**
+   * Resolves when the worker is registered and gets tasks.
+   * @internal
+   */
   static async open(
     context: QueueContext,
     paths: QueuePaths,
@@ -78,7 +81,10 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
     return worker
   }
 
-  /** The runs of tasks that its page adds. Not a field, because applications get this object. */
+  /**
+   * The runs of tasks that its page adds. Not a field, because applications get this object.
+   * @internal
+   */
   static ownRunsOf(worker: TaskWorker): OwnRuns {
     return worker.#worker.own
   }

@@ -1,0 +1,45 @@
+// Checks the declarations of the installed package against its code, and with the compiler.
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { run } from './run.ts'
+
+const ENTRIES = ['index', 'node', 'react', 'testing', 'inspector', 'inline-worker']
+
+const PROGRAM = `import { createElement } from 'react'
+import { type BackoffOptions, Cache, Cell, type InvitationOptions, Keeper, KeeperError, TaskQueue } from 'tabkeeper'
+import { KeeperProvider, useKeeper } from 'tabkeeper/react'
+
+export const open = (): Promise<Keeper> => Keeper.open({ ensemble: 'typed' })
+export const isOurs = (error: unknown): boolean => error instanceof KeeperError && error.code === 'NoNode'
+export const App = ({ keeper }: { keeper: Keeper }) => createElement(KeeperProvider, { keeper, children: null })
+export const useOurs = (): Keeper | null => useKeeper()
+export const options: [InvitationOptions, BackoffOptions] = [{ role: 'client' }, { delay: 100 }]
+
+// Released programs import classes as types without saying so.
+type Jobs = { double: { in: number; out: number } }
+export const queueOf = (keeper: Keeper): TaskQueue<Jobs> => keeper.queue<Jobs>('q')
+export const cellOf = (keeper: Keeper): InstanceType<typeof Cell<number>> => keeper.cell<number>('c')
+export const cacheOf = (keeper: Keeper): Cache => keeper.cache('/a')
+
+// @ts-expect-error The class does not exist at run time.
+export const isQueue = (value: unknown): boolean => value instanceof TaskQueue
+// @ts-expect-error The same for a class whose name the DOM also has.
+export const isCache = (value: unknown): boolean => value instanceof Cache
+`
+
+/** `folder` has the package installed, and `tsc` is the compiler's command. Throws what is wrong. */
+export async function checkDeclarations(folder: string, tsc: string): Promise<void> {
+  const specifiers = ENTRIES.map((entry) => (entry === 'index' ? 'tabkeeper' : `tabkeeper/${entry}`))
+  const script = `const all = await Promise.all(${JSON.stringify(specifiers)}.map((name) => import(name)))
+console.log(JSON.stringify(all.map(Object.keys)))`
+  const loaded: string[][] = JSON.parse(await run(process.execPath, ['--input-type=module', '-e', script], folder))
+  for (const [at, entry] of ENTRIES.entries()) {
+    const text = readFileSync(join(folder, `node_modules/tabkeeper/lib/${entry}.d.ts`), 'utf8')
+    const values = text.matchAll(/^export (?:declare (?:abstract )?(?:class|function|const)|\{ \w+ as) (\w+)/gm)
+    const declared = [...new Set([...values].map(([, name]) => name))].sort().join(', ')
+    const exported = loaded[at]?.sort().join(', ')
+    if (declared !== exported) throw new Error(`${entry}.d.ts declares ${declared}, but the code exports ${exported}.`)
+  }
+  writeFileSync(join(folder, 'main.ts'), PROGRAM)
+  await run(tsc, ['--noEmit', '--strict', '--target', 'es2022', '--module', 'nodenext', 'main.ts'], folder)
+}
