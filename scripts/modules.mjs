@@ -83,7 +83,7 @@ export function biomeOverrides() {
               options: {
                 patterns: [
                   {
-                    group: banned.map((other) => `**/${other}/**`),
+                    group: banned.map((other) => `**/../${other}/**`),
                     message: `${name} may import only: ${imports.join(', ') || 'nothing'} (modules.json).`,
                   },
                 ],

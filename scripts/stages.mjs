@@ -1,6 +1,7 @@
-// What runs the stages of `npm test`, `npm run test:rest` and `npm run test:full`.
-import { spawn, spawnSync } from 'node:child_process'
-import { mkdirSync, readFileSync, rmSync } from 'node:fs'
+// Runs the stages of `npm test`, `npm run test:rest` and `npm run test:full`. The output of each
+// stage goes into out/<stage>.log, and is printed only if the stage fails.
+import { spawn } from 'node:child_process'
+import { createWriteStream, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
@@ -10,15 +11,12 @@ export const top = join(dirname(fileURLToPath(import.meta.url)), '..')
 export const npm = (...args) => ['npm', 'run', '--silent', ...args]
 const readReport = (name) => JSON.parse(readFileSync(join(top, `out/${name}.json`), 'utf8'))
 
-/**
- * The seeds that the simulator plays for this commit: others than for the last commit, but the same
- * ones each time. `share` separates those of two commands.
- */
-export function seedsOfThisCommit(share = 0) {
-  const { stdout, status } = spawnSync('git', ['rev-parse', '--short=7', 'HEAD'], { cwd: top, encoding: 'utf8' })
-  const first = (status === 0 ? Number.parseInt(stdout, 16) : 1) + share * 1_000_000
-  return `${first}-${first + 999_999}`
-}
+const fileOf = (stage) => stage.replace(/\W+/g, '-')
+
+/** How often a running stage prints its latest line, in milliseconds. */
+const PROGRESS_EVERY_MS = 60_000
+/** How many of its last lines a failed stage prints, not counting those of tests that passed. */
+const FAILURE_LINES = 100
 
 /** The beginning of an error message, on one line and without colours. */
 const inShort = (message) =>
@@ -41,9 +39,9 @@ function playwrightTests(report) {
   return { passed: stats.expected, skipped: stats.skipped + stats.flaky, failed }
 }
 
-/** The tests of the last run of Vitest. */
-function vitestTests() {
-  const report = readReport('vitest')
+/** The tests of a run of Vitest. */
+function vitestTests(name) {
+  const report = readReport(name)
   const failed = report.testResults.flatMap((file) => [
     ...file.assertionResults
       .filter((test) => test.status === 'failed')
@@ -60,18 +58,18 @@ function vitestTests() {
 export const vitest = (name, ...options) => ({
   name,
   command: [
-    ...['npx', 'vitest', 'run', '--reporter=default', '--reporter=json', '--outputFile.json=out/vitest.json'],
+    ...['npx', 'vitest', 'run', '--reporter=default', '--reporter=json', `--outputFile.json=out/${fileOf(name)}.json`],
     ...options,
   ],
-  count: vitestTests,
+  count: () => vitestTests(fileOf(name)),
 })
 
-/** These tests run the simulator's whole command line, each for half a minute. */
-export const TESTS_OF_THE_SIMULATOR = 'test/unit/simulation/teeth.test.ts'
+/** A stage that runs the simulator with these options. */
+export const sim = (name, ...options) => ({ name, command: npm('sim', '--', ...options) })
 
 /** A stage that runs Playwright with these options. */
 export function browserTests(name, ...options) {
-  const report = name.replaceAll(' ', '-')
+  const report = fileOf(name)
   return {
     name,
     command: npm('test:browser', '--', ...options),
@@ -80,45 +78,57 @@ export function browserTests(name, ...options) {
   }
 }
 
-/**
- * Runs a command, and prints each line of its output at once, with the stage's name in front.
- * Resolves with the exit code.
- */
+/** Runs a command, and writes its output into the stage's log. Resolves with its exit code and lines. */
 function execute(name, [command, ...args], env) {
   return new Promise((resolve) => {
+    const lines = []
+    const log = createWriteStream(join(top, `out/${fileOf(name)}.log`))
+    const progress = setInterval(
+      () => console.log(`        ${name}: ${inShort(lines.at(-1) ?? 'running').slice(0, 100)}`),
+      PROGRESS_EVERY_MS,
+    )
+    const end = (status) => {
+      clearInterval(progress)
+      log.end()
+      resolve({ status, lines })
+    }
     const child = spawn(command, args, {
       cwd: top,
       env: { ...process.env, ...env },
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     for (const stream of [child.stdout, child.stderr])
-      createInterface({ input: stream }).on('line', (line) => console.log(`${name} │ ${line}`))
-    child.once('error', (error) => {
-      console.error(`${name} could not be started: ${error.message}`)
-      resolve(1)
-    })
-    child.once('close', (code) => resolve(code ?? 1))
+      createInterface({ input: stream }).on('line', (coloured) => {
+        const line = stripVTControlCharacters(coloured)
+        log.write(`${line}\n`)
+        if (line.trim() !== '') lines.push(line)
+      })
+    child.once('error', (error) => lines.push(`It could not be started: ${error.message}`))
+    child.once('close', (code) => end(code ?? 1))
   })
 }
 
 const secondsSince = (start) => Math.round((performance.now() - start) / 1000)
 
 async function run({ name, command, env, count }) {
-  console.log(`── ${name}: ${command.join(' ')}`)
   const start = performance.now()
-  const status = await execute(name, command, env)
+  const { status, lines } = await execute(name, command, env)
   const seconds = secondsSince(start)
   let tests = { passed: 0, skipped: 0, failed: [] }
+  let problem = status === 0 ? null : `it exited with ${status}`
   try {
     tests = count?.() ?? tests
+    if (tests.skipped > 0) problem ??= `${tests.skipped} tests were skipped`
   } catch (error) {
-    console.error(`${name} left no report: ${error.message}`)
-    return { name, ok: false, seconds, tests }
+    problem ??= `it left no report: ${error.message}`
   }
-  if (tests.skipped > 0) console.error(`${name}: ${tests.skipped} tests were skipped, which counts as a failure.`)
-  const ok = status === 0 && tests.skipped === 0
-  console.log(`── ${name}: ${ok ? 'passed' : 'FAILED'} after ${seconds} s`)
-  return { name, ok, seconds, tests }
+  if (problem === null)
+    console.log(`passed  ${name} (${tests.passed > 0 ? `${tests.passed} tests, ` : ''}${seconds} s)`)
+  else {
+    for (const line of lines.filter((one) => !/^\s*✓/.test(one)).slice(-FAILURE_LINES)) console.log(`${name} │ ${line}`)
+    console.log(`FAILED  ${name} (${seconds} s): ${problem}. To repeat it: ${command.join(' ')}`)
+  }
+  return { name, ok: problem === null, tests }
 }
 
 async function runList(stages) {
@@ -128,25 +138,24 @@ async function runList(stages) {
 }
 
 /**
- * Runs several lists of stages at the same time, and the stages of each list one after the other.
- * All stages run, even if one fails. Prints at the end which failed, and a line of totals. Resolves
- * with the exit code.
+ * Runs several lists of stages concurrently, and the stages of each list in order. All stages run,
+ * even if one fails. Prints the failed tests and a line of totals, and resolves with the exit code.
  */
 export async function runStages(name, ...lists) {
   const start = performance.now()
-  rmSync(join(top, 'out'), { recursive: true, force: true })
   mkdirSync(join(top, 'out'), { recursive: true })
+  // A stage that leaves no report must not be judged by an earlier one.
+  for (const stage of lists.flat()) rmSync(join(top, `out/${fileOf(stage.name)}.json`), { force: true })
+  console.log(`${name}: ${lists.flat().length} stages, with their logs in out/`)
   const results = (await Promise.all(lists.map(runList))).flat()
-  console.log('')
-  for (const { name, ok, seconds, tests } of results) {
-    console.log(`${ok ? 'passed' : 'FAILED'}  ${name} (${seconds} s)`)
+  const failed = results.filter((one) => !one.ok)
+  for (const { name, tests } of failed) {
+    console.log(`\nFAILED  ${name}: see out/${fileOf(name)}.log`)
     for (const test of tests.failed.slice(0, 20)) console.log(`          ${test}`)
   }
-  const failed = results.filter((one) => !one.ok)
   const tests = results.reduce((sum, one) => sum + one.tests.passed, 0)
   console.log(
-    `${name}: ${results.length - failed.length} of ${results.length} stages passed${tests > 0 ? `, ${tests} tests passed` : ''}, ${secondsSince(start)} s` +
-      (failed.length > 0 ? `; failed: ${failed.map((one) => one.name).join(', ')}` : ''),
+    `${name}: ${results.length - failed.length} of ${results.length} stages passed${tests > 0 ? `, ${tests} tests passed` : ''}, ${secondsSince(start)} s`,
   )
   return failed.length > 0 ? 1 : 0
 }

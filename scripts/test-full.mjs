@@ -2,6 +2,9 @@
 // (ZooKeeper, Firefox, coturn, root).
 import { browserTests, npm, runStages } from './stages.mjs'
 
+// Property tests explore new cases here, as the nightly simulation does.
+process.env['FRESH_SEEDS'] = '1'
+
 process.exitCode = await runStages('npm run test:full', [
   // Says at the start, not after an hour, which tools are missing; the stages that need them fail
   // all the same.
@@ -14,8 +17,11 @@ process.exitCode = await runStages('npm run test:full', [
   { name: 'the package in every set-up', command: npm('test:package', '--', '--all') },
   { name: 'zookeeper', command: npm('test:zookeeper') },
   { name: 'devices', command: npm('test:devices', '--', '--long') },
-  { name: 'lives with tasks', command: npm('sim', '--', '--profile', 'tasks', '--seeds', '1-2000', '--jobs', '2') },
-  // Plays simulated lives for twenty minutes. Every rare branch must have been taken.
+  {
+    name: 'simulation with tasks',
+    command: npm('sim', '--', '--profile', 'tasks', '--seeds', '1-2000', '--jobs', '2'),
+  },
+  // Simulates fresh seeds for twenty minutes. Every rare branch must have been taken.
   { name: 'nightly', command: npm('sim', '--', '--nightly', '--jobs', '2') },
   { name: 'all mutants', command: npm('sim', '--', '--mutations') },
   { name: 'all mutants of the small world', command: npm('sim', '--', '--mutations', '--exhaustive') },

@@ -1,27 +1,28 @@
-// `npm run test:module -- zab`: checks one module of src/ while you work on it: types, lint and its own
-// tests.
+// `npm run test:module -- zab`: checks the types, the lint and the tests of one module of src/. Its
+// tests are its folder in test/unit, and those that modules.json lists for it.
 import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
 const top = fileURLToPath(new URL('..', import.meta.url))
-const modules = readdirSync(`${top}src`, { withFileTypes: true })
-  .filter((entry) => entry.isDirectory())
-  .map(({ name }) => name)
+const { modules } = JSON.parse(readFileSync(`${top}modules.json`, 'utf8'))
 const named = process.argv.slice(2)
 
-if (named.length === 0 || named.some((name) => !modules.includes(name))) {
-  console.error(`npm run test:module -- NAME: checks one module, or several. The modules: ${modules.join(', ')}.`)
+if (named.length === 0 || named.some((name) => !Object.hasOwn(modules, name))) {
+  console.error(`Usage: npm run test:module -- NAME…\nThe modules are ${Object.keys(modules).join(', ')}.`)
   process.exit(2)
 }
 
-const tests = named.map((name) => `test/unit/${name}`).filter((folder) => existsSync(top + folder))
-const steps = [
-  ['tsc', '-b', ...named.map((name) => `src/${name}`), 'test'],
-  ['biome', 'check', ...named.map((name) => `src/${name}`), ...tests],
-  ...(tests.length > 0 ? [['vitest', 'run', ...tests]] : []),
-]
-for (const command of steps) {
+const sources = named.map((name) => `src/${name}`)
+const tests = named.flatMap((name) => [`test/unit/${name}/`, ...(modules[name].tests ?? [])])
+const missing = tests.filter((path) => !existsSync(top + path))
+if (missing.length > 0) throw new Error(`There are no tests at ${missing.join(', ')}: see modules.json.`)
+
+for (const command of [
+  ['tsc', '-b', ...sources, 'test'],
+  ['biome', 'check', ...sources, ...tests],
+  ['vitest', 'run', '--reporter=dot', '--silent=passed-only', ...tests],
+]) {
   console.log(`\n${command.join(' ')}`)
   const { status } = spawnSync('npx', ['--no-install', ...command], { cwd: top, stdio: 'inherit' })
   if (status !== 0) process.exit(status ?? 1)

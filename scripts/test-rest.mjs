@@ -1,22 +1,26 @@
-// `npm run test:rest`: the other tests that every commit to the main branch must pass. `.ci/run`
-// calls `npm test` and this, and then tests with a whole browser and with Apache ZooKeeper, where
-// they are installed or can be.
-import { browserTests, npm, runStages, seedsOfThisCommit, TESTS_OF_THE_SIMULATOR, vitest } from './stages.mjs'
+// `npm run test:rest`: the other tests that every commit to the main branch must pass. All seeds are
+// fixed. `.ci/run` calls `npm test` and this, and then tests with a whole browser, with other
+// browsers, and with Apache ZooKeeper.
+import { browserTests, npm, runStages, sim, vitest } from './stages.mjs'
 
-const seeds = ['--seeds', seedsOfThisCommit(1)]
-const sim = (name, ...options) => ({ name, command: npm('sim', '--', ...options) })
+/** Mutants that the simulator kills within seconds. `npm run sim -- --mutations` plays all. */
+const QUICK_MUTANTS =
+  'ack-before-durable,newleader-acked-early,half-is-a-quorum,no-session-nonce,epoch-not-raised,delivered-before-durable'
+
 /**
  * Half of the browser tests that `npm test` leaves out, without those that take minutes or need a
  * complete browser: see `npm run test:full`.
  */
 const half = (name, shard) =>
-  browserTests(name, '--grep-invert', '@story|@slow|@whole-browser', '--shard', `${shard}/2`)
+  browserTests(name, '--grep-invert', '@smoke|@slow|@whole-browser', '--shard', `${shard}/2`)
 
 process.exitCode = await runStages(
   'npm run test:rest',
   [
-    vitest('tests of the simulator', TESTS_OF_THE_SIMULATOR),
+    vitest('slow unit tests', '--project', 'slow'),
     sim('branches of the core', '--coverage'),
+    sim('small world', '--exhaustive'),
+    sim('mutants', '--mutations', '--mutation', QUICK_MUTANTS),
     sim(
       'mutants of the small world',
       '--mutations',
@@ -24,14 +28,15 @@ process.exitCode = await runStages(
       '--mutation',
       'followers-may-be-ahead,history-committed-early',
     ),
-    sim('more lives', ...seeds, '--minutes', '0.5'),
-    sim('more lives with clients', '--profile', 'tree', ...seeds, '--minutes', '0.5'),
-    sim('more lives with tasks', '--profile', 'tasks', ...seeds, '--minutes', '1'),
-    sim('more walks', '--walk', ...seeds, '--minutes', '1'),
-    half('more of the browser', 1),
+    sim('more simulation', '--seeds', '11-200'),
+    sim('more simulation with clients', '--profile', 'tree', '--seeds', '1-100'),
+    sim('more simulation with tasks', '--profile', 'tasks', '--seeds', '3-60'),
+    sim('more walks', '--walk', '--seeds', '201-10000'),
+    half('browser, first half', 1),
   ],
   [
-    half('the rest of the browser', 2),
+    half('browser, second half', 2),
+    { name: 'package', command: npm('test:package') },
     {
       name: 'commands of the guides, and the testing guide',
       command: npm('test:package', '--', 'commands', 'testing'),

@@ -10,7 +10,7 @@ export type ExchangeMessage =
   | { readonly kind: 'enter' | 'leave'; readonly page: string }
   /**
    * Offers a link. Three ports come with it, which are the receiver's ends of the channels for
-   * control, for streams and for what pages say to each other; earlier builds send and take only
+   * control, for streams and for what pages say to each other; older releases send and take only
    * the first two. The answer has the same token.
    */
   | {

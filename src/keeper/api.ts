@@ -125,7 +125,7 @@ export interface KeeperEvents {
    * - `NotKept`: a signaling server that keeps data takes no more of this ensemble's, because its
    *   disk or a limit is full. A device that is opened alone may lack what was written last.
    * - `BadPeer`: another process has sent what no member sends, and was cut off or ignored.
-   * - `Incompatible`: two pages run builds that do not understand each other. Reload the older one.
+   * - `Incompatible`: a page or gateway of an older release was refused. Reload or update it.
    * - `StorageFailed`, `WorkerFailed`, `UpdateNeeded`: this page's replica has ended. After
    *   `UpdateNeeded` reload the page: the ensemble's log needs a later build.
    * - `WentBackwards`, `Diverged`: this replica's data was older than it had been, or differed from

@@ -412,8 +412,9 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   /**
    * A text with which another page becomes a member, by `Keeper.join`. It holds the secret: give it
    * only to those that may be members. `role: 'client'`: the page becomes a client, and the text
-   * holds a key that allows no more; with `server` it leads to a gateway. `page`: gives a link to
-   * that address, with the text after its `#`. Rejects with `Unsupported` without a replica here.
+   * holds a key with which it cannot become a member. A client can still read and change all data
+   * that has no ACL. With `server` the text leads to a gateway. `page`: returns a link to that
+   * address, with the text after its `#`. Rejects with `Unsupported` without a replica here.
    */
   async invitation(options: InvitationOptions = {}): Promise<string> {
     const { backend, options: opened } = this.#parts

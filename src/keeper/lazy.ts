@@ -37,3 +37,7 @@ export const backgroundChunk = (): Promise<typeof import('./background-chunk.ts'
  */
 export const networkChunk = (): Promise<typeof import('./joining/network-chunk.ts')> =>
   loadChunk('signaling', import('./joining/network-chunk.ts'))
+
+/** Loads both ends of the file transfer between a thin client and the member that serves it. */
+export const clientFilesChunk = (): Promise<typeof import('./clients/client-files-chunk.ts')> =>
+  loadChunk('files', import('./clients/client-files-chunk.ts'))

@@ -10,10 +10,6 @@ export function queueOf(path: string): string | null {
   return name || null
 }
 
-/** Is this the path of a bucket of tasks or keys? */
-export const isBucket = (path: string): boolean =>
-  path.startsWith(`${QUEUES_ROOT}/`) && /^[^/]+\/[td]\/[0-9a-f]{2}$/.test(path.slice(QUEUES_ROOT.length + 1))
-
 /**
  * A lease gives one attempt of a task to the worker `wid`. It is the node `a/<wid>/<id>.<attempt>`.
  */

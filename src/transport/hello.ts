@@ -159,7 +159,7 @@ export function checkHello(self: Hello, peer: Hello, checks: HelloChecks): Hands
   if (peer.incarnation < known) {
     return refuse(
       'StorageFailed',
-      `replica ${peer.replica} was claimed again: incarnation ${peer.incarnation} after ${known}`,
+      `replica ${peer.replica} was claimed anew: incarnation ${peer.incarnation} after ${known}`,
     )
   }
   return null

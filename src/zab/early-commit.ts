@@ -11,7 +11,7 @@ import type { Order } from './facts.ts'
 import { configOf, configZxid } from './history.ts'
 import { type Learner, sendToLearner } from './learner.ts'
 import { type Config, isVoter } from './membership.ts'
-import { type Following, type Leading, type Peer } from './peer.ts'
+import type { Following, Leading, Peer } from './peer.ts'
 import { hasQuorum } from './quorum.ts'
 
 /**

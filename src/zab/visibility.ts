@@ -6,7 +6,7 @@ import type { ReplicaId } from '../base/ids.ts'
 import type { Learner } from './learner.ts'
 import type { LinkState } from './link-state.ts'
 import type { Pong } from './messages.ts'
-import { type Following, type Peer } from './peer.ts'
+import type { Following, Peer } from './peer.ts'
 import { hasQuorum, quorumConfig } from './quorum.ts'
 
 export interface Visibility {

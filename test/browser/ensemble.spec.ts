@@ -141,7 +141,9 @@ test('an ephemeral of a crashed tab is gone within a second', { tag: '@story' },
   expect((await goneAt()) - crashedAt).toBeLessThan(1000)
 })
 
-test('all tabs are closed and opened again: every acknowledged write is there', { tag: '@story' }, async ({ tabs }) => {
+test('all tabs are closed and opened again: every acknowledged write is there', { tag: ['@story', '@smoke'] }, async ({
+  tabs,
+}) => {
   const pages = await tabs(3)
   await Promise.all(pages.map((page) => open(page, 'again')))
   await settled(pages)

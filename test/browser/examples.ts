@@ -73,8 +73,8 @@ export function testExamples(
   const blocks = blocksOf(`test/browser/${spec}`, document, count)
   const modules = blocks.filter(isModule)
 
-  // The README's are what a new user tries first: part of `npm test`.
-  const tag = document === 'README.md' ? ['@story'] : []
+  const isReadme = document === 'README.md'
+  const tag = isReadme ? ['@story'] : []
 
   for (const [i, code] of blocks.filter((one) => !isModule(one)).entries()) {
     test(`example ${i + 1} of ${document} does what it says, and again after a reload`, { tag }, async ({ tabs }) => {
@@ -87,7 +87,9 @@ export function testExamples(
     })
 
     if (!together) continue
-    test(`example ${i + 1} of ${document} runs in two tabs at once`, { tag }, async ({ tabs }) => {
+    test(`example ${i + 1} of ${document} runs in two tabs at once`, {
+      tag: isReadme ? ['@story', '@smoke'] : [],
+    }, async ({ tabs }) => {
       const pages = await tabs(2)
       const said = await Promise.all(pages.map((page) => run(page, change(code), modules)))
       // Which one says what depends on which one is faster.

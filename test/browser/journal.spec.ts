@@ -1,11 +1,11 @@
 import { databaseName } from '../../src/storage/names.ts'
-import { pageOf } from '../releases/releases.ts'
+import { PREVIOUS_RELEASE, pageOf } from '../releases/releases.ts'
 import { expect, type Page, type Profile, test } from './fixtures.ts'
 import { childrenOf, inspectAll, open, settled } from './in-page.ts'
 
 /** A journal without records has at most so many bytes. */
 const EMPTY_BYTES = 2
-const PREVIOUS = pageOf('6f141cc')
+const FIRST_RELEASE = pageOf('6f141cc')
 
 /** Three tabs that vote, whose logs have journals. */
 async function journaled(profile: Profile, ensemble: string): Promise<readonly Page[]> {
@@ -69,7 +69,7 @@ test('the whole browser ends while acknowledged writes are in journals only: one
 
 for (const [build, path] of [
   ['this build', '/test/browser/pages/blank.html'],
-  ['the second release', pageOf('4eae6bf4')],
+  ['the previous release', pageOf(PREVIOUS_RELEASE)],
 ] as const) {
   test(`the whole browser ends while journals overwrite moved records: one tab of ${build} has the last write`, async ({
     profile,
@@ -91,7 +91,7 @@ for (const [build, path] of [
   })
 }
 
-test('a page of the previous build leaves logs with journals as they are, and nothing is lost @slow', async ({
+test('a page of the first release leaves logs with journals as they are, and nothing is lost @slow', async ({
   profile,
 }) => {
   test.setTimeout(90_000)
@@ -103,7 +103,7 @@ test('a page of the previous build leaves logs with journals as they are, and no
   await writeTwenty(pages[1] as Page)
   await profile.restart()
 
-  const old = await profile.open(PREVIOUS)
+  const old = await profile.open(FIRST_RELEASE)
   await old.waitForFunction(() => 'tabkeeper' in window, undefined, { polling: 50 })
   const databases = () =>
     old.evaluate(async () =>

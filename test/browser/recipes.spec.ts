@@ -58,10 +58,9 @@ test('locks, elections and groups hold between tabs', { tag: '@story' }, async (
   await expect.poll(members).toBe(2)
 })
 
-test('tasks added in one tab run in others, each once, even when a worker crashes', { tag: '@story' }, async ({
-  tabs,
-  crash,
-}) => {
+test('tasks added in one tab run in others, each once, even when a worker crashes', {
+  tag: ['@story', '@smoke'],
+}, async ({ tabs, crash }) => {
   const pages = (await tabs(3)) as [Page, Page, Page]
   await Promise.all(pages.map((page) => open(page, 'tasks')))
   const leads = await settled(pages)

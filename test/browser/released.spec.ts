@@ -1,65 +1,219 @@
-import { testExamples } from './examples.ts'
+// The examples of released documents that today's documents no longer have. They run with today's
+// library, unchanged but for addresses and ports.
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { Gateway } from '../../src/node/gateway/gateway.ts'
+import { WebSocketProxy } from '../../src/node/proxy/proxy.ts'
+import { Shell } from '../package/shell.ts'
+import { exampleOf, untestedExamples } from '../releases/examples.ts'
+import { run } from './examples.ts'
+import { expect, type Page } from './fixtures.ts'
+import { childrenOf, inspect, open } from './in-page.ts'
+import { HERE, test } from './servers.ts'
 
-// These are the programs of the first release's documents. They run unchanged with today's library.
-// Some of them check whether a node exists and then create it, so two tabs at once would fail in
-// that release, too.
-const FOLDER = 'test/browser/fixtures/released'
-
-testExamples(
-  'released.spec.ts',
-  `${FOLDER}/readme.md`,
-  [
-    ['changed /config'],
+/** What each program prints, and what it prints after a reload if that differs. */
+const PROGRAMS: Readonly<Record<string, readonly [first: readonly string[], again?: readonly string[]]>> = {
+  '6f141cc README.md 4': [['changed /config']],
+  '6f141cc README.md 5': [
     ['executing /tasks/task-0000000000 print hello'],
-    ['hello world'],
-    ['this page leads; its fencing token is 4'],
+    ['executing /tasks/task-0000000001 print hello'],
   ],
-  {
-    together: false,
-    again: { 2: ['executing /tasks/task-0000000001 print hello'] },
-    same: (line) => line.replace(/token is \d+/, 'token is 4'),
-  },
-)
-
-testExamples(
-  'released.spec.ts',
-  `${FOLDER}/recipes.md`,
-  [
-    ['1 exclusive'],
-    ['page A', 'nobody'],
-    ['a', ''],
-    ['asked: maintenance', 'true revoked'],
-    ['2', 'true'],
+  '6f141cc README.md 6': [['hello world']],
+  '6f141cc README.md 7': [['this page leads; its fencing token is 4']],
+  '6f141cc recipes.md 1': [['1 exclusive']],
+  '6f141cc recipes.md 2': [['page A', 'nobody']],
+  '6f141cc recipes.md 3': [['a', '']],
+  '6f141cc recipes.md 4': [['asked: maintenance', 'true revoked']],
+  '6f141cc recipes.md 5': [['2', 'true']],
+  '6f141cc recipes.md 6': [
     ['2', 'dark 0', '1'],
+    ['4', 'dark 1', '101'],
+  ],
+  '6f141cc recipes.md 7': [
     ['round 1', 'missing 1'],
-    ['dark', 'put', 'put', 'ready'],
-    ['a true'],
-    ['a,b,c'],
-    ['desk null', 'hello'],
+    ['round 2', 'missing 0'],
   ],
-  { together: false, again: { 6: ['4', 'dark 1', '101'], 7: ['round 2', 'missing 0'] } },
-)
-
-testExamples(
-  'released.spec.ts',
-  `${FOLDER}/tasks.md`,
-  [
-    ['cat is 800 wide'],
-    ['a.o+b.o', 'Timeout', 'waiting: no worker has a handler for test'],
-    ['saved hello'],
-    ['row 0 in attempt 0', 'row 1 in attempt 0', 'row 2 in attempt 1', 'row 3 in attempt 1'],
-    ['the attempt took longer than its timeout', '49'],
+  '6f141cc recipes.md 8': [['dark', 'put', 'put', 'ready']],
+  '6f141cc recipes.md 9': [['a true']],
+  '6f141cc recipes.md 10': [['a,b,c']],
+  '6f141cc recipes.md 11': [['desk null', 'hello']],
+  '6f141cc tasks.md 1': [['cat is 800 wide']],
+  '6f141cc tasks.md 2': [['a.o+b.o', 'Timeout', 'waiting: no worker has a handler for test']],
+  '6f141cc tasks.md 3': [['saved hello']],
+  '6f141cc tasks.md 4': [['row 0 in attempt 0', 'row 1 in attempt 0', 'row 2 in attempt 1', 'row 3 in attempt 1']],
+  '6f141cc tasks.md 6': [['the attempt took longer than its timeout', '49']],
+  '6f141cc tasks.md 7': [
     ['send failed: no such address', '3 done, 1 failed, 0 waiting'],
-    ['tidied the desk', 'report adds report', 'tidy adds tidy'],
+    ['send failed: no such address', 'send failed: no such address', '6 done, 2 failed, 0 waiting'],
   ],
-  {
-    together: false,
-    again: { 6: ['send failed: no such address', 'send failed: no such address', '6 done, 2 failed, 0 waiting'] },
-    same: (line) => line.replace('attempt 2', 'attempt 1'),
-    // A busy machine may take longer over a burst than half a second.
-    change: (source) =>
-      source
-        .replace("new URL('./jobs.js', import.meta.url)", "'/test/browser/pages/task-handlers.ts'")
-        .replace('delay: 500', 'delay: 3000'),
-  },
-)
+  '6f141cc tasks.md 8': [['tidied the desk', 'report adds report', 'tidy adds tidy']],
+  '4eae6bf4 README.md 2': [['tile 1 is painted, tile 2 is painted, tile 3 is painted, tile 4 is painted']],
+  '4eae6bf4 data.md 1': [
+    ['dark', '/theme has changed'],
+    ['light', '/theme has changed'],
+  ],
+  '4eae6bf4 data.md 2': [
+    ['executing /tasks/task-0000000000 print hello'],
+    ['executing /tasks/task-0000000001 print hello'],
+  ],
+  '4eae6bf4 recipes.md 8': [['dark', 'put', 'put', 'ready']],
+  '4eae6bf4 recipes.md 11': [['desk null', 'hello']],
+  '4eae6bf4 thin-clients.md 1': [['hello']],
+}
+
+const tested: string[] = []
+/** Returns an example, and records that a test of this file runs it. */
+function example(name: string): string {
+  tested.push(name)
+  return exampleOf(name)
+}
+
+const JOBS = example('6f141cc tasks.md 5')
+/** Fencing tokens vary, and after a reload the earlier page may still be given an attempt. */
+const comparable = (line: string): string =>
+  line.replace(/token is \d+/, 'token is 4').replace('attempt 2', 'attempt 1')
+
+for (const [name, [first, again = first]] of Object.entries(PROGRAMS)) {
+  // A busy machine may take longer over a burst than half a second.
+  const program = example(name).replace('delay: 500', 'delay: 3000')
+  test(`the example ${name} prints what it did, also after a reload`, async ({ tabs }) => {
+    const [page] = (await tabs(1)) as [Page]
+    expect((await run(page, program, [JOBS])).map(comparable)).toEqual(first)
+    await page.reload()
+    await page.waitForFunction(() => window.tabkeeper !== undefined)
+    expect((await run(page, program, [JOBS])).map(comparable)).toEqual(again)
+  })
+}
+
+/** Runs a fragment, which takes `Keeper` for granted, and leaves its keeper in `window.keeper`. */
+const runFragment = (page: Page, code: string, signal = ''): Promise<string[]> =>
+  run(
+    page,
+    `${code.includes('import { Keeper }') ? '' : 'const { Keeper } = window.tabkeeper\n'}${code}\nwindow.keeper = keeper`
+      .replace('wss://signal.example.org', signal)
+      .replace('stun.example.org', '127.0.0.1:9'),
+  )
+
+for (const name of [
+  '6f141cc signaling.md 1',
+  '6f141cc turn.md 3',
+  '4eae6bf4 signaling.md 1',
+  '4eae6bf4 signaling.md 3',
+]) {
+  const code = `const secret = 'correct horse battery staple'\n${example(name)}`
+  test(`the example ${name} opens one ensemble in two browsers`, async ({ browsers, servers }) => {
+    const signal = await servers.signal()
+    const pages = (await browsers(2)) as [Page, Page]
+    for (const page of pages) {
+      await page.route('**/turn-credentials', (route) => route.fulfill({ json: [] }))
+      await runFragment(page, code, signal)
+      await page.evaluate(() => window.keeper.create('/document', 'text', { ifMissing: true }).then(() => undefined))
+    }
+    await pages[0].evaluate(() => window.keeper.create('/note').then(() => undefined))
+    expect(await childrenOf(pages[1], '/')).toContain('note')
+  })
+}
+
+const [INVITE = '', JOIN = ''] = example('6f141cc signaling.md 4').split('\n')
+const [INVITE_CLIENT = '', JOIN_AS_CLIENT = ''] = example('6f141cc thin-clients.md 1').split('\n\n')
+const ADD_KEY = example('6f141cc thin-clients.md 2')
+test('the invitations of 6f141cc lead in a member, and a client with a key', async ({ browsers, servers }) => {
+  const [host, member, client] = (await browsers(3)) as [Page, Page, Page]
+  await open(host, 'board', { signaling: [await servers.signal()], secret: 'open sesame' })
+  const [link] = await run(host, `${INVITE}\nconsole.log(link)`)
+  await runFragment(member, `const link = '${link}'\n${JOIN}`)
+  const [clientLink = ''] = await run(host, `${INVITE_CLIENT}\nconsole.log(link)`)
+  await client.evaluate((hash) => location.replace(hash), new URL(clientLink).hash)
+  await runFragment(client, JOIN_AS_CLIENT)
+  await run(client, ADD_KEY)
+  expect(await childrenOf(member, '/')).toEqual(expect.arrayContaining(['present', 'scores']))
+})
+
+const [RECOVER = '', RECOVER_LATE = ''] = example('6f141cc disasters.md 1').split('\n\n')
+test('both ways to recover of 6f141cc continue with the data', async ({ browsers, crash, servers }) => {
+  const signaling = [await servers.signal()]
+  const [voter, present, late] = (await browsers(3)) as [Page, Page, Page]
+  await open(voter, 'orders', { signaling, secret: null, voters: 1, keepVote: true })
+  await voter.evaluate(() => window.keeper.create('/order').then(() => undefined))
+  for (const page of [present, late]) await open(page, 'orders', { signaling, secret: null, voters: 1 })
+  expect((await inspect(late)).voters).toEqual([(await inspect(voter)).replica])
+  await late.reload()
+  await late.waitForFunction(() => window.tabkeeper !== undefined)
+  await crash(voter)
+  await Promise.all([
+    runFragment(present, `${RECOVER}\nwindow.keeper = again`),
+    runFragment(late, `${RECOVER_LATE}\nwindow.keeper = late`),
+  ])
+  for (const page of [present, late]) expect(await childrenOf(page, '/')).toContain('order')
+})
+
+const BEHIND_PROXY = example('6f141cc node.md 5')
+test('the page of 6f141cc behind a proxy is a client of its servers', async ({ tabs, servers }) => {
+  const gateway = await Gateway.start({ listen: HERE, data: servers.folder })
+  const proxy = await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address], token: 'a-token' })
+  const [page] = (await tabs(1)) as [Page]
+  const server = `ws://127.0.0.1:${proxy.address.port}/?token=a-token`
+  await runFragment(page, BEHIND_PROXY.replace('wss://app.example.org/zookeeper?token=…', server))
+  expect(await childrenOf(page, '/')).toEqual(['zookeeper'])
+  await page.close()
+  await proxy.close()
+  await gateway.close()
+})
+
+const source = (path: string): string => new URL(`../../src/node/${path}`, import.meta.url).href
+const TSX = import.meta.resolve('tsx')
+
+/** Programs for Node: what they take for granted, what uses them, and what that prints. */
+const FOR_NODE = {
+  '6f141cc node.md 7': ['', '', /^\d+\n$/],
+  '6f141cc signaling.md 3': [
+    "const httpServer = (await import('node:http')).createServer()\nconst isLoggedIn = () => true",
+    "await signal.close()\nconsole.log('closed')",
+    /^closed\n$/,
+  ],
+  '6f141cc turn.md 1': ['', "console.log(turnServers('secret', 'user')[0].username)", /^\d+:user\n$/],
+} as const
+for (const [name, [before, after, printed]] of Object.entries(FOR_NODE)) {
+  const code = `${before}\n${example(name).replace('tabkeeper/node', source('index.ts'))}\n${after}`
+  test(`the example ${name} runs in Node`, ({ servers: { folder } }) => {
+    writeFileSync(join(folder, 'example.mjs'), code)
+    const args = ['--import', TSX, 'example.mjs']
+    expect(execFileSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })).toMatch(printed)
+  })
+}
+
+const COMMANDS = {
+  '6f141cc node.md 1': /serving ZooKeeper clients/,
+  '6f141cc node.md 2': /serving ZooKeeper clients/,
+  '6f141cc node.md 4': /serving pages at/,
+  '6f141cc signaling.md 2': /introducing pages at/,
+  '4eae6bf4 node.md 2': /serving ZooKeeper clients/,
+  '4eae6bf4 signaling.md 2': /introducing pages at/,
+}
+for (const [name, printed] of Object.entries(COMMANDS)) {
+  const lines = example(name)
+  test(`the command ${name} starts its server`, async ({ tabs, servers }) => {
+    const signal = await servers.signal()
+    if (lines.includes('--ensemble shared'))
+      await open((await tabs(1))[0] as Page, 'shared', { signaling: [signal], secret: 'open sesame' })
+    const bin = join(servers.folder, 'node_modules/.bin')
+    mkdirSync(bin, { recursive: true })
+    const command = `exec '${process.execPath}' --import '${TSX}' '${fileURLToPath(source('cli.ts'))}' "$@"`
+    writeFileSync(join(bin, 'tabkeeper'), `#!/bin/sh\n${command}\n`, { mode: 0o755 })
+    // The project has node-datachannel, and the command is on the path.
+    const local = lines
+      .replace(/^npm install .*\n|^npx /, '')
+      .replace(/--listen \S+/, '--listen 127.0.0.1:0')
+      .replace(/wss:\S+/, signal)
+      .replace(/zk1\S+/, '127.0.0.1:9')
+      .replace('/var/lib/tabkeeper', './data')
+    const shell = new Shell(local, servers.folder, { env: { TOKEN: 'a token' } })
+    await shell.prints(printed).finally(() => shell.close())
+  })
+}
+
+test('every example of a release runs here, or is still in the documents', () => {
+  expect(untestedExamples(tested)).toEqual([])
+})

@@ -97,7 +97,7 @@ test('the disk is full: a majority stops and says so, nothing acknowledged is lo
   expect(acked.filter((n) => !there.has(n))).toEqual([])
 })
 
-test("the site's storage is cleared while tabs run: each says so at once and stops; loaded fromSnapshot, one begins fromSnapshot", async () => {
+test("the site's storage is cleared while tabs run: each says so at once and stops; after a reload, one starts again", async () => {
   const tabs = await voters(puppets, 'cleared', 3)
   const [first] = tabs as [Puppet, Puppet, Puppet]
   await create(first, '/gone')

@@ -1,4 +1,3 @@
-import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { utf8 } from '../../src/base/bytes.ts'
 import type { ReplicaId } from '../../src/base/ids.ts'
@@ -7,6 +6,7 @@ import { Server } from '../../src/sessions/server.ts'
 import type { Recovered, TxnLog } from '../../src/storage/txn-log.ts'
 import type { Entry } from '../../src/zab/entry.ts'
 import type { DurableChange } from '../../src/zab/facts.ts'
+import { fc } from '../fast-check.ts'
 
 export interface Subject {
   /** Claims the log anew, without closing what was opened before. */
@@ -219,9 +219,9 @@ export function txnLogContract(name: string, make: () => Promise<Subject>): void
       issue(1, 10)
       await outcomes[9]
       issue(11, 20)
-      const fromSnapshot = subject.open()
+      const reopened = subject.open()
       issue(21, 30)
-      await fromSnapshot
+      await reopened
       issue(31, 40)
       const kept = (await Promise.all(outcomes)).lastIndexOf(true) + 1
       expect((await Promise.all(outcomes)).slice(0, kept)).not.toContain(false)

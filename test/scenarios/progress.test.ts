@@ -1,9 +1,9 @@
-import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { ReplicaId } from '../../src/base/ids.ts'
 import { configOf } from '../../src/zab/history.ts'
 import type { Peer } from '../../src/zab/peer.ts'
 import { hasQuorum } from '../../src/zab/quorum.ts'
+import { fc } from '../fast-check.ts'
 import { founded, play } from './script.ts'
 import type { Stage } from './stage.ts'
 

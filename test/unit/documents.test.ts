@@ -14,7 +14,13 @@ const below = (folder: string, extension: string): string[] =>
     .map((name) => `${folder}/${name.replaceAll('\\', '/')}`)
 
 const blocks = COPIED_FROM.flatMap(codeBlocks)
-const documents = ['README.md', 'CONTRIBUTING.md', 'examples/README.md', ...below('docs', '.md')]
+const documents = [
+  'README.md',
+  'CONTRIBUTING.md',
+  'examples/README.md',
+  ...below('docs', '.md'),
+  ...below('src', '.md'),
+]
 
 test('every code block of README and guides names the test that runs it', () => {
   expect(blocks.length).toBeGreaterThan(50)

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
+import { SLOW_TESTS } from '../slow-tests.ts'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '../..')
 
@@ -82,6 +83,12 @@ describe('modules.json', () => {
     execFileSync(process.execPath, [join(top, 'scripts/modules.mjs'), '--check'], { stdio: 'pipe' })
   })
 
+  test('names modules whose README says which file to read first', () => {
+    const isIntroduced = (name: string): boolean =>
+      /^Start with .*?\.ts\)/ms.test(readFileSync(join(top, 'src', name, 'README.md'), 'utf8'))
+    expect(Object.keys(table.modules).filter((name) => !isIntroduced(name))).toEqual([])
+  })
+
   test('contains no circular imports', () => {
     expect(findCircle(Object.keys(table.modules), (name) => table.modules[name]?.imports ?? [])).toBeNull()
   })
@@ -109,6 +116,14 @@ describe('files', () => {
     // In src/zab a phase begins the next one, and each of them may end in an election.
     const files = product.filter((path) => moduleOf(path) !== 'zab')
     expect(findCircle(files, (path) => codeImportedBy(path).filter((one) => files.includes(one)))).toBeNull()
+  })
+
+  test('that are listed as slow exist', () => {
+    expect(SLOW_TESTS.filter((path) => !everything.includes(path))).toEqual([])
+  })
+
+  test('import fast-check only through the file that fixes its seed', () => {
+    expect(everything.filter((path) => imported(path).includes('fast-check'))).toEqual(['test/fast-check.ts'])
   })
 
   test('import simple-peer in one place only', () => {

@@ -3,7 +3,7 @@ import { statusOf } from '../../mesh/partners.ts'
 import { type AcceptorParts, ThinClientAcceptor } from '../../mesh/thin-client-acceptor.ts'
 import { relayed } from '../../mesh/transfer-channels.ts'
 import type { Started, WorkerEvent } from '../../replica/service/service-api.ts'
-import { loadChunk } from '../lazy.ts'
+import type { clientFilesChunk } from '../lazy.ts'
 import type { WorkerHost } from '../tab/worker-host.ts'
 
 type State = Extract<WorkerEvent, { kind: 'changed' }>['state']
@@ -20,6 +20,7 @@ export class ThinClientServer {
     host: WorkerHost,
     started: Started,
     parts: Omit<AcceptorParts, 'ensemble' | 'self' | 'incarnation' | 'now' | 'files'>,
+    loadFiles: typeof clientFilesChunk,
   ) {
     const { ensemble, replica: self, incarnation } = started
     this.#started = started
@@ -29,7 +30,7 @@ export class ThinClientServer {
       channel.onmessage = async () => {
         channel.onmessage = null
         try {
-          const { serveFilesTo } = await loadChunk('files', import('./client-files-chunk.ts'))
+          const { serveFilesTo } = await loadFiles()
           if (channel.readyState === 'open') end = serveFilesTo(channel, host.replica.connectFiles)
         } catch {
           channel.close()

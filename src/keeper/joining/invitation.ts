@@ -33,7 +33,9 @@ export interface Invitation {
 
 /** See `Keeper.invitation`. */
 export interface InvitationOptions {
+  /** The address of a page. The result is then a link to it, with the invitation after its `#`. */
   readonly page?: string | URL
+  /** Whether the invited page runs a replica (`member`, the default) or is served by one. */
   readonly role?: 'member' | 'client'
   /**
    * Only with `role: 'client'`: the `ws:` or `wss:` address of a proxy before a gateway of this

@@ -16,7 +16,7 @@ import type { ThinClientServer } from '../clients/thin-client-server.ts'
 import type { Invitation } from '../joining/invitation.ts'
 import { lazyWebRtc } from '../joining/lazy-webrtc.ts'
 import type { PageSignaling } from '../joining/page-signaling.ts'
-import { backgroundChunk } from '../lazy.ts'
+import { backgroundChunk, clientFilesChunk } from '../lazy.ts'
 import { type CheckedOptions, checkVoters } from '../options.ts'
 import { pageClock } from '../page/clock.ts'
 import { watchVisibility } from '../page/lifecycle.ts'
@@ -391,7 +391,7 @@ export class Tab implements Backend {
       if (this.#over.signal.aborted) return
       const { clients, iceServers } = this.#signaling
       const parts = { ...clients, iceServers, openConnection: this.#openConnection }
-      this.#thinClients = new ThinClientServer(this.#host, this.started, parts)
+      this.#thinClients = new ThinClientServer(this.#host, this.started, parts, clientFilesChunk)
       if (this.#state.now !== null) this.#thinClients.changed(this.#state.now)
       await this.#thinClients.join()
     } catch {

@@ -1,5 +1,5 @@
-import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { fc } from '../../fast-check.ts'
 import { type Heard, type Tab, World } from './world.ts'
 
 type Step =

@@ -1,4 +1,3 @@
-import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
   decodeConnectRequest,
@@ -15,6 +14,7 @@ import {
 } from '../../../src/jute/protocol.ts'
 import { DecodeError } from '../../../src/jute/reader.ts'
 import type { ResponseKind } from '../../../src/jute/responses.ts'
+import { fc } from '../../fast-check.ts'
 import { connectRequest, connectResponse, event, header, request, responses, xid } from './arbitraries.ts'
 
 /** Plain arrays and objects, so that views and prototypes do not matter. */

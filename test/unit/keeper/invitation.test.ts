@@ -1,4 +1,3 @@
-import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { EnsembleId } from '../../../src/base/ids.ts'
 import {
@@ -8,6 +7,7 @@ import {
   readInvitation,
   writeInvitation,
 } from '../../../src/keeper/joining/invitation.ts'
+import { fc } from '../../fast-check.ts'
 
 const id = '0123456789abcdef'.repeat(2) as EnsembleId
 const invitation = {

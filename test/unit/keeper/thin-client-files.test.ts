@@ -166,7 +166,7 @@ test('a new connection takes over from one whose end no event has reported', asy
   for (const port of silent.ports) port.close()
 })
 
-test('if the member is gone the next one is asked, and a member that does not answer is an earlier build', async () => {
+test('if the member is gone the next one is asked, and a member that does not answer is reported', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   const [silent] = channel()
   client.connected(silent as unknown as RTCDataChannel)

@@ -1,9 +1,12 @@
 import { expect, test, vi } from 'vitest'
 import type { EnsembleId } from '../../../src/base/ids.ts'
 import type { KeeperOpenOptions } from '../../../src/keeper/api.ts'
-import { writeInvitation } from '../../../src/keeper/joining/invitation.ts'
+import { type InvitationOptions, invite, writeInvitation } from '../../../src/keeper/joining/invitation.ts'
 import { Keeper } from '../../../src/keeper/keeper.ts'
 import { about, testOptions } from './table.ts'
+
+const id = '0123456789abcdef0123456789abcdef' as EnsembleId
+const INVITATION = { ensemble: 'e', id, role: 'member', secret: null, signaling: [] } as const
 
 // In Node these calls reject with Unsupported, after they have checked the options.
 testOptions<null>(
@@ -37,6 +40,13 @@ testOptions<null>(
       },
       { needed: { ensemble: 'e' } },
     ),
+    InvitationOptions: about<InvitationOptions, null>(
+      { page: 'text', role: 'choice', server: 'text' },
+      {
+        'keeper.invitation': (options) =>
+          invite({ invitation: async (role) => ({ ...INVITATION, role }) }, options, undefined),
+      },
+    ),
   },
   async (call) => call(null),
 )
@@ -44,8 +54,7 @@ testOptions<null>(
 test('options that released programs may pass where they have no effect are named in a warning', async () => {
   const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
   try {
-    const id = '0123456789abcdef0123456789abcdef' as EnsembleId
-    const invitation = writeInvitation({ ensemble: 'e', id, role: 'member', secret: null, signaling: [] })
+    const invitation = writeInvitation(INVITATION)
     const unused: object = { secret: 'x', create: 'always', server: 'no address' }
     await expect(Keeper.join(invitation, unused)).rejects.toMatchObject({ code: 'Unsupported' })
     const forced: KeeperOpenOptions & { force: true } = { ensemble: 'e', force: true }

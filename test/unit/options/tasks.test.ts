@@ -4,7 +4,7 @@ import type { TaskSchemas } from '../../../src/tasks/queue/schemas.ts'
 import type { TaskQuery } from '../../../src/tasks/queue/task-query.ts'
 import { TaskQueue, type TaskQueueOptions } from '../../../src/tasks/queue/task-queue.ts'
 import type { GroupLimits, QueueConfig, Rate } from '../../../src/tasks/records/queue-config.ts'
-import type { RetryOptions } from '../../../src/tasks/records/retry-policy.ts'
+import type { BackoffOptions, RetryOptions } from '../../../src/tasks/records/retry-policy.ts'
 import type { MissedTimes, OverlapRule, ScheduleTimes } from '../../../src/tasks/records/schedule.ts'
 import type { AddOptions, DedupOptions, ResultOptions, WorkerOptions } from '../../../src/tasks/task-types.ts'
 import type { CloseOptions } from '../../../src/tasks/worker/task-worker.ts'
@@ -53,7 +53,7 @@ testOptions<QueueTab>(
       { 'queue.add': (retry, { queue }) => queue.add('double', 1, { retry }) },
       { at: 'retry.' },
     ),
-    'the backoff of RetryOptions': about<Exclude<RetryOptions['backoff'], number | undefined>, QueueTab>(
+    BackoffOptions: about<BackoffOptions, QueueTab>(
       { type: 'choice', delay: 'number', max: 'number', jitter: 'number' },
       { 'queue.add': (backoff, { queue }) => queue.add('double', 1, { retry: { max: 1, backoff } }) },
       { at: 'retry.backoff.' },

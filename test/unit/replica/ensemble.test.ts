@@ -138,7 +138,7 @@ test('a replica whose log was claimed by another worker ends, and reports why', 
   await during(time, client.create('/a', 'x'))
   await time.until(() => third.ended)
   expect((await ghost.inspect()).role).toBe('stopped')
-  expect(third.notices.join()).toMatch(/StorageFailed.*claimed fromSnapshot/)
+  expect(third.notices.join()).toMatch(/StorageFailed.*claimed anew/)
 })
 
 test('a peer that sends nonsense loses its link, and the others go on', async () => {

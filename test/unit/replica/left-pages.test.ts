@@ -1,6 +1,6 @@
-import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { heirElsewhere } from '../../../src/zab/leaving.ts'
+import { fc } from '../../fast-check.ts'
 import { link, linkAll, Tab } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
 

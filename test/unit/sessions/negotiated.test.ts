@@ -63,7 +63,7 @@ describe('a connection on which a client offers to number its requests', () => {
       pair.commit()
       expect([pair.closed.get(id), pair.frames.get(id)]).toEqual(['a client of an older release', undefined])
     }
-    expect([pair.olderClients, pair.servers[0].status().sessions]).toEqual([1, 0])
+    expect([pair.olderClients, pair.servers[0].status().sessions]).toEqual([1, []])
   })
 
   it('gets from another replica the replies that the first one would have sent, and no request is executed twice', () => {

@@ -1,5 +1,4 @@
 import { webcrypto } from 'node:crypto'
-import fc from 'fast-check'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { fromBase64, toBase64 } from '../../../src/base/bytes.ts'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
@@ -7,6 +6,7 @@ import { mismatchTopic } from '../../../src/member/signaling-setup.ts'
 import { ReplayWindow, Seal } from '../../../src/signaling/seal.ts'
 import { deriveSecretKeys, type SecretKeys } from '../../../src/signaling/secret-keys.ts'
 import type { SealedSignal, Signal } from '../../../src/signaling/signal.ts'
+import { fc } from '../../fast-check.ts'
 
 const subtle = webcrypto.subtle as unknown as SubtleCrypto
 const random = (into: Uint8Array<ArrayBuffer>) => webcrypto.getRandomValues(into)

@@ -1,4 +1,3 @@
-import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { makeZxid, type Zxid } from '../../../src/base/zxid.ts'
@@ -9,6 +8,7 @@ import type { Recovered, StoredChange } from '../../../src/storage/txn-log.ts'
 import type { Entry } from '../../../src/zab/entry.ts'
 import type { DurableChange } from '../../../src/zab/facts.ts'
 import { entry, run } from '../../conformance/txn-log.contract.ts'
+import { fc } from '../../fast-check.ts'
 import { applyChanges, type DiskState, emptyDisk, recover } from '../../simulation/disk.ts'
 import { releasedTail } from './released-journal.ts'
 

@@ -171,7 +171,7 @@ it('a log reports once that its database was claimed anew, but not if the log wa
   const reported: string[] = []
   first.onlost = ({ code, message }) => reported.push(`${code}: ${message}`)
   const second = (await subject.open()).log
-  expect(reported).toEqual([expect.stringMatching(/^StorageFailed: claimed fromSnapshot/)])
+  expect(reported).toEqual([expect.stringMatching(/^StorageFailed: claimed anew/)])
   second.onlost = first.onlost
   await second.close()
   await subject.open()

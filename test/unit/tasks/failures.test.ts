@@ -1,4 +1,3 @@
-import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { newRecord } from '../../../src/tasks/queue/new-task.ts'
 import { errorOf, failureOf, readFailure } from '../../../src/tasks/records/failure.ts'
@@ -7,6 +6,7 @@ import { decodeRecord, encodeRecord } from '../../../src/tasks/records/task-reco
 import { NonRetryable } from '../../../src/tasks/task-error.ts'
 import type { TaskContext } from '../../../src/tasks/task-types.ts'
 import { NO_VALUE } from '../../../src/tasks/values/value.ts'
+import { fc } from '../../fast-check.ts'
 import { QueueTabs } from './queue-tabs.ts'
 import { revoked } from './revoked.ts'
 

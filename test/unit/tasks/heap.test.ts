@@ -1,6 +1,6 @@
-import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Heap } from '../../../src/tasks/dispatcher/heap.ts'
+import { fc } from '../../fast-check.ts'
 
 test('a heap gives its items in order, however pushes and pops alternate', () => {
   fc.assert(

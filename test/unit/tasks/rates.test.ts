@@ -1,9 +1,9 @@
-import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { Dispatcher } from '../../../src/tasks/dispatcher/dispatcher.ts'
 import { RateBook } from '../../../src/tasks/dispatcher/rate-book.ts'
 import { watchQueues } from '../../../src/tasks/dispatcher/watch-queues.ts'
 import { bucketOf } from '../../../src/tasks/queue-paths.ts'
+import { fc } from '../../fast-check.ts'
 import { QueueTabs } from './queue-tabs.ts'
 
 const MINUTE = 60_000

@@ -37,7 +37,7 @@ test('the names stay after a failed attempt, and go once the task is done or is 
   expect(stored(doneRecord(unfit, 'b/x.1', NO_VALUE)).unfit).toBeUndefined()
 })
 
-test('a worker that gets the task again, from a dispatcher of an earlier build, gives it back for longer each time', () => {
+test('a worker that gets the task again gives it back for longer each time', () => {
   let record = task()
   const delays = Array.from({ length: 8 }, () => {
     record = unfitRecord(record, { worker: 'a', why })

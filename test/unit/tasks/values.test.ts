@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util'
-import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { TaskContext } from '../../../src/tasks/task-types.ts'
 import { CopiedInput } from '../../../src/tasks/values/copier.ts'
 import { fromJsonPart, fromValue, toJsonPart, toValue } from '../../../src/tasks/values/value.ts'
 import { isPlainJson } from '../../../src/tasks/values/value-text.ts'
+import { fc } from '../../fast-check.ts'
 import { QueueTabs } from './queue-tabs.ts'
 import { revoked } from './revoked.ts'
 

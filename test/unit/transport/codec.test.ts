@@ -1,9 +1,9 @@
-import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import { DecodeError } from '../../../src/jute/reader.ts'
 import { decodeMessage, encodeMessage, PEER_VERSION_MAX } from '../../../src/transport/codec.ts'
 import { decodeEntries, encodeEntries } from '../../../src/zab/entry-codec.ts'
+import { fc } from '../../fast-check.ts'
 import { anyMessage, messages } from './messages.ts'
 
 /** Pseudo-random numbers, the same for the same seed. */

@@ -1,4 +1,3 @@
-import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { EnsembleId, LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import type { LinkBinding } from '../../../src/base/link.ts'
@@ -6,6 +5,7 @@ import { encodeGreeting, type Greeting } from '../../../src/transport/hello.ts'
 import { type LinkSecret, linkProof, PROOF_BYTES, proves } from '../../../src/transport/link-proof.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { Hello } from '../../../src/transport/peer-link.ts'
+import { fc } from '../../fast-check.ts'
 import { memoryLinkPair } from '../../memory-link.ts'
 
 const hello = (replica: number): Hello => ({

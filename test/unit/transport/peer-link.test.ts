@@ -52,15 +52,15 @@ const codes = async (self: Partial<Hello>, peer: Partial<Hello>, more: Partial<P
 }
 
 describe('the handshake', () => {
-  it('gives each side the id and the versions of the other', async () => {
+  it('gives each side the id and the log format of the other', async () => {
     const links = memoryLinkPair()
     const [a, b] = await Promise.all([
       openPeerLink(links[0], hello(1), options()),
       openPeerLink(links[1], hello(2, { incarnation: 4, browser: 'c', format: 2, versionMax: 3 }), options()),
     ])
     expect([a.peer, b.peer]).toEqual([2, 1])
-    expect(a.about).toEqual({ incarnation: 4, browser: 'c', format: 2, version: 3 })
-    expect(b.about).toEqual({ incarnation: 3, browser: 'b', format: 1, version: 2 })
+    expect(a.about).toEqual({ incarnation: 4, browser: 'c', format: 2 })
+    expect(b.about).toEqual({ incarnation: 3, browser: 'b', format: 1 })
   })
 
   it('refuses incompatible peers on both sides, with the same error code', async () => {

@@ -1,4 +1,3 @@
-import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { EnsembleId, LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import { LIMITS } from '../../../src/base/limits.ts'
@@ -7,6 +6,7 @@ import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { Hello, IntroducingLink } from '../../../src/transport/peer-link.ts'
 import type { Message } from '../../../src/zab/messages.ts'
+import { fc } from '../../fast-check.ts'
 import { memoryLinkPair } from '../../memory-link.ts'
 
 const hello = (replica: number): Hello => ({

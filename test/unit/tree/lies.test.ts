@@ -1,4 +1,3 @@
-import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import type { SessionId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
@@ -6,6 +5,7 @@ import { encodeTxn, type TreeTxn, type TxnBody, txnOf } from '../../../src/jute/
 import { Server } from '../../../src/sessions/server.ts'
 import { OPEN_ACL } from '../../../src/tree/acl.ts'
 import { State } from '../../../src/tree/state.ts'
+import { fc } from '../../fast-check.ts'
 
 const SESSIONS = [0n, 1n, 2n] as SessionId[]
 const path = fc.constantFrom(

@@ -1,7 +1,7 @@
-import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { AclRecord } from '../../../src/jute/records.ts'
 import { allows, fixedAcl, type Identity } from '../../../src/tree/acl.ts'
+import { fc } from '../../fast-check.ts'
 import { processorTime } from '../../steady-time.ts'
 
 const perms = 1

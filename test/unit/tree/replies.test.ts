@@ -1,9 +1,9 @@
-import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ERROR_CODES } from '../../../src/base/errors.ts'
 import { LIMITS } from '../../../src/base/limits.ts'
 import type { Request } from '../../../src/jute/protocol.ts'
 import { State } from '../../../src/tree/state.ts'
+import { fc } from '../../fast-check.ts'
 import { A, create, Machine, nodesOf } from './ensemble.ts'
 
 const SEQUENTIAL = 2

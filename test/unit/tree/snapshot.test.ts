@@ -1,9 +1,9 @@
-import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { LIMITS } from '../../../src/base/limits.ts'
 import { DecodeError } from '../../../src/jute/reader.ts'
 import type { SnapshotChunks } from '../../../src/tree/snapshot.ts'
 import { State } from '../../../src/tree/state.ts'
+import { fc } from '../../fast-check.ts'
 import { A, B, create, Machine, nodesOf } from './ensemble.ts'
 
 const big = new Uint8Array(100_000).fill(7)

@@ -1,7 +1,7 @@
-import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { Request } from '../../../src/jute/protocol.ts'
 import { State } from '../../../src/tree/state.ts'
+import { fc } from '../../fast-check.ts'
 import { processorTime } from '../../steady-time.ts'
 import { A, below, create, Machine } from './ensemble.ts'
 

@@ -1,6 +1,6 @@
-import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { decideVoters, type VoterCandidate } from '../../../src/zab/autopilot.ts'
+import { fc } from '../../fast-check.ts'
 import { r } from './subject.ts'
 
 /**

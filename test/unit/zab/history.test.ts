@@ -1,4 +1,3 @@
-import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { epochOf, type Zxid } from '../../../src/base/zxid.ts'
 import type { Entry } from '../../../src/zab/entry.ts'
@@ -16,6 +15,7 @@ import {
   makeHistory,
   truncate,
 } from '../../../src/zab/history.ts'
+import { fc } from '../../fast-check.ts'
 import { configEntry, txn, voters, z } from './subject.ts'
 
 /**

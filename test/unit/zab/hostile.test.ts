@@ -1,4 +1,3 @@
-import fc from 'fast-check'
 import { test } from 'vitest'
 import type { LinkId } from '../../../src/base/ids.ts'
 import { formatZxid, type Zxid } from '../../../src/base/zxid.ts'
@@ -7,6 +6,7 @@ import type { Fact } from '../../../src/zab/facts.ts'
 import { holdsZxid } from '../../../src/zab/history.ts'
 import { encodeFormat } from '../../../src/zab/membership.ts'
 import type { Message } from '../../../src/zab/messages.ts'
+import { fc } from '../../fast-check.ts'
 import { anyMessage, messages } from '../transport/messages.ts'
 import { configEntry, r, STATES, type Subject, txn, z } from './subject.ts'
 

@@ -1,4 +1,3 @@
-import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { ReplicaId } from '../../../src/base/ids.ts'
 import { makeZxid, type Zxid } from '../../../src/base/zxid.ts'
@@ -13,6 +12,7 @@ import {
   storedLineage,
   withEpoch,
 } from '../../../src/zab/lineage.ts'
+import { fc } from '../../fast-check.ts'
 
 const z = makeZxid
 const start = (epoch: number, incarnation: number, after: Zxid | null, leader = 9): EpochStart => ({

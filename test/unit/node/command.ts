@@ -1,0 +1,50 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+
+export interface CommandOptions {
+  readonly env?: Record<string, string>
+  /** The file of a released command. Default: today's sources. */
+  readonly cli?: string
+  /**
+   * Limits the size of its files (in blocks of 512 bytes, or 1024 in some shells), so that its disk
+   * seems full.
+   */
+  readonly blocksMax?: number | undefined
+}
+
+/** Runs the command `tabkeeper` in a process of its own, and records its output. */
+export class Command {
+  readonly #child
+  readonly exit: Promise<unknown[]>
+  /** What the process has written to both of its streams, in order. */
+  output = ''
+
+  constructor(args: readonly string[], { env = {}, cli, blocksMax }: CommandOptions = {}) {
+    const command = [process.execPath, ...(cli === undefined ? ['--import', 'tsx', 'src/node/cli.ts'] : [cli]), ...args]
+    const [file = '', ...rest] =
+      blocksMax === undefined ? command : ['sh', '-c', `ulimit -f ${blocksMax}; exec "$@"`, 'sh', ...command]
+    this.#child = spawn(file, rest, { env: { ...process.env, ...env }, stdio: ['ignore', 'pipe', 'pipe'] })
+    this.exit = once(this.#child, 'exit')
+    for (const stream of [this.#child.stdout, this.#child.stderr])
+      stream.on('data', (chunk) => {
+        this.output += chunk
+      })
+  }
+
+  /**
+   * Waits for output that matches, and returns the first group, or the match. Rejects if the
+   * process ends without such output.
+   */
+  async waitFor(pattern: RegExp): Promise<string> {
+    for (;;) {
+      const match = pattern.exec(this.output)
+      if (match !== null) return match[1] ?? match[0]
+      const ended = await Promise.race([this.exit, new Promise<null>((resolve) => setTimeout(resolve, 50, null))])
+      if (ended !== null && !pattern.test(this.output)) throw new Error(`ended by ${ended.join()}: ${this.output}`)
+    }
+  }
+
+  kill(signal: 'SIGTERM' | 'SIGKILL'): void {
+    this.#child.kill(signal)
+  }
+}
