@@ -7,9 +7,9 @@ const ALL = ['test/{unit,scenarios,conformance,simulation}/**/*.test.ts']
 
 /** Tests of the modules that depend on no global state. */
 const PURE =
-  /^(unit\/(base|channels|client|files|jute|mesh|recipes|replica|sessions|simulation|tasks|transport|tree|zab)|scenarios|conformance)\//
+  /^(unit\/(base|channels|client|files|jute|mesh|recipes|replica|sessions|signaling|simulation|storage|tasks|transport|tree|zab)|scenarios|conformance)\//
 /** A test file that matches replaces or watches globals, and so needs a process of its own. */
-const USES_GLOBALS = /\bvi\.|globalThis|\bprocess\.|\/auto'|@vitest-environment/
+const USES_GLOBALS = /\bvi\.|globalThis|\bprocess\.|\/auto'|steady-time|@vitest-environment/
 
 /** Quick test files that can share a process. That saves a third of the time, in imports. */
 const SHARING = readdirSync(new URL('test', import.meta.url), { recursive: true, encoding: 'utf8' })

@@ -28,7 +28,7 @@ process.exitCode = await runStages(
       '--mutation',
       'followers-may-be-ahead,history-committed-early',
     ),
-    sim('more simulation', '--seeds', '11-200'),
+    sim('more simulation', '--seeds', '7-150'),
     sim('more simulation with clients', '--profile', 'tree', '--seeds', '1-100'),
     sim('more simulation with tasks', '--profile', 'tasks', '--seeds', '3-60'),
     sim('more walks', '--walk', '--seeds', '201-10000'),

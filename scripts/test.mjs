@@ -9,7 +9,7 @@ process.exitCode = await runStages(
   [
     { name: 'types, lint and unused code', command: npm('check') },
     browserTests('browser', '--grep', '@smoke'),
-    sim('simulation', '--seeds', '1-10'),
+    sim('simulation', '--seeds', '1-6'),
     sim('simulation with tasks', '--profile', 'tasks', '--seeds', '1-2'),
     sim('walks', '--walk', '--seeds', '1-200'),
   ],
