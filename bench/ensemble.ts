@@ -19,10 +19,13 @@ declare global {
   }
 }
 
-/** Opens three tabs of one Chromium, each a voter. The client is a tab whose replica follows. */
-export async function openTabs(): Promise<Contender> {
+/**
+ * Opens three tabs of one Chromium, each a voter. The client is a tab whose replica follows. The
+ * code is that of `checkout`, by default of this one.
+ */
+export async function openTabs(checkout?: string): Promise<Contender> {
   const profile = mkdtempSync(join(tmpdir(), 'tabkeeper-bench-'))
-  const server = await serve()
+  const server = await serve(checkout)
   const context = await launchChromium(profile)
   const stop = async () => {
     await context.close()

@@ -5,8 +5,7 @@ import { dirname, extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build, createServer, type ViteDevServer } from 'vite'
 
-const top = join(dirname(fileURLToPath(import.meta.url)), '../..')
-const CONFIG = join(top, 'vite.config.ts')
+const THIS_CHECKOUT = join(dirname(fileURLToPath(import.meta.url)), '../..')
 
 /**
  * These pages are built once, so that each loads a few files instead of some two hundred modules.
@@ -46,10 +45,10 @@ export interface Serving {
 }
 
 /** The built pages and their assets, by their paths in the site. */
-async function buildSite(): Promise<ReadonlyMap<string, string | Uint8Array>> {
+async function buildSite(top: string): Promise<ReadonlyMap<string, string | Uint8Array>> {
   const built = await build({
     root: top,
-    configFile: CONFIG,
+    configFile: join(top, 'vite.config.ts'),
     base: '/',
     logLevel: 'warn',
     // Stack traces stay readable, and nothing is on the disk that another run could find.
@@ -67,18 +66,18 @@ async function buildSite(): Promise<ReadonlyMap<string, string | Uint8Array>> {
  * Serves the project's sources one by one, for a test that imports a module which the built pages
  * do not export. It watches no file, because a page that reloads during a test loses its replica.
  */
-const serveSources = (): Promise<ViteDevServer> =>
+const serveSources = (top: string): Promise<ViteDevServer> =>
   createServer({
     root: top,
-    configFile: CONFIG,
+    configFile: join(top, 'vite.config.ts'),
     logLevel: 'warn',
     appType: 'mpa',
     server: { middlewareMode: true, hmr: false, watch: null },
   })
 
 /** Serves the pages of the tests, the benches and the demo, on a port of the system's choice. */
-export async function serve(): Promise<Serving> {
-  const site = await buildSite()
+export async function serve(top = THIS_CHECKOUT): Promise<Serving> {
+  const site = await buildSite(top)
   let sources: Promise<ViteDevServer> | null = null
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { pathname } = new URL(request.url ?? '/', 'http://here')
@@ -87,7 +86,7 @@ export async function serve(): Promise<Serving> {
       return void response.writeHead(200, { 'content-type': 'text/html' }).end(RELEASED_PAGE)
     const body = RELEASED.test(path) ? await readFile(join(top, path)) : site.get(path)
     if (body === undefined) {
-      sources ??= serveSources()
+      sources ??= serveSources(top)
       return (await sources).middlewares(request, response)
     }
     const caching = path.startsWith('/assets/') ? 'max-age=31536000, immutable' : 'no-cache'
