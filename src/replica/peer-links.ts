@@ -3,29 +3,17 @@ import type { LinkId } from '../base/ids.ts'
 import type { PeerLink } from '../transport/peer-link.ts'
 import type { Fact } from '../zab/facts.ts'
 import type { Message, SnapshotChunk } from '../zab/messages.ts'
-import type { Platform } from './api.ts'
-
-/**
- * While one follower writes without pause, the other one gets a batch every PAUSE_MS milliseconds,
- * if it has sent no request for QUIET_MS. A follower that has sent one gets each batch, because its
- * clients may be waiting for their turn at a lock, or for a task.
- */
-const PAUSE_MS = 8
-const QUIET_MS = 1000
 
 interface Outgoing {
   readonly link: PeerLink
   waiting: Message[]
-  /** Has the peer sent requests since it last got a proposal? */
+  /** True if the peer has sent requests since it last got a proposal. */
   hasAsked: boolean
-  /** When its last request came. */
-  askedAt: number
-  /** Was its last Commit an early one? Then it and this leader are a quorum. */
+  /** True if its last Commit was an early one, so that it and this leader are a quorum. */
   decides: boolean
 }
 
 const isProposal = ({ kind }: Message): boolean => kind === 'proposal'
-const mayBeLate = (message: Message): boolean => isProposal(message) || message.kind === 'commit'
 
 /**
  * The links of this replica to its peers. The messages of a turn wait here for its end, or until
@@ -33,15 +21,8 @@ const mayBeLate = (message: Message): boolean => isProposal(message) || message.
  */
 export class PeerLinks {
   readonly #links = new Map<LinkId, Outgoing>()
-  /** Links whose messages wait for the leader's write, or for the end of a pause. */
+  /** Links whose messages wait for the leader's write. */
   readonly #deferred = new Set<Outgoing>()
-  readonly #platform: Pick<Platform, 'now' | 'every'>
-  /** Stops the timer of the pauses. Null: there is no pause. */
-  #stopPauses: (() => void) | null = null
-
-  constructor(platform: Pick<Platform, 'now' | 'every'>) {
-    this.#platform = platform
-  }
 
   get size(): number {
     return this.#links.size
@@ -53,15 +34,11 @@ export class PeerLinks {
 
   /** `received` gets each message that arrives on the link. */
   add(link: PeerLink, received: (fact: Fact) => void): void {
-    const out: Outgoing = { link, waiting: [], hasAsked: false, askedAt: -QUIET_MS, decides: false }
+    const out: Outgoing = { link, waiting: [], hasAsked: false, decides: false }
     this.#links.set(link.id, out)
     link.onmessages = (messages) => {
       for (const message of messages) {
-        if (message.kind === 'request') {
-          out.hasAsked = true
-          out.askedAt = this.#platform.now()
-          this.#deferred.delete(out)
-        }
+        if (message.kind === 'request') out.hasAsked = true
         received({ kind: 'received', from: link.peer, link: link.id, message })
       }
     }
@@ -103,36 +80,15 @@ export class PeerLinks {
    */
   flushBeforeWrite(): void {
     const followers = [...this.#links.values()].filter(({ waiting }) => waiting.some(isProposal))
-    if (!followers.some(({ hasAsked, decides }) => hasAsked && decides)) {
-      // For a new proposal, either follower may be the one that completes the quorum.
-      if (followers.some((out) => !this.#deferred.has(out))) this.#deferred.clear()
-      return this.flush()
-    }
+    if (!followers.some(({ hasAsked, decides }) => hasAsked && decides)) return this.flush()
     for (const out of followers) if (!out.hasAsked) this.#deferred.add(out)
     for (const out of this.#links.values()) if (!this.#deferred.has(out)) this.#flush(out)
   }
 
-  /**
-   * Sends what has waited for the write, and begins a pause if the follower is quiet. Its proposals
-   * and Commits then gather until the pause ends, so that it wakes and flushes its disk once for
-   * all of them. Any other message takes them along at once. `mayWait` false: all leaves now.
-   */
-  flushDeferred(mayWait = true): void {
-    for (const out of this.#deferred) {
-      if (mayWait && this.#platform.now() - out.askedAt >= QUIET_MS) {
-        if (this.#stopPauses !== null && out.waiting.every(mayBeLate)) continue
-        this.#stopPauses ??= this.#platform.every(PAUSE_MS, () => this.#pauseEnded())
-      }
-      this.#deferred.delete(out)
-      this.#flush(out)
-    }
-  }
-
-  /** Another pause follows if something has gathered in this one. */
-  #pauseEnded(): void {
-    if (this.#deferred.size > 0) return this.flushDeferred(false)
-    this.#stopPauses?.()
-    this.#stopPauses = null
+  /** Sends the messages that have waited for the leader's write. */
+  flushDeferred(): void {
+    for (const out of this.#deferred) this.#flush(out)
+    this.#deferred.clear()
   }
 
   #flush(out: Outgoing): void {
@@ -154,7 +110,6 @@ export class PeerLinks {
   closeAll(reason: string): void {
     for (const id of [...this.#links.keys()]) this.close(id, reason)
     this.#deferred.clear()
-    this.#pauseEnded()
   }
 }
 

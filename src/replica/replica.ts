@@ -76,7 +76,7 @@ export class Replica implements RunningReplica {
     this.#options = { log, listener, snapshotEvery }
     this.#server = server
     this.#platform = platform
-    this.#links = new PeerLinks(platform)
+    this.#links = new PeerLinks()
     this.#clock = new ReplicaClock(platform)
     this.#ticker = new Ticker(platform, () => this.#enqueue({ kind: 'ticked', now: this.#clock.now() }))
     this.#turnBeganAt = this.#clock.now()
@@ -207,8 +207,8 @@ export class Replica implements RunningReplica {
 
   /**
    * Runs one turn. A gap in the clock comes first, so that the core knows of it before it reads
-   * what arrived meanwhile. `mayWait`: requests of the task dispatcher (see PreparedFeed) and
-   * proposals for a quiet follower (see PeerLinks) may wait, to leave together with later ones.
+   * what arrived meanwhile. `mayWait`: the proposal may wait one more turn for requests of the
+   * task dispatcher (see PreparedFeed).
    */
   #turn(mayWait = true): void {
     if (this.#ended) return
@@ -235,7 +235,7 @@ export class Replica implements RunningReplica {
       }
       if (this.#prepared.deliver() && mayWait) this.#scheduleTurn()
       else this.#endTurn(now)
-      this.#links.flushDeferred(mayWait)
+      this.#links.flushDeferred()
     } catch (error) {
       // An invariant does not hold, here or in the state machine. The replica stops as in a crash:
       // what counts is in the log.
