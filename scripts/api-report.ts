@@ -1,6 +1,6 @@
-// Writes the package's declarations, without comments, into docs/api-report, so that every change of
-// the public surface shows in a diff: `npm run api-report`. With `--check` it writes nothing, and
-// exits with 1 if a report is out of date. It reads lib/, so the package must be built.
+// Writes the package's declarations, without comments, into docs/api-report, so that every change
+// of the public surface shows in a diff: `npm run api-report`. With `--check` it writes nothing,
+// and exits with 1 if a report is out of date. It reads lib/, so the package must be built.
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 

@@ -1,6 +1,6 @@
-// Derives from modules.json: a tsconfig for each module, so that the compiler enforces which module may
-// import which; tsconfig.json; and the import bans in biome.json. With `--check` it writes nothing,
-// and exits with 1 if a file differs.
+// Derives from modules.json: a tsconfig for each module, so that the compiler enforces which module
+// may import which; tsconfig.json; and the import bans in biome.json. With `--check` it writes
+// nothing, and exits with 1 if a file differs.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'

@@ -78,7 +78,10 @@ export function browserTests(name, ...options) {
   }
 }
 
-/** Runs a command, and writes its output into the stage's log. Resolves with its exit code and lines. */
+/**
+ * Runs a command, and writes its output into the stage's log. Resolves with its exit code and
+ * lines.
+ */
 function execute(name, [command, ...args], env) {
   return new Promise((resolve) => {
     const lines = []

@@ -1,5 +1,5 @@
-// `npm run test:rest`: the other tests that every commit to the main branch must pass. All seeds are
-// fixed. `.ci/run` calls `npm test` and this, and then tests with a whole browser, with other
+// `npm run test:rest`: the other tests that every commit to the main branch must pass. All seeds
+// are fixed. `.ci/run` calls `npm test` and this, and then tests with a whole browser, with other
 // browsers, and with Apache ZooKeeper.
 import { browserTests, npm, runStages, sim, vitest } from './stages.mjs'
 

@@ -1,5 +1,6 @@
 // `npm test`: the quick tests of every module, within three minutes on two cores. All seeds are
-// fixed. The other tests that guard the main branch are in `npm run test:rest`; `.ci/run` calls both.
+// fixed. The other tests that guard the main branch are in `npm run test:rest`; `.ci/run` calls
+// both.
 import { browserTests, npm, runStages, sim, vitest } from './stages.mjs'
 
 process.exitCode = await runStages(

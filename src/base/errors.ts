@@ -1,5 +1,5 @@
-// `npx tsx scripts/error-page.ts` generates docs/guides/errors.md from the comments in this file. The
-// first sentence of each says what a code means, and the others what to do.
+// `npx tsx scripts/error-page.ts` generates docs/guides/errors.md from the comments in this file.
+// The first sentence of each says what a code means, and the others what to do.
 
 /** ZooKeeper's error codes (KeeperException.Code, 3.8), in PascalCase, with their wire numbers. */
 export const ERROR_CODES = {

@@ -70,7 +70,7 @@ export class Endpoint {
     this.#sender.share(own, content)
   }
 
-  /** Tells all nodes whether this page is hidden: if so, it gets shared values less often. */
+  /** Announces whether this page is hidden: if so, it gets shared values less often. */
   view(isHidden: boolean): void {
     this.#isHidden = isHidden
     this.#announce()
@@ -151,11 +151,11 @@ export class Endpoint {
 
   #routesChanged(own: LocalStream): void {
     this.#receiver.routesChanged(own)
-    // What was on the way may be lost.
+    // Messages in flight may be lost.
     if (this.time.now - own.sentAt < IN_FLIGHT_MS) this.#sender.checkLater(own)
   }
 
-  /** Tells the page when its list of others is complete for the first time. */
+  /** Notifies the listener when its list of others is complete for the first time. */
   list(own: LocalStream): void {
     if (own.listedAt === null) return
     const isComplete = this.#knowsAll() && this.#receiver.isComplete(own)

@@ -42,7 +42,7 @@ export class LocalStream {
   late = 0
   /** When the last message left. */
   sentAt = Number.NEGATIVE_INFINITY
-  /** When to tell the others the last numbers. */
+  /** When to send the others the last numbers. */
   checkAt = Number.POSITIVE_INFINITY
   /** When the first list of others counts as complete; null: it was. */
   listedAt: number | null

@@ -13,13 +13,13 @@ export const nodeOf = (session: SessionId): NodeId => (Number(BigInt.asUintN(53,
 export interface Stream {
   readonly id: number
   readonly channel: string
-  /** The page has closed it. Its last words are still on their way. */
+  /** The page has closed it. Its last messages are still in flight. */
   readonly ended: boolean
 }
 
 /**
- * What a node tells all others of itself, each time that it changes. A node is the replica of a
- * page or gateway, which passes messages on, or a page that has channels open.
+ * What a node announces to all others about itself, each time that it changes. A node is the
+ * replica of a page or gateway, which passes messages on, or a page that has channels open.
  */
 export interface Announcement {
   readonly node: NodeId
@@ -31,7 +31,7 @@ export interface Announcement {
   /** The nodes to which it has a link. */
   readonly links: readonly NodeId[]
   readonly streams: readonly Stream[]
-  /** The node is a page that is hidden, so shared values may wait on their way to it. */
+  /** The node is a page that is hidden, so shared values for it may be delayed. */
   readonly hidden: boolean
 }
 
@@ -78,7 +78,7 @@ const SHARE = KINDS.indexOf('share')
 
 export const isAnnouncement = (bytes: Uint8Array): boolean => bytes[0] === ANNOUNCEMENT
 
-/** Tells a page that it has no permission for this stream's channel. */
+/** Encodes the message that a page has no permission for this stream's channel. */
 export const encodeRefusal = (stream: number): Uint8Array => new Writer().byte(REFUSAL).int(stream).finish()
 
 /** The stream; null: this is another message. Throws DecodeError. */

@@ -20,7 +20,7 @@ export class Incoming {
     this.#bytesMax = bytesMax
   }
 
-  /** Goes on after this message. */
+  /** Continues after this message. */
   restart(number: number, bytes = 0): void {
     this.#number = number
     this.#bytes = bytes
@@ -81,11 +81,11 @@ export class RemoteStream {
   readonly id: number
   readonly session: SessionId
   state: State = 'awaited'
-  /** When to ask for its state. Infinite: there is no way to it. */
+  /** When to ask for its state. Infinite: there is no route to it. */
   askAt: number
   /** How often its state was requested since it last arrived. */
   unanswered = 0
-  /** When it counts as gone, because there is no way to it or it has ended; else null. */
+  /** When it counts as gone, because there is no route to it or it has ended; else null. */
   goneAt: number | null = null
   shared: Shared = { version: 0, content: EMPTY }
   /** Has it shared a newer value, which was lost? */

@@ -74,7 +74,7 @@ export class Router {
     return link.isWatched ? 'visible' : 'hidden'
   }
 
-  /** Tells all nodes which links and channels this one has, and whether it is a hidden page. */
+  /** Announces which links and channels this one has, and whether it is a hidden page. */
   announce(streams: readonly Stream[] = [], hidden = false): void {
     const own = {
       node: this.self,
@@ -89,7 +89,7 @@ export class Router {
     this.#tell(this.self, encodeAnnouncement(own), this.self)
   }
 
-  /** Says the same again, so that this neighbour knows that this node lives. */
+  /** Repeats the announcement, so that this neighbour knows that this node is alive. */
   repeat(peer: NodeId): void {
     this.#links.get(peer)?.announce(this.self, encodeAnnouncement(this.routes.of(this.self) as Announcement))
     this.ready.add(peer)
@@ -122,7 +122,7 @@ export class Router {
   }
 
   /**
-   * Passes on what a page says, if this node is on the way. `bytes`: the encoded message, which
+   * Forwards a page's message, if this node is on its route. `bytes`: the encoded message, which
    * this may change. Returns false if the sender should wait, because all links that take the
    * message have much of it.
    */
@@ -149,7 +149,7 @@ export class Router {
     return (this.#links.get(way)?.bytesOf(sender) ?? 0) < QUEUE_BYTES_HIGH
   }
 
-  /** May a sender that had to wait go on? */
+  /** May a sender that had to wait continue? */
   hasRoomFor(sender: NodeId): boolean {
     const used = [...this.#links.values()].map((link) => link.bytesOf(sender)).filter((bytes) => bytes > 0)
     return used.length === 0 || Math.min(...used) < QUEUE_BYTES_HIGH

@@ -4,7 +4,7 @@ import type { Announcement, NodeId, Stream } from './messages.ts'
 interface Known {
   readonly announcement: Announcement
   readonly streams: ReadonlyMap<number, Stream>
-  /** When there was no way to it any more; null while there is one. */
+  /** When there was no route to it any more; null while there is one. */
   lostAt: number | null
 }
 
@@ -14,14 +14,14 @@ type Onward = ReadonlyMap<NodeId, boolean>
 const NONE: readonly NodeId[] = []
 
 /**
- * All nodes, and the ways between them. Each node announces its links, so all know the same graph.
- * In it, each makes the same tree of shortest ways from a sender. So a message takes each way once,
- * and no replica has to lead.
+ * The link-state database: all nodes, and the routes between them. Each node announces its links,
+ * so all know the same graph. In it, each makes the same tree of shortest paths from a sender. So a
+ * message crosses each link once, and no replica has to lead.
  */
 export class Routes {
   readonly #self: NodeId
   readonly #known = new Map<NodeId, Known>()
-  /** For each sender, the node before each other one on the way to it. */
+  /** For each sender, the node before each other one on the route to it. */
   readonly #trees = new Map<NodeId, ReadonlyMap<NodeId, NodeId>>()
   readonly #toAll = new Map<string, Onward>()
 
@@ -59,7 +59,7 @@ export class Routes {
     return this.#known.get(node)?.streams.get(id)
   }
 
-  /** Is there a way to this node? */
+  /** Is there a route to this node? */
   reaches(node: NodeId): boolean {
     return this.#treeOf(this.#self).has(node)
   }
@@ -79,7 +79,9 @@ export class Routes {
     return routes
   }
 
-  /** The neighbour to which this node passes on what `from` says to `to`, if it is on the way. */
+  /**
+   * The neighbour to which this node forwards messages of `from` for `to`, if it is on the route.
+   */
   toOne(from: NodeId, to: NodeId): NodeId | null {
     const tree = this.#treeOf(from)
     for (let at: NodeId | undefined = to; at !== undefined && at !== this.#self; ) {

@@ -299,7 +299,7 @@ export class Session {
 
   /**
    * The zxid of the last reply. A server that has less refuses the connection, until it has caught
-   * up. If the ensemble was created anew, it never does; so a client that has waited for a session
+   * up. If the ensemble was created again, it never does; so a client that has waited for a session
    * for longer than its timeout says that it has seen nothing.
    */
   get #lastZxidSeen(): Zxid {
@@ -346,7 +346,7 @@ export class Session {
     this.#report('connected')
   }
 
-  /** Proves the client's keys to a new session, and then goes on with `#established`. */
+  /** Proves the client's keys to a new session, and then continues with `#established`. */
   #proveKeys(connection: Connection, response: ConnectResponse): void {
     const proved = (proofs: readonly Uint8Array[]): void => {
       this.#hasProvenKeys = true

@@ -60,8 +60,8 @@ export interface KeeperBase
 
 /**
  * A page's connection to its ensemble. The page is a client of a replica in its own worker, of
- * another page's replica, or of ZooKeeper servers. A keeper gives access to the tree of znodes, to
- * recipes and task queues that are built on it, and to the state of the page itself. Recipes and
+ * another page's replica, or of ZooKeeper servers. A keeper provides access to the tree of znodes,
+ * to recipes and task queues that are built on it, and to the state of the page itself. Recipes and
  * queues are shared by name: all pages of the ensemble that give the same name use the same one.
  *
  * Fires `state`, `ensemble`, `notice` and `progress`: see KeeperEvents.
@@ -111,10 +111,10 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
 
   /**
    * As `open`, into the ensemble of an `invitation`: the text or the link that a member got from
-   * `keeper.invitation`. The page becomes a member or a client, as the invitation says, and founds
-   * nothing. Where members find each other by an application's own Signaling, `options` must have
-   * it. Rejects with `BadArguments` also where the text is no invitation, and with `NoNode` where
-   * it is from a page without `signaling` in another browser.
+   * `keeper.invitation`. The page becomes a member or a client, as the invitation says, and never
+   * creates an ensemble. Where members find each other by an application's own Signaling, `options`
+   * must have it. Rejects with `BadArguments` also where the text is no invitation, and with
+   * `NoNode` where it is from a page without `signaling` in another browser.
    */
   static async join(
     invitation: string,
@@ -142,8 +142,9 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * page has had it open, the name is enough; else give the options of `open`. First the votes of
    * this browser, and what the others lack, go to a page of another browser, to a gateway, or to a
    * signaling server that has the vote. If none is there within 10 s, this rejects with
-   * `BadArguments`, whose message names the devices that could not go on, and nothing is deleted.
-   * `force`: delete it all the same. Servers keep what they have, and the application its secret.
+   * `BadArguments`, whose message names the devices that could not continue, and nothing is
+   * deleted. `force`: delete it all the same. Servers keep what they have, and the application its
+   * secret.
    */
   static async forget(options: KeeperOpenOptions & { readonly force?: boolean }): Promise<void> {
     checkOpenOptions(options)
@@ -324,9 +325,10 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   }
 
   /**
-   * Lets pages talk: as a BroadcastChannel, but to all pages of the ensemble, on all devices.
-   * Nothing is stored. `Message`: what `postMessage` takes; `Shared`: what `share` does. Throws
-   * `Unsupported` where ZooKeeper servers serve the page (option `server`), and BadArguments.
+   * Opens a channel. It works like a BroadcastChannel, but reaches all pages of the ensemble, on
+   * all devices. Nothing is stored. `Message`: what `postMessage` takes; `Shared`: what `share`
+   * does. Throws `Unsupported` where ZooKeeper servers serve the page (option `server`), and
+   * BadArguments.
    */
   channel<Message = unknown, Shared = unknown>(name: string): Channel<Message, Shared> {
     return this.#channels.channel(name)
@@ -345,7 +347,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * The task queue of this name: any page adds tasks, any page's `worker` runs them, and each task
    * completes once. `M` maps each task's name to its input and output. Throws BadArguments. The
    * first call loads the code of queues. If that does not arrive, because the site was deployed
-   * anew meanwhile, the queue's methods reject with UpdateNeeded.
+   * again meanwhile, the queue's methods reject with UpdateNeeded.
    */
   queue<M extends TaskMap<M>>(name: string, options?: TaskQueueOptions<M>): TaskQueue<M> {
     return lazyQueue<M>(name, options, async (...nameAndOptions) => {
@@ -376,10 +378,10 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   }
 
   /**
-   * Makes these members the voters: an odd number, 15 at most. The leader goes on choosing voters:
-   * it soon takes votes away again if there are more than its option `voters` says, or if one
-   * browser has a majority while others are here. Rejects with `NewConfigNoQuorum` (also if one of
-   * them is not linked to the leader within 10 s), `ReconfigInProgress`, `BadArguments`,
+   * Makes these members the voters: an odd number, 15 at most. The leader continues to choose
+   * voters: it soon takes votes away again if there are more than its option `voters` says, or if
+   * one browser has a majority while others are here. Rejects with `NewConfigNoQuorum` (also if one
+   * of them is not linked to the leader within 10 s), `ReconfigInProgress`, `BadArguments`,
    * `ConnectionLoss` where this page's replica does not lead, or `Unsupported` where it has none.
    */
   async reconfig(voters: readonly ReplicaId[]): Promise<void> {
@@ -402,7 +404,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   async recover(options: { readonly force: true }): Promise<Keeper> {
     demandForce(options)
     const fork = await this.#parts.backend.ensembleToFork()
-    // `close` or another `recover` came first. Two new ensembles would stay apart for good.
+    // `close` or another `recover` came first. Two new ensembles would stay apart permanently.
     if (this.#closing !== null) throw new KeeperError('Closed')
     await this.close()
     const { join: _, signal: __, ...again } = this.#parts.options

@@ -45,7 +45,7 @@ const GIVE_UP_MS = 2000
 
 /**
  * A replica's part in its ensemble, beyond its own process: it finds the other members, keeps the
- * links to them, and tells of members that it must stay apart from. Pages and gateways have one.
+ * links to them, and reports members that it must stay apart from. Pages and gateways have one.
  */
 export class Member {
   /** Its connections to other members. */
@@ -54,7 +54,7 @@ export class Member {
   readonly #detector: SecretMismatchDetector
   /** Null where there are no signaling servers: then only WebRTC makes connections. */
   readonly #connections: MemberConnections | null
-  /** Null where no server can keep the log. */
+  /** Null if no signaling server can store the log. */
   readonly #replicator: LogReplicator | null
   /** When the first sign of a process with another secret came, in monotonic milliseconds. */
   #mismatchAt: number | null = null
@@ -89,7 +89,7 @@ export class Member {
         random: () => Math.random(),
       },
       {
-        // The mesh gives each link to the replica itself.
+        // The mesh hands each link to the replica itself.
         addLink: replica.addLink,
         dropLink: replica.dropLink,
         bindLink: replica.bindLink,
@@ -209,7 +209,7 @@ export class Member {
     }
   }
 
-  /** Gives the notice that there are processes with another secret, once. */
+  /** Emits the notice that there are processes with another secret, once. */
   #mismatch(subject: string): void {
     if (this.#mismatchAt !== null) return
     this.#mismatchAt = performance.now()

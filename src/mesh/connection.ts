@@ -3,13 +3,13 @@ import type { Negotiation } from '../signaling/signal.ts'
 import type { Fingerprints } from './fingerprints.ts'
 import type { Channels, WorkerEnds } from './transfer-channels.ts'
 
-/** A connection to one member or thin client, while it is made and while it lives. */
+/** A connection to one member or thin client, while it is being made and while it is open. */
 export interface Connection {
   /** Takes a step of the other side. Never throws. */
   signal(data: Negotiation): void
   /**
-   * Closes it before it returns, so that it works in `pagehide`; the other side notices at once. No
-   * event follows. Idempotent.
+   * Closes it before it returns, so that it works in `pagehide`; the other side notices
+   * immediately. No event follows. Idempotent.
    */
   close(): void
 }
@@ -35,8 +35,8 @@ export interface ConnectionEvents<C = Channels> {
   readonly onchannels: (channels: C) => void
   readonly onsignal: (data: Negotiation) => void
   /**
-   * Called once when the connection ends, but not after `close`. `again`: the next attempt goes
-   * another way, so the page needs no notice of this one.
+   * Called once when the connection ends, but not after `close`. `again`: the next attempt takes
+   * another route, so the page needs no notice of this one.
    */
   readonly onclose: (reason: string, again?: boolean) => void
 }

@@ -49,10 +49,11 @@ interface Peer {
 
 /**
  * Decides which members to connect to, and when. Of two members that need a link (see partners.ts)
- * the one with the larger id dials, so that they never dial each other at once. If only the other
- * one needs it, that asks to be dialled. The dialer numbers its attempts upwards from a random
- * number, so that signals to an earlier page of the same replica fit none of them. This class has
- * no clock, no random numbers of its own, and no WebRTC: it takes facts and returns orders.
+ * the one with the larger id dials, so that they never dial each other simultaneously. If only the
+ * other one needs it, that asks to be dialled. The dialer numbers its attempts upwards from a
+ * random number, so that signals to an earlier page of the same replica fit none of them. This
+ * class has no clock, no random numbers of its own, and no WebRTC: it takes facts and returns
+ * orders.
  */
 export class Dialing {
   readonly #self: ReplicaId
@@ -75,7 +76,7 @@ export class Dialing {
   /** Members to which the further channels of a link are needed, as for files. */
   #neededAlso: ReadonlySet<ReplicaId> = new Set()
 
-  /** `random` gives random numbers in [0, 1). */
+  /** `random` returns random numbers in [0, 1). */
   constructor(self: ReplicaId, random: () => number) {
     this.#self = self
     this.#random = random
@@ -93,7 +94,7 @@ export class Dialing {
   }
 
   /**
-   * Do others need to know at once that this member has another role than `before`? That an
+   * Do others need to know immediately that this member has another role than `before`? That an
    * observer can serve others from now on is news only if few relays are known: a thousand members
    * that come together find room at them.
    */
@@ -105,7 +106,7 @@ export class Dialing {
 
   /**
    * Signals may reach other members than before, as after a server was away. So this member tries
-   * again at once to connect to those that it needs.
+   * again immediately to connect to those that it needs.
    */
   reached(now: number): MeshOrder[] {
     this.#announcesNow = true
@@ -203,7 +204,7 @@ export class Dialing {
     this.#failed(peer, refused, now)
   }
 
-  /** This member has too many links for another one, so this one tries others at once. */
+  /** This member has too many links for another one, so this one tries others immediately. */
   refused(from: ReplicaId, now: number): MeshOrder[] {
     const peer = this.#peers.get(from)
     if (peer === undefined || peer.link?.open === true) return []
@@ -241,8 +242,8 @@ export class Dialing {
   /** To be called every 250 ms. */
   ticked(now: number): MeshOrder[] {
     const orders: MeshOrder[] = []
-    // The pause begins anew when the replica is served or no longer served: so observers that have
-    // lost their leader do not all announce themselves at once.
+    // The interval is reset when the replica is served or no longer served: so observers that have
+    // lost their leader do not all announce themselves together.
     if (this.#announcesNow || now >= Math.max(this.#announcedAt, this.#since) + this.#announcePause * this.#spread) {
       const isRoutine = !this.#announcesNow && this.#status?.serving === true && this.connecting(now).length === 0
       orders.push(isRoutine ? { kind: 'announce', routine: true } : { kind: 'announce' })
@@ -368,7 +369,7 @@ export class Dialing {
   }
 
   /**
-   * Returns what is known of the sender of a signal, and begins anew for a later incarnation. Null:
+   * Returns what is known of the sender of a signal, and resets it for a later incarnation. Null:
    * the signal does not count, because it is this member's own, its sender is gone or of an earlier
    * incarnation, or there are too many members and this one does not matter.
    */

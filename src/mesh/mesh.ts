@@ -23,7 +23,7 @@ const PATHLESS_MAX = 256
 type Waiting = { readonly attempt: number; readonly steps: Negotiation[] }
 
 /**
- * Connects this member to others and gives the channels to its replica, in a page's worker or in
+ * Connects this member to others and hands the channels to its replica, in a page's worker or in
  * the same process. It never reads what they carry. It has no timers, because browsers throttle
  * those of hidden pages: the ticks of the page's worker, or of the gateway, drive it.
  */
@@ -171,7 +171,7 @@ export class Mesh {
     if (!this.#open || signal.from === this.#options.self) return
     if (signal.kind === 'seek') return this.#carryOut([{ kind: 'answer', to: signal.from }])
     if (signal.ensemble !== this.#options.ensemble) {
-      // So that the other side notices at once, too.
+      // So that the other side notices immediately, too.
       if (signal.kind === 'announce') this.#carryOut([{ kind: 'answer', to: signal.from }])
       if (!('to' in signal) || signal.to === this.#options.self) this.#listener.otherEnsemble(signal.ensemble)
       return
@@ -274,7 +274,7 @@ export class Mesh {
     else for (const port of Object.values(taken.ends)) port.close()
   }
 
-  /** Gives the worker its ends of a link by ports. Another page's worker has the others. */
+  /** Hands the worker its ends of a link by ports. Another page's worker has the others. */
   #linkByPorts(peer: ReplicaId, attempt: number, ends: WorkerEnds, dialed: boolean, token: string): void {
     const connection: Connection = { signal: () => undefined, close: () => this.#listener.dropLink?.(peer, attempt) }
     this.#links.set(peer, { attempt, connection, fingerprints: null, transferred: true, opened: false })
@@ -355,7 +355,7 @@ export class Mesh {
 
   /**
    * Did this side know the descriptions of both ends of this attempt, and yet got no connection?
-   * Then this gives the notice `NoPath`: once, until a link to that member opens.
+   * Then this emits the notice `NoPath`: once, until a link to that member opens.
    */
   #noPath(peer: ReplicaId, attempt: number): boolean {
     const link = this.#links.get(peer)

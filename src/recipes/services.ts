@@ -24,11 +24,11 @@ export interface ServiceInstance {
   readonly since: number
   /** The page that offers it. In JSON it is `0x` and 16 hexadecimal digits. */
   readonly session: SessionId
-  /** The names of the functions that `get` gives. Left out if there are none. */
+  /** The names of the functions that `get` returns. Left out if there are none. */
   readonly functions?: readonly string[]
 }
 
-/** What `Services.get` gives for an offered object: its functions answer with promises. */
+/** What `Services.get` returns for an offered object: its functions answer with promises. */
 export type RemoteService<T> = {
   readonly [K in keyof T]: T[K] extends (...args: infer A) => infer R ? (...args: A) => Promise<Awaited<R>> : T[K]
 }
@@ -113,7 +113,7 @@ export class Services extends Opaque {
   }
 
   /**
-   * Waits until a page offers the service, and gives what it offers. Functions run in that page:
+   * Waits until a page offers the service, and returns what it offers. Functions run in that page:
    * arguments and results are copied, as the messages of a channel, and an AbortSignal among the
    * arguments aborts there, too. A call rejects with what the function throws, or with
    * `ConnectionLoss` if the page is gone, or its answer may be lost; then `get` finds another one.

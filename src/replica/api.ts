@@ -158,12 +158,12 @@ export interface RunningReplica {
   /**
    * While this replica leads, `listener` gets the changes that are prepared below this path. It
    * replaces an earlier listener, which gets null. If this replica does not lead, `listener` gets
-   * null at once.
+   * null immediately.
    */
   followPrepared(below: string, listener: PreparedListener): void
   /** An applied node, to read only; null if there is none. */
   nodeAt(path: string): AppliedNode | null
-  /** If this replica leads, it hands over to another one. If none can take over, it goes on. */
+  /** If this replica leads, it hands over to another one. If none can take over, it continues. */
   stepDown(reason: string): void
   /** The replica's page was hidden, or is shown again. */
   pageHidden(hidden: boolean): void

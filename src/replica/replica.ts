@@ -157,8 +157,8 @@ export class Replica implements RunningReplica {
 
   /**
    * For a page that is being closed, and may be gone before another task runs. When this returns,
-   * everything that others need to go on without this replica is sent, after all earlier requests.
-   * Works in any role. `close` begins with this too, and may follow.
+   * everything that others need to continue without this replica is sent, after all earlier
+   * requests. Works in any role. `close` begins with this too, and may follow.
    */
   leave(): void {
     if (this.#ended) return
@@ -181,8 +181,8 @@ export class Replica implements RunningReplica {
 
   /**
    * Ends the replica without a handover, and then writes `changes` to its log, committed up to
-   * `committed`, for the next replica to start from. `first` is called once nothing more is applied.
-   * If it rejects, or the disk refuses the changes, the log stays as it was.
+   * `committed`, for the next replica to start from. `first` is called once nothing more is
+   * applied. If it rejects, or the disk refuses the changes, the log stays as it was.
    */
   async endWith(changes: readonly DurableChange[], committed: Zxid, first = async () => {}): Promise<void> {
     await this.#end(null, () => first().then(() => this.#options.log.write(changes, { relaxed: false, committed })))
@@ -194,7 +194,9 @@ export class Replica implements RunningReplica {
     this.#scheduleTurn()
   }
 
-  /** Schedules a turn behind all messages that have already arrived, so that they form one batch. */
+  /**
+   * Schedules a turn behind all messages that have already arrived, so that they form one batch.
+   */
   #scheduleTurn(): void {
     if (!this.#isTurnScheduled) this.#platform.soon(this.#scheduledTurn)
     this.#isTurnScheduled = true
@@ -343,8 +345,8 @@ export class Replica implements RunningReplica {
   }
 
   /**
-   * Gives the core a fact, and carries out its orders. `prepare` is answered at once, and the
-   * orders that follow from the answer come after the others.
+   * Passes a fact to the core, and carries out its orders. `prepare` is answered immediately, and
+   * the orders that follow from the answer come after the others.
    */
   #step(fact: Fact): void {
     const orders = step(this.#peer, fact)
@@ -423,8 +425,9 @@ export class Replica implements RunningReplica {
     const { serving, restarted } = order
     const wasServing = this.#serving
     this.#serving = serving
-    // If the replica leads or follows anew, its connections end even if it serves again at once. If
-    // only its role has another name, as for an observer that becomes a voter, they go on.
+    // If the replica begins a new role as leader or follower, its connections end even if it serves
+    // again immediately. If only its role has another name, as for an observer that becomes a
+    // voter, they continue.
     if (wasServing && (!serving || restarted)) this.#carryOutServerOrders(this.#server.serving(false))
     if (serving && (!wasServing || restarted)) this.#carryOutServerOrders(this.#server.serving(true))
     if (wasServing && !serving) this.#connections.closeAll()

@@ -20,9 +20,9 @@
  *    another task with the same id would count its attempts from 0.
  * 3. Each write of a record names the version that it was made from. So no step undoes one that it
  *    does not know of, such as a cancellation.
- * 4. Only one dispatcher gives out leases. Each election raises the version of `ctl`, and each step
- *    of a dispatcher begins with a check of that version: the fence. So does the transaction in
- *    which a page adds a task with a lease for itself: see worker/run-right.ts.
+ * 4. Only one dispatcher grants leases. Each election raises the version of `ctl`, and each step of
+ *    a dispatcher begins with a check of that version: the fence. So does the transaction in which
+ *    a page adds a task with a lease for itself: see worker/run-right.ts.
  * 5. A lease is given to a worker whose node is as the dispatcher knows it, so that none reaches a
  *    worker that closes. A lease is taken away only if the worker's node is gone, if the
  *    dispatcher ends the attempt, or if a cancelled task is retried before its worker has stopped.
@@ -88,7 +88,7 @@ export const fire = (
   ...tasks.map((id) => submit(paths, id, encodeRecord(after.template))),
 ]
 
-/** Gives tasks to workers. */
+/** Assigns tasks to workers. */
 export const assign = (paths: QueuePaths, term: number, assigns: readonly Assign[]): readonly Op[] => [
   fence(paths, term),
   ...oncePerWorker(assigns).map(

@@ -115,7 +115,7 @@ export function decideVoters(all: readonly VoterCandidate[], target: number): re
 
 /**
  * How many voters there can be, and how many of them one browser may have. All tabs of a browser
- * may close at once, and the others must be able to go on. So no browser has a majority while
+ * may close together, and the others must be able to continue. So no browser has a majority while
  * several are present. In which browser an absent voter runs is not known.
  */
 function spread(members: readonly VoterCandidate[], odd: number): readonly [size: number, share: number] {
@@ -194,7 +194,7 @@ function settledConfig(peer: Peer, role: Leading): Config | null {
 /** At each tick of an established leader: begins or continues what is due. */
 export function autopilotOnTick(peer: Peer, role: Leading, orders: Order[]): void {
   const config = settledConfig(peer, role)
-  // A request that had waited may be on its way to the host in this tick. Then a record has to wait
+  // A request that had waited may be in transit to the host in this tick. Then a record has to wait
   // for the next tick.
   if (config === null || role.preparing !== null) return
   // A replica that was to vote is closing, or gone.
@@ -202,7 +202,7 @@ export function autopilotOnTick(peer: Peer, role: Leading, orders: Order[]): voi
     role.voterChange = null
   if (role.voterChange === null) {
     // This leader is closing, and could not give its vote away when it was asked to step down:
-    // another change was under way, or there was no heir.
+    // another change was in progress, or there was no heir.
     if (peer.closing && heir(peer, role) !== null) return onStepDownRequested(peer, 'this replica closes', orders, true)
     yieldLead(peer, role, orders)
     giveWay(peer, role, orders)
@@ -254,7 +254,7 @@ const READY_WITHIN = 700
  * another replica gets the only vote, and leads once that is committed.
  */
 export function giveAwayVote(peer: Peer, role: Leading, orders: Order[]): void {
-  // There is no vote to give away: others go on with the witness.
+  // There is no vote to give away: others continue with the witness.
   if (votesAtServer(quorumConfig(peer))) return stepDown(peer, 'this replica closes', orders)
   const config = settledConfig(peer, role)
   const to = heir(peer, role)

@@ -122,7 +122,7 @@ function othersFormQuorum(peer: Peer, role: Leading): boolean {
 
 /**
  * Is one vote enough for those that stay? Of three browsers, two stay, and have one vote between
- * them. So this leader gives that one at once, as long as its page lives.
+ * them. So this leader gives that one immediately, as long as its page is alive.
  */
 export function leavesOneVote(peer: Peer): boolean {
   const staying = votersOf(configOf(peer.history)).filter((id) => isStaying(peer, id))
@@ -132,7 +132,7 @@ export function leavesOneVote(peer: Peer): boolean {
 /**
  * 1. This replica is to step down: its host asks for that, its tree is wrong, or an earlier attempt
  * has failed. A leader hands over to the best voter, or gives its vote away if the others could not
- * decide without it. A follower that is closing tells its leader.
+ * decide without it. A follower that is closing notifies its leader.
  */
 export function onStepDownRequested(peer: Peer, reason: string, orders: Order[], closes = false): void {
   const role = peer.role
@@ -161,7 +161,7 @@ export function onStepDownRequested(peer: Peer, reason: string, orders: Order[],
  * 1b. A leader hands over by itself if it is run for a dead tab and another voter is alive, or if
  * its page has been hidden for long and a voter that has all that is committed runs on a server or
  * in a visible page. If that voter cannot win, the lead comes back. The pauses grow, because with
- * each new leader the timeouts of all sessions begin anew.
+ * each new leader the timeouts of all sessions restart.
  */
 export function yieldLead(peer: Peer, role: Leading, orders: Order[]): void {
   const { now, yieldPause } = peer
@@ -222,7 +222,8 @@ export function tryHandOver(peer: Peer, role: Leading, orders: Order[]): void {
     }
     stepDown(peer, 'handed over', orders)
   } else if (learner === undefined && peer.closing) {
-    // The successor has left as well. Perhaps only a replica that gets the only vote can go on now.
+    // The successor has left as well. Perhaps only a replica that gets the only vote can continue
+    // now.
     mark(orders, 'successor-left')
     role.handingOver = null
     onStepDownRequested(peer, 'this replica closes', orders, true)

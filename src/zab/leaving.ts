@@ -128,10 +128,10 @@ function openHeir(peer: Peer, role: Leading): Learner | null {
 }
 
 /**
- * The replica in another browser that needs some of this one's last words when its page is closed,
- * or null. If this replica votes alone, that is its heir: only the goodbye can give it the vote. If
- * there are several votes, the others need this one to choose voters without it. What is in the
- * same browser could also run this replica in place of the dead page, for its vote.
+ * The replica in another browser that needs some of this one's last messages when its page is
+ * closed, or null. If this replica votes alone, that is its heir: only the goodbye can give it the
+ * vote. If there are several votes, the others need this one to choose voters without it. What is
+ * in the same browser could also run this replica in place of the dead page, for its vote.
  */
 export function heirElsewhere(peer: Peer): ReplicaId | null {
   const { openChange, history, links, options, role } = peer
@@ -151,8 +151,8 @@ export function heirElsewhere(peer: Peer): ReplicaId | null {
  * 2. Holder, when its page is closed or it gives up the lead: proposes the second record, after all
  * that it has proposed before. It may do so only if its own disk has the first record and no note
  * that it decides alone, because then this replica decides nothing without the heir, however it
- * comes back. So it first removes the note, and goes on when that is on the disk. Returns false if
- * there is no such change that can be completed now.
+ * comes back. So it first removes the note, and continues when that is on the disk. Returns false
+ * if there is no such change that can be completed now.
  */
 export function sayGoodbye(peer: Peer, role: Leading, orders: Order[]): boolean {
   const { openChange, durable } = peer
@@ -208,8 +208,8 @@ export function takeOver(peer: Peer, role: Following, orders: Order[]): boolean 
 }
 
 /**
- * 3b. The process of this peer is gone, or its page is being closed. Its last words may still be on
- * their way: a goodbye, perhaps also the record that names this replica its heir, or what a page
+ * 3b. The process of this peer is gone, or its page is being closed. Its last messages may still be
+ * in flight: a goodbye, perhaps also the record that names this replica its heir, or what a page
  * that lives a little longer does for the others. Returns true if the link therefore stays open for
  * a moment.
  */
@@ -224,7 +224,7 @@ export function awaitGoodbye(peer: Peer, id: ReplicaId, how: HowGone, orders: Or
   return true
 }
 
-/** For how many milliseconds to wait for the last words of this peer. */
+/** For how many milliseconds to wait for the last messages of this peer. */
 function goodbyeWait(peer: Peer, id: ReplicaId, how: HowGone): number {
   const { role, history, options, links } = peer
   const config = configOf(history)

@@ -33,7 +33,7 @@ export interface Staged {
   readonly entries: Entry[]
 }
 
-/** A change of voters that the leader has under way. */
+/** A change of voters that the leader has in progress. */
 export interface VoterChange {
   readonly voters: readonly ReplicaId[]
   /** The tag of the request `keeper.reconfig`. Null: the autopilot began the change. */
@@ -80,8 +80,8 @@ export interface Looking {
   readonly kind: 'looking'
   readonly since: number
   /**
-   * Writes of the previous role are still on their way to the disk. Until they are there, this
-   * replica sends no vote, because a vote says what is durable.
+   * Writes of the previous role are still being written. Until they are there, this replica sends
+   * no vote, because a vote says what is durable.
    */
   settling: boolean
   vote: Vote
@@ -206,7 +206,7 @@ export interface Leading {
     readonly tag: number
     readonly from: ReplicaId
     readonly link: LinkId | null
-    /** The learner session that asked: a relay begins its tags anew in each one. */
+    /** The learner session that asked: a relay restarts its tags in each one. */
     readonly nonce: number
     readonly zxid: Zxid
     /** The round of pings that confirms the sync; 0: it has not begun. */
@@ -341,7 +341,7 @@ export interface Peer {
    * lead and its vote as early as possible.
    */
   closing: boolean
-  /** The role that the host was last told. It is told only of changes. */
+  /** The role that the host was last notified of. It is notified only of changes. */
   reportedRole: ReportedRole | null
   /** Is this replica's own page hidden, and since when? */
   visibility: Visibility

@@ -2,7 +2,7 @@
  * A relay: a follower with observers of its own. An observer that follows the leader itself can be
  * one, too. A relay sends its observers only what it delivers itself, in the epoch in which it
  * follows, and passes their requests and syncs on to the leader. It promises and acknowledges
- * nothing in their name. When it stops following, it refuses them at once. In ZooKeeper:
+ * nothing in their name. When it stops following, it refuses them immediately. In ZooKeeper:
  * ObserverMaster.
  */
 import type { LinkId, ReplicaId } from '../base/ids.ts'
@@ -27,7 +27,7 @@ import { relayTouched } from './touched.ts'
  */
 const UNANSWERED_MAX = 24
 
-/** An observer with so many links between it and the leader is no relay. */
+/** An observer with this many links between it and the leader is no relay. */
 const LEVELS_MAX = 5
 
 /** May this replica be a relay? Voters always follow the leader itself. */
@@ -42,7 +42,7 @@ export const hasRoom = (peer: Peer, role: Following): boolean =>
   mayServe(peer, role) && hasTrustedTree(peer, role) && !isFull(peer, role)
 
 /**
- * 1. An observer asks to follow this follower. It is refused or redirected at once, or gets
+ * 1. An observer asks to follow this follower. It is refused or redirected immediately, or gets
  * LeaderInfo when the follower is up to date itself.
  */
 export function relayOnFollowerInfo(
@@ -214,7 +214,7 @@ function synchronize(peer: Peer, role: Following, learner: Learner, orders: Orde
 /**
  * 6. As time passes: sends pings of its own, and refuses observers that do not keep up. If the
  * leader wants observers, one at a time is asked to move to it; those that it has named are asked
- * at once.
+ * immediately.
  */
 export function relayOnTick(peer: Peer, role: Following, orders: Order[]): void {
   const { relay } = role
@@ -257,7 +257,7 @@ function drop(role: Following, learner: Learner, reason: string, orders: Order[]
 
 /**
  * 7. The follower's role has ended, or its tree is in doubt: refuses all its observers, because
- * none may go on with it.
+ * none may continue with it.
  */
 export function relayStop(role: Following, reason: string, orders: Order[]): void {
   for (const learner of role.relay.learners.values()) {

@@ -1,5 +1,5 @@
 /**
- * A log that was restored from a backup may have gone on without what others still know. These
+ * A log that was restored from a backup may have continued without what others still know. These
  * rules find that out when two replicas meet, so that their logs are never mixed. See
  * docs/protocol.md, "Two histories".
  */
@@ -46,10 +46,10 @@ export function partsFromLeader(peer: Peer, role: Following, sync: Sync, orders:
 }
 
 /**
- * 2. Learner: the leader's history has gone on without entries that this replica knows to be
+ * 2. Learner: the leader's history has continued without entries that this replica knows to be
  * committed. A quorum is there, so that history is the ensemble's. This replica's host stores a
- * copy of its tree; then the log is emptied, and the replica joins again. A voter that has forgotten
- * what the leader has counted is told so, and demoted, as always.
+ * copy of its tree; then the log is emptied, and the replica joins again. A voter that has
+ * forgotten what the leader has counted is told so, and demoted, as always.
  */
 function setAside(peer: Peer, role: Following, orders: Order[]): void {
   mark(orders, 'set-aside')

@@ -27,7 +27,7 @@ export const isQueue = (value: unknown): boolean => value instanceof TaskQueue
 export const isCache = (value: unknown): boolean => value instanceof Cache
 `
 
-/** `folder` has the package installed, and `tsc` is the compiler's command. Throws what is wrong. */
+/** Throws what is wrong. `folder` has the package installed, and `tsc` is the compiler. */
 export async function checkDeclarations(folder: string, tsc: string): Promise<void> {
   const specifiers = ENTRIES.map((entry) => (entry === 'index' ? 'tabkeeper' : `tabkeeper/${entry}`))
   const script = `const all = await Promise.all(${JSON.stringify(specifiers)}.map((name) => import(name)))

@@ -127,7 +127,9 @@ export class RelayConnection {
     this.#stopWaiting = this.#parts.clock.after(Math.max(1, dueAt - now), () => this.#ticked())
   }
 
-  /** As `turn`, for what others have sent: it also tells each channel that its list has changed. */
+  /**
+   * As `turn`, for what others have sent: it also notifies each channel that its list has changed.
+   */
   #heard(act: (endpoint: Endpoint) => void): void {
     this.turn(act)
     for (const line of [...this.#lines.values()]) line.flush()
@@ -161,7 +163,7 @@ export class RelayConnection {
     }
   }
 
-  /** The replica answers with its id, and then tells all that it knows. */
+  /** The replica answers with its id, and then sends all announcements that it knows. */
   #greet(link: ByteChannel, session: SessionId): void {
     this.#link = link
     link.onclose = () => this.#disconnected()

@@ -77,7 +77,7 @@ export class ThinClientFiles implements FileKeeper {
           cancelTimeout()
           resolve(files)
         },
-        // The way between this page and the member counts as one half of all bytes.
+        // The hop between this page and the member counts as one half of all bytes.
         arriving: ({ tag }, done, total) =>
           receive({ kind: 'progress', tag, progress: { done: total + done, total: 2 * total } }),
         lost: ({ tag }) => receive(unreadable(tag)),

@@ -19,14 +19,14 @@ import { noticeCode } from './worker-host.ts'
 const NOTICED_MS = 1000
 
 /**
- * A page's replica, which starts again in three cases. The client waits meanwhile, and goes on with
- * its session if the ensemble still has it.
+ * A page's replica, which starts again in three cases. The client waits meanwhile, and continues
+ * with its session if the ensemble still has it.
  *
  * - The page comes back from the back/forward cache. When it was left, its replica ended as that of
  *   any page. HTML 7.4.6.
  * - The browser has closed the replica's database, as Safari does with pages in the background, and
  *   has not deleted it. The replica ended as in a crash.
- * - The replica has taken over what a signaling server keeps, and ended in the same way.
+ * - The replica has taken over the server log, and ended in the same way.
  */
 export class ReopeningTab implements Backend {
   readonly keptByHost = true
@@ -41,8 +41,8 @@ export class ReopeningTab implements Backend {
   /** In milliseconds. */
   #sessionTimeout = Number.POSITIVE_INFINITY
   /**
-   * Resolves when the session of a page that is left is over for certain. The client learns it at
-   * once, so that the first calls of a page that comes back wait for the next session.
+   * Resolves when the session of a page that is left is over for certain. The client learns it
+   * immediately, so that the first calls of a page that comes back wait for the next session.
    */
   #sessionEnded: Promise<void> | null = null
   /** Resolves when there is a replica again, or none could start. Null while there is one. */
@@ -52,7 +52,7 @@ export class ReopeningTab implements Backend {
   /**
    * `open` starts a replica of the same ensemble. It may wait for other tabs, until `signal`
    * aborts. With `known` it rejects with `NoNode` if this browser has no data of the ensemble any
-   * more. `notice` is told if the replica has ended for good.
+   * more. `notice` is called if the replica has ended permanently.
    */
   constructor(
     tab: Tab,
@@ -154,7 +154,7 @@ export class ReopeningTab implements Backend {
     return act(this.#tab)
   }
 
-  /** Repeats `act` with the next replica if this one ends meanwhile, and the page goes on. */
+  /** Repeats `act` with the next replica if this one ends meanwhile, and the page continues. */
   async #lasting<T>(act: (tab: Tab) => Promise<T>): Promise<T> {
     for (;;) {
       await this.#back()
@@ -209,7 +209,7 @@ export class ReopeningTab implements Backend {
     const starting = loadChunk('storage', import('./closed-storage.ts'))
       .then(({ startAgain }) => startAgain(() => this.#start(true), this.#over.signal, why))
       // The next tab asks for the lock before this one releases it. So other pages see all the time
-      // that the session lives.
+      // that the session is alive.
       .finally(() => former.releaseSession())
     this.#wait(starting, (error) => {
       const failure = error instanceof KeeperError ? error : new KeeperError('StorageFailed', String(error))

@@ -126,7 +126,7 @@ export class Tab implements Backend {
     watchVisibility((hidden) => void host.replica.pageHidden(hidden), this.#over.signal)
   }
 
-  /** A replica that looks for no leader has found one, and takes up what it lacks. */
+  /** A replica that looks for no leader has found one, and is catching up. */
   get lateNotice(): Backend['lateNotice'] {
     const yet = `No session with the ensemble "${this.#options.ensemble}" yet: `
     return this.#state.now?.role === 'looking'
@@ -246,7 +246,7 @@ export class Tab implements Backend {
     this.#end(new KeeperError('Closed', 'The keeper was closed.'))
   }
 
-  /** For a tab after `onrestart`, which goes on holding the lock: releases it. Idempotent. */
+  /** For a tab after `onrestart`, which still holds the lock: releases it. Idempotent. */
   releaseSession(): void {
     this.#session?.release()
   }
@@ -313,7 +313,7 @@ export class Tab implements Backend {
     return heir !== null && this.#member.mesh.status().transferred.get(heir) === true
   }
 
-  /** Ends the tab at once, because it was closed or its worker is gone. */
+  /** Ends the tab immediately, because it was closed or its worker is gone. */
   #end(why: KeeperError): void {
     if (this.#why !== null) return
     this.#quit()
@@ -323,8 +323,8 @@ export class Tab implements Backend {
   }
 
   /**
-   * Tells other members that this page is gone. `returns`: the page may be shown again, and goes on
-   * with its session then.
+   * Notifies other members that this page is gone. `returns`: the page may be shown again, and
+   * continues with its session then.
    */
   #quit(returns = false): void {
     if (this.#session !== null && !returns) this.#member.mesh.tell({ kind: 'sessionEnded', session: this.#session.id })

@@ -50,7 +50,7 @@ export class WorkerHost {
   readonly #events = new MessageChannel()
   readonly #life = new Lifetime()
   #files: ReturnType<typeof filesBehind> | null = null
-  /** Why it died. Null while it lives, and where `leave` or `terminate` has ended it. */
+  /** Why it died. Null while it is alive, and where `leave` or `terminate` has ended it. */
   #cause: KeeperError | null = null
   #ondeath: ((error: KeeperError) => void) | null = null
 
@@ -139,9 +139,9 @@ export class WorkerHost {
   }
 
   /**
-   * The page is being left. `sent` resolves when the worker has sent all that others need to go on
-   * without it. Where the page is `persisted`, the worker then ends, and other calls reject with
-   * `Closed`; `ended` resolves when another worker may have its replica.
+   * The page is being left. `sent` resolves when the worker has sent all that others need to
+   * continue without it. Where the page is `persisted`, the worker then ends, and other calls
+   * reject with `Closed`; `ended` resolves when another worker may have its replica.
    */
   leave(
     session: string | null,
@@ -159,8 +159,8 @@ export class WorkerHost {
       this.#worker.terminate()
       return { sent: Promise.resolve(), ended: Promise.resolve() }
     }
-    // The browser may freeze the page and its worker before the worker is done. It goes on when the
-    // page is shown again.
+    // The browser may freeze the page and its worker before the worker is done. It continues when
+    // the page is shown again.
     const late = new Promise((resolve) => {
       addEventListener('pageshow', () => setTimeout(resolve, WORKER_EXIT_MS), { once: true })
     })
@@ -183,7 +183,7 @@ export class WorkerHost {
 
   /**
    * Called once when the worker dies, but not after `terminate`. If it has died already, this calls
-   * the listener at once.
+   * the listener immediately.
    */
   set ondeath(listener: (error: KeeperError) => void) {
     this.#ondeath = listener
@@ -197,7 +197,7 @@ export class WorkerHost {
     }
   }
 
-  /** Ends the worker at once; pending and later calls reject with `Closed`. */
+  /** Ends the worker immediately; pending and later calls reject with `Closed`. */
   terminate(): void {
     if (!this.#life.isOver) this.#end(new KeeperError('Closed', 'The replica of this page has ended.'))
   }
@@ -242,7 +242,7 @@ const NO_ANSWER = `Its script runs, and has not answered within ${ANSWER_MS / 10
 const workerFailed = (why: string, cause?: unknown): KeeperError =>
   new KeeperError('WorkerFailed', `The replica's worker failed. ${why}`, { cause })
 
-/** The code of the notice that tells why the worker died. */
+/** The code of the notice that reports why the worker died. */
 export const noticeCode = (error: KeeperError): KeeperEvents['notice']['code'] =>
   error.code === 'StorageFailed' || error.code === 'UpdateNeeded' || error.code === 'WrongSecret'
     ? error.code

@@ -50,7 +50,7 @@ export interface LogReplicatorParts {
 const ASKS_MS = 2000
 /**
  * If it has a link to another member, or one is being made, it takes what it lacks only after this
- * long: elections take less, and a replica that begins anew would hold them up. But there is no
+ * long: elections take less, and a replica that restarts would hold them up. But there is no
  * election without a server that has the vote, and the others may only seem to be there.
  */
 const LEADERLESS_MS = 15_000
@@ -73,7 +73,7 @@ interface Attempt {
   end: (() => void) | null
   failures: number
   again: number
-  /** The log has reached a limit, so it must begin anew with a snapshot. */
+  /** The log has reached a limit, so it must restart with a snapshot. */
   full: boolean
   /** Was the replica offered the server's vote? */
   offersVote: boolean
@@ -222,7 +222,7 @@ export class LogReplicator {
     const { now, replica } = this.#parts
     const { vote } = replica
     if (vote === undefined) return replica
-    /** The number of the last write that is on its way. */
+    /** The number of the last write that is in flight. */
     let last = 0
     let given = false
     const watched: PageVoter = {
@@ -278,7 +278,7 @@ export class LogReplicator {
     }
   }
 
-  /** A vote goes on while the replica is elected with it, and ends by itself (see voteWith). */
+  /** A vote continues while the replica is elected with it, and ends by itself (see voteWith). */
   #endAttempts(): void {
     for (const [url, { end, votes }] of this.#attempts) {
       if (votes) continue

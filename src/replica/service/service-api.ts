@@ -87,8 +87,8 @@ export interface HeldFiles {
  */
 export interface ReplicaService {
   /**
-   * Answers at once, to show that the worker runs. `build` is the page's; a worker of another build
-   * refuses with `UpdateNeeded`.
+   * Answers immediately, to show that the worker runs. `build` is the page's; a worker of another
+   * build refuses with `UpdateNeeded`.
    */
   hello(build: string): Promise<void>
   /**
@@ -97,7 +97,7 @@ export interface ReplicaService {
    */
   start(options: StartOptions, events: MessagePort): Promise<Started>
   /**
-   * Gives the worker this side's channels of the link to `peer`, or ports: those through which the
+   * Hands the worker this side's channels of the link to `peer`, or ports: those through which the
    * page relays the channels or, within one browser, those to the other worker. `attempt`: the
    * dialer's number for this attempt to connect.
    */
@@ -116,10 +116,9 @@ export interface ReplicaService {
   introduce(to: ReplicaId | null, text: string): Promise<void>
   /**
    * Connects a client: that of this page, or a thin client (`peer`), which keeps its session alive
-   * by its own pings. Frames are ArrayBuffers; null says that the other side has closed. `talk`:
-   * connects a thin client with what other pages say, too.
+   * by its own pings. Frames are ArrayBuffers; null says that the other side has closed. `relayPort` is a thin client's port for channel messages.
    */
-  connectClient(port: MessagePort, from: 'page' | 'peer', talk?: MessagePort): Promise<void>
+  connectClient(port: MessagePort, from: 'page' | 'peer', relayPort?: MessagePort): Promise<void>
   /**
    * Answers plain reads of this page from what its replica has, without a session. An answer is
    * null if the read needs a session.
@@ -134,14 +133,15 @@ export interface ReplicaService {
   /** Connects the page to the files of this browser (see files/port.ts). */
   connectFiles(port: MessagePort): Promise<void>
   /**
-   * Links the page to those with which it talks (see channels/endpoint.ts). `session`: its own, as 16
-   * hexadecimal digits.
+   * Connects the page to this replica's channel relay (see channels/endpoint.ts). `session`: its
+   * own, as 16 hexadecimal digits.
    */
   connectRelay(port: MessagePort, session: string): Promise<void>
   /**
    * The next part of the ensemble's log for a server that keeps it. `end`: where the server's log
-   * ends (null: there is none). `anew`: its log is too long, so it begins again with a snapshot.
-   * Waits until something is committed that the server lacks. Null: this replica does not lead.
+   * ends (null: there is none). `fromSnapshot`: its log is too long, so it begins again with a
+   * snapshot. Waits until something is committed that the server lacks. Null: this replica does not
+   * lead.
    */
   nextRecord(end: string | null, fromSnapshot: boolean): Promise<ServerLogRecord | null>
   /**
@@ -167,15 +167,15 @@ export interface ReplicaService {
   runWitness(end: string | null): Promise<boolean>
   /**
    * Waits for the next thing that the witness needs of its server. `stored`: the number of the last
-   * one that is done; 0: none is. `room`: the server's log is `long`, and should begin anew with a
+   * one that is done; 0: none is. `room`: the server's log is `long`, and should restart with a
    * snapshot. Null: the witness has ended.
    */
   nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null>
   /**
-   * The server has done all writes up to the number `stored`, while later ones are on their way.
-   * Or, for records that take long to store, it has just taken a part of one: so the witness gets
-   * the confirmations that it had `asked` for when that part left. Answers with the number to give
-   * as `asked` when the next part is taken; 0 for the first one.
+   * The server has done all writes up to the number `stored`, while later ones are in flight. Or,
+   * for records that take long to store, it has just taken a part of one: so the witness gets the
+   * confirmations that it had `asked` for when that part left. Answers with the number to give as
+   * `asked` when the next part is taken; 0 for the first one.
    */
   witnessHeard(asked: number, stored?: number): Promise<number>
   /** Ends the witness: the connection to its server is over, or another page runs it. */
@@ -198,8 +198,9 @@ export interface ReplicaService {
   sessionEnded(session: string): Promise<void>
   /**
    * This page is being closed, and the worker may be gone before another task runs. So it sends
-   * what the other members need to go on before this returns. `session`: the page's own. `returns`:
-   * the browser may show the page again; the worker ends all the same, and releases its identity.
+   * what the other members need to continue before this returns. `session`: the page's own.
+   * `returns`: the browser may show the page again; the worker ends all the same, and releases its
+   * identity.
    */
   leave(session: string | null, returns: boolean): Promise<void>
   /**
@@ -209,7 +210,7 @@ export interface ReplicaService {
   discard(): Promise<void>
   /**
    * Hands over if the replica leads, ends it, and releases its identity, so that another worker can
-   * have it at once.
+   * have it immediately.
    */
   close(): Promise<void>
 }
@@ -251,7 +252,7 @@ export type WorkerEvent =
   | { readonly kind: 'linkOpened'; readonly peer: ReplicaId; readonly attempt: number }
   /**
    * `refused`: the other side gave an answer that will not soon change. `reason` is for tests: the
-   * page learns of what a user can mend by notices.
+   * page learns of what a user can fix by notices.
    */
   | {
       readonly kind: 'linkClosed'

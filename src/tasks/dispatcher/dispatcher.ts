@@ -1,12 +1,12 @@
 /*
- * Gives the waiting tasks of all queues to workers, and ends those that take too long.
+ * Assigns the waiting tasks of all queues to workers, and ends those that take too long.
  *
  * Begin here. A Dispatcher finds the queues and has a QueueDispatcher for each
  * (queue-dispatcher.ts), which is elected for a term. What to do is decided by state.ts, which is
  * pure: facts go in, orders come out. term.ts commits them, as steps of ../transitions.ts.
  *
- * A new task comes in by `take`, and is assigned within that call: prepared-facts.ts tells state.ts
- * of it, and `nextAssigns` says which lease to create. The main loop of QueueDispatcher does the
+ * A new task comes in by `take`, and is assigned within that call: prepared-facts.ts reports it to
+ * state.ts, and `nextAssigns` says which lease to create. The main loop of QueueDispatcher does the
  * rest, and assigns what was delayed or refused.
  */
 import { hasCode } from '../../base/errors.ts'
@@ -36,7 +36,7 @@ export interface DispatcherOptions {
    */
   readonly depose?: boolean
   /**
-   * Called with errors that should not happen, such as a missing permission. Dispatching goes on,
+   * Called with errors that should not happen, such as a missing permission. Dispatching continues,
    * unless `ended` resolves. By default the console names each of them once.
    */
   readonly onProblem?: (problem: unknown) => void
@@ -59,8 +59,8 @@ const warnOfProblem = (problem: unknown): void =>
 export type CheckedOptions = Required<Omit<DispatcherOptions, 'keep'>> & { readonly keep: number | null }
 
 /**
- * Gives tasks to workers, for all queues. It works as an ordinary client with a session of its own.
- * Several dispatchers may run; each queue has one in charge. If two believe that they are, the
+ * Assigns tasks to workers, for all queues. It works as an ordinary client with a session of its
+ * own. Several dispatchers may run; each queue has one in charge. If two believe that they are, the
  * fence refuses what the older one writes: that costs time, and does no harm.
  */
 export class Dispatcher {
@@ -72,8 +72,8 @@ export class Dispatcher {
   #resolveEnded: () => void = () => {}
   /**
    * Resolves when this dispatcher has ended: after `stop`, because its session is over, because the
-   * replica in its process no longer leads, or after an error in following the changes. To go on,
-   * start another one with another client.
+   * replica in its process no longer leads, or after an error in following the changes. To
+   * continue, start another one with another client.
    */
   readonly ended: Promise<void>
 
@@ -91,7 +91,7 @@ export class Dispatcher {
   }
 
   /**
-   * Resolves when it follows all changes of the queues. It goes on until `stop`, or until its
+   * Resolves when it follows all changes of the queues. It continues until `stop`, or until its
    * session is over.
    */
   async start(): Promise<void> {
@@ -152,7 +152,7 @@ export class Dispatcher {
         from = to
       }
     } catch (error) {
-      // This runs within a turn of the replica, which must go on. The next dispatcher reads what
+      // This runs within a turn of the replica, which must continue. The next dispatcher reads what
       // this one has missed.
       this.#fail(error)
     }

@@ -45,7 +45,7 @@ export class ScheduleRunner {
     const next = this.#nextOf(schedule)
     this.#state.schedule(sid, next)
     if (next === schedule.next) return
-    // The next time is stored. Otherwise each new dispatcher would begin the interval anew.
+    // The next time is stored. Otherwise each new dispatcher would restart the interval.
     await this.#termClient.commitOptional(this.#writeOps(sid, node.stat.version, { ...schedule, next }, []))
   }
 

@@ -77,9 +77,9 @@ const WORKER: WrongNames<WorkerOptions> = {
 }
 
 /**
- * A queue of tasks, shared by all pages of the ensemble. `M` says what each task takes and gives. A
- * task that was added is never lost: it ends `done`, `failed` or `cancelled`. It may run more than
- * once, and completes once.
+ * A queue of tasks, shared by all pages of the ensemble. `M` says what each task takes and returns.
+ * A task that was added is never lost: it ends `done`, `failed` or `cancelled`. It may run more
+ * than once, and completes once.
  */
 export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements AsyncDisposable {
   readonly #context: QueueContext
@@ -122,7 +122,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
 
   /**
    * Adds a task. Resolves when a quorum has it, and enough browsers store its files. If a task with
-   * the same `id` exists, nothing is added, and this gives its handle.
+   * the same `id` exists, nothing is added, and this returns its handle.
    *
    * Rejects with BadArguments or TooLarge, which name the argument; with NodeExists if the id or
    * the deduplication key belongs to a task of another name, or if a duplicate is to be refused;
@@ -156,7 +156,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     try {
       // The first call creates the queue.
       const admitted = checkInput(this.#schemas, name, input, value).then(() => this.#capacity.admitTask(givenId))
-      // In both ways it takes as many microtasks. Otherwise calls without a signal would go on
+      // In both ways it takes as many microtasks. Otherwise calls without a signal would continue
       // first.
       await (signal === undefined ? admitted.then(() => undefined) : unlessAborted(admitted, signal))
       const task = { id, record: this.#keptForRepeats(record), dedup, joinsSameId }
@@ -232,7 +232,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
 
   /**
    * If a reply is lost, a ZooKeeper server does not repeat it. Then this page writes the task
-   * again, as long as its session lives. If the first write was applied, the task must still be
+   * again, as long as its session is alive. If the first write was applied, the task must still be
    * there then, or it would run twice. The stored field `throttle` keeps an ended task for longer.
    */
   #keptForRepeats(record: TaskRecord): TaskRecord {
@@ -262,7 +262,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   }
 
   /**
-   * Adds many tasks in few transactions, and gives the list of their handles, which also has a
+   * Adds many tasks in few transactions, and returns the list of their handles, which also has a
    * result and a progress of its own. Tasks may wait for one another by `id` and `after`; a cycle
    * is refused (BadArguments) before anything is added. Rejects with the first refusal; the other
    * tasks may have been added.
@@ -297,7 +297,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * Adds a task at each of these times from now on, as long as any page is open or a gateway is a
    * member. Each time adds one task, with the id `<id>@<time>`, where the time is in milliseconds
    * since 1970. Times go by the dispatcher's clock. A schedule with the same id is replaced: with
-   * the same `times` it goes on with its next one, with others it begins now. While the queue is
+   * the same `times` it continues with its next one, with others it begins now. While the queue is
    * paused, or `maxPending` tasks wait, no task is added; `missed` says what happens to these
    * times. `overlap: 'skip'` skips a time while the task of an earlier one has not ended. Rejects
    * with BadArguments or TooLarge, which name what is wrong.
@@ -415,8 +415,8 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   }
 
   /**
-   * A handle of the task with this id, whether it exists or not. The name only gives the type of
-   * the result.
+   * A handle of the task with this id, whether it exists or not. The name only determines the type
+   * of the result.
    */
   handle<K extends keyof M & string>(_name: K, id: string): TaskHandle<M[K]['out']> {
     return new QueuedTask(this.#context, this.#paths, checkWord('id', id))

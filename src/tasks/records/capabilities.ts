@@ -8,7 +8,7 @@ import { LABELS_MAX, type Labels } from '../names.ts'
 
 /**
  * A worker with this label can read every value. A task whose input or checkpoint is more than JSON
- * requires the label, so that no dispatcher gives the task to another worker.
+ * requires the label, so that no dispatcher assigns the task to another worker.
  */
 const VALUES_LABEL = 'tabkeeper:values'
 

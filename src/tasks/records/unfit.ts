@@ -8,7 +8,7 @@ import type { TaskRecord } from './task-record.ts'
 
 export interface UnfitWorker {
   /**
-   * The worker's id: it cannot do the task at all. Or its id and edition, as `thisEdition` gives
+   * The worker's id: it cannot do the task at all. Or its id and edition, as `thisEdition` returns
    * them: it could not when its node had that `edition`.
    */
   readonly worker: string

@@ -53,7 +53,7 @@ const nameOf = (content: Partial<File>): string | null => content.name ?? null
 
 /**
  * Takes Blobs out of a value, which travel as files, and also bytes if the value would take more
- * than `limit` bytes with them. All is copied now, because the caller may go on writing to its
+ * than `limit` bytes with them. All is copied now, because the caller may continue to write to its
  * bytes. Throws as `toValue` does.
  */
 export function toOutgoing(argument: string, original: unknown, limit: number): OutgoingValue {

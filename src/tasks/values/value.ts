@@ -38,7 +38,7 @@ export function toValue(argument: string, value: unknown, limit: number): Value 
   if (value instanceof CopiedInput) return toValue(argument, value.copy, limit)
   if (value instanceof PreparedResult) return value.value
   if (value === undefined) return NO_VALUE
-  // A copy, because the caller may go on writing to its bytes, or transfer them.
+  // A copy, because the caller may continue to write to its bytes, or transfer them.
   if (value instanceof Uint8Array) return { kind: 'bytes', bytes: new Uint8Array(checkedBytes(argument, value, limit)) }
   return textValue(argument, toText(argument, value), limit)
 }

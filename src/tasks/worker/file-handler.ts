@@ -81,7 +81,7 @@ async function fetchFiles(
     waiting.abort()
     waiting = new AbortController()
     if (missing === undefined) return
-    // If that is refused, or the file has come meanwhile, the run goes on.
+    // If that is refused, or the file has come meanwhile, the run continues.
     giveBackAfter(queueContext, paths, context, missingFileMessage(missing), waiting.signal).catch(() => undefined)
   }
   try {

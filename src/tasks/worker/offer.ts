@@ -26,7 +26,8 @@ export class Offer {
   readonly #pool: WorkerPool | null
   readonly #changes = new EventTarget()
   /**
-   * Handlers that go on although their run has ended: those that keep their slot, and the others.
+   * Handlers that continue although their run has ended: those that keep their slot, and the
+   * others.
    */
   #kept = 0
   #givenUp = 0
@@ -77,12 +78,14 @@ export class Offer {
     this.#changes.addEventListener('change', listener, options)
   }
 
-  /** Milliseconds for which a handler may go on after its signal has aborted. */
+  /** Milliseconds for which a handler may continue after its signal has aborted. */
   get patience(): number {
     return KEPT_MAX * 2 ** Math.min(this.#givenUp, 10)
   }
 
-  /** The handler of this task goes on although its run has ended. It keeps its slot for a while. */
+  /**
+   * The handler of this task continues although its run has ended. It keeps its slot for a while.
+   */
   keepSlot(id: string, ended: Promise<unknown>): void {
     if (this.#isClosed) return
     const { patience } = this

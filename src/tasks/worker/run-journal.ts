@@ -68,7 +68,7 @@ export class RunJournal {
     return this.#writeNow()
   }
 
-  /** Writes nothing more by itself. Resolves when no write is under way. */
+  /** Writes nothing more by itself. Resolves when no write is in progress. */
   async stop(): Promise<void> {
     this.#timer?.()
     this.#timer = null

@@ -10,7 +10,7 @@ import type { QueuePaths } from '../queue-paths.ts'
 import { hasLimits, readConfig } from '../records/queue-config.ts'
 import { fence } from '../transitions.ts'
 
-/** For how many milliseconds an answered write proves that the right goes on. */
+/** For how many milliseconds an answered write proves that the right continues. */
 const PROVEN_FOR = 1000
 /** For how many milliseconds a page does not ask again that could not get the right. */
 const ASK_AGAIN_AFTER = 250
@@ -49,7 +49,7 @@ export class RunRight {
   #term = 0
   /** How often the right was lost. */
   #losses = 0
-  /** How many deletions of its node are under way. */
+  /** How many deletions of its node are in progress. */
   #deletions = 0
   #asking: Promise<void> | null = null
   #refusedAt = Number.NEGATIVE_INFINITY
@@ -75,7 +75,7 @@ export class RunRight {
   }
 
   /**
-   * Resolves at once if the right is there, or cannot be had now. Otherwise this takes a write,
+   * Resolves immediately if the right is there, or cannot be had now. Otherwise this takes a write,
    * with which the page gets the right or proves that it still has it. `refresh`: in any case. Then
    * the page has seen all leases that it was given before the call.
    */
@@ -92,7 +92,7 @@ export class RunRight {
     await this.#asking
   }
 
-  /** Gives the result of a write, which proves the right if the page still has it then. */
+  /** Returns the result of a write, which proves the right if the page still has it then. */
   async prove<T>(write: () => Promise<T>): Promise<T> {
     const sent = this.#now
     const losses = this.#losses
@@ -133,7 +133,7 @@ export class RunRight {
 
   async #acquire(client: ZnodeClient): Promise<void> {
     // Before the reads: one of them may be answered, and what it has read may change, while the
-    // other one is still under way.
+    // other one is still in progress.
     const losses = this.#losses
     const watch = { watch: this.#lose }
     const [config, lead, inLeader, ctl] = await Promise.all([
@@ -158,7 +158,7 @@ export class RunRight {
     if (this.#losses !== losses || this.#unsubscribe.signal.aborted) this.#lose()
   }
 
-  /** Gives the right back for good. Resolves when its node is gone. */
+  /** Gives the right back permanently. Resolves when its node is gone. */
   async end(): Promise<void> {
     this.#unsubscribe.abort()
     this.#proven = null

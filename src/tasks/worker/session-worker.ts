@@ -22,7 +22,7 @@ const CLOSE: WrongNames<CloseOptions> = { timeout: 'grace wait ms' }
 interface LeavingPage {
   /**
    * Watches the page until the signal aborts, because a browser may end the page's requests long
-   * before the page goes. The returned function gives null, or, since a navigation has begun, a
+   * before the page goes. The returned function returns null, or, since a navigation has begun, a
    * promise that resolves when the page has stayed all the same.
    */
   watchLeaving?(signal: AbortSignal): () => Promise<void> | null
@@ -63,7 +63,7 @@ export class SessionWorker implements AsyncDisposable {
   #closing: Promise<void> | null = null
   #leaving: (() => Promise<void> | null) | undefined
   /**
-   * Runs that begin now are given back at once: the page is frozen, the page is hidden and
+   * Runs that begin now are given back immediately: the page is frozen, the page is hidden and
    * `whenHidden` is `return`, or the worker has no more time to close.
    */
   #givesBack = false
@@ -197,7 +197,7 @@ export class SessionWorker implements AsyncDisposable {
 
   /**
    * The worker has failed, or its session is over. It deletes its node, so that the dispatcher
-   * gives its tasks to other workers.
+   * assigns its tasks to other workers.
    */
   #fail(error: unknown): void {
     for (const { run } of this.#runs.values()) run.end('LeaseLost')
@@ -217,7 +217,7 @@ export class SessionWorker implements AsyncDisposable {
         if (notice.type === 'resync') {
           await this.#compareWithMailbox()
           // A lease may have been given and taken away meanwhile, without an answer from this
-          // worker. The dispatcher then gives it no tasks until it writes its node.
+          // worker. The dispatcher then assigns it no tasks until it writes its node.
           if (!this.#stop.signal.aborted) void this.#writeOffer()
         } else if (notice.type !== 'lost' && notice.type !== 'resumed') this.#onNotice(notice)
       }
@@ -275,8 +275,8 @@ export class SessionWorker implements AsyncDisposable {
     const finished = run.run().then(
       () => {
         this.#runs.delete(name)
-        // The dispatcher gives no tasks to a worker whose run it has ended, until the worker writes
-        // its node.
+        // The dispatcher assigns no tasks to a worker whose run it has ended, until the worker
+        // writes its node.
         if (run.wasLeaseTaken && !this.#stop.signal.aborted) void this.#writeOffer()
       },
       (error: unknown) => {

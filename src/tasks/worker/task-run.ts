@@ -53,7 +53,7 @@ export interface RunPlan {
   readonly leaving: () => Promise<void> | null
   /**
    * Is the worker closing? A run also ends with `Closing` if its page is hidden or frozen, and then
-   * the worker goes on later.
+   * the worker continues later.
    */
   readonly isClosing: () => boolean
 }
@@ -86,7 +86,7 @@ export class TaskRun {
   readonly #ending: RunEnding
   /**
    * The lease is gone. The dispatcher may have taken it away because the run had timed out or the
-   * task had expired. Then it gives this worker no tasks until the worker writes its node.
+   * task had expired. Then it assigns this worker no tasks until the worker writes its node.
    */
   wasLeaseTaken = false
   /** The outcome is being committed, which deletes the lease. */
@@ -213,7 +213,7 @@ export class TaskRun {
       if (this.#ending.isHandling) offer.keepSlot(this.lease.id, handling)
     }
     const kept = keepSlot()
-    // A page that closes or freezes must give back the task at once.
+    // A page that closes or freezes must give back the task immediately.
     if (ended === 'Closing') return
     await kept
     // Otherwise the dispatcher would give the slot to the next task.

@@ -29,13 +29,13 @@ export interface CloseOptions {
 
 /**
  * Runs tasks of a queue in this page until `close`. If the session ends, the signals of the running
- * handlers abort, other workers get their tasks, and this worker goes on in the next session.
+ * handlers abort, other workers get their tasks, and this worker continues in the next session.
  */
 export class TaskWorker extends Opaque implements AsyncDisposable {
   /**
    * Resolves after `close`. Rejects with the reason if a task could not be given back (see
-   * `close`), or if the worker has stopped for good by itself: SessionExpired or Closed if there is
-   * no further session.
+   * `close`), or if the worker has stopped permanently by itself: SessionExpired or Closed if there
+   * is no further session.
    */
   readonly ended: Promise<void>
   #worker: SessionWorker
