@@ -98,9 +98,9 @@ const runFragment = (page: Page, code: string, signal = ''): Promise<string[]> =
 
 for (const name of [
   '6f141cc signaling.md 1',
-  '6f141cc turn.md 3',
+  '6f141cc turn.md 4',
   '4eae6bf4 signaling.md 1',
-  '4eae6bf4 signaling.md 3',
+  '4eae6bf4 signaling.md 4',
 ]) {
   const code = `const secret = 'correct horse battery staple'\n${example(name)}`
   test(`the example ${name} opens one ensemble in two browsers`, async ({ browsers, servers }) => {
@@ -142,6 +142,7 @@ test('both ways to recover of 6f141cc continue with the data', async ({ browsers
   await late.reload()
   await late.waitForFunction(() => window.tabkeeper !== undefined)
   await crash(voter)
+  await present.waitForFunction(() => window.keeper.state !== 'connected')
   await Promise.all([
     runFragment(present, `${RECOVER}\nwindow.keeper = again`),
     runFragment(late, `${RECOVER_LATE}\nwindow.keeper = late`),
@@ -173,14 +174,14 @@ const FOR_NODE = {
     "await signal.close()\nconsole.log('closed')",
     /^closed\n$/,
   ],
-  '6f141cc turn.md 1': ['', "console.log(turnServers('secret', 'user')[0].username)", /^\d+:user\n$/],
+  '6f141cc turn.md 3': ['', "console.log(turnServers('secret', 'user')[0].username)", /^\d+:user\n$/],
 } as const
 for (const [name, [before, after, printed]] of Object.entries(FOR_NODE)) {
   const code = `${before}\n${example(name).replace('tabkeeper/node', source('index.ts'))}\n${after}`
   test(`the example ${name} runs in Node`, ({ servers: { folder } }) => {
     writeFileSync(join(folder, 'example.mjs'), code)
-    const args = ['--import', TSX, 'example.mjs']
-    expect(execFileSync(process.execPath, args, { cwd: folder, encoding: 'utf8' })).toMatch(printed)
+    const options = { cwd: folder, encoding: 'utf8', env: { ...process.env, FORCE_COLOR: '0' } } as const
+    expect(execFileSync(process.execPath, ['--import', TSX, 'example.mjs'], options)).toMatch(printed)
   })
 }
 
@@ -213,6 +214,9 @@ for (const [name, printed] of Object.entries(COMMANDS)) {
     await shell.prints(printed).finally(() => shell.close())
   })
 }
+
+// CI itself runs this one: `npm install && npm test`.
+example('6f141cc README.md 2')
 
 test('every example of a release runs here, or is still in the documents', () => {
   expect(untestedExamples(tested)).toEqual([])

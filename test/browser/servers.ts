@@ -19,28 +19,32 @@ export interface Servers {
 }
 
 export const test = base.extend<{ readonly servers: Servers }>({
-  servers: async ({ complaints }, use) => {
-    const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-servers-'))
-    const signals: SignalServer[] = []
-    const commands: Command[] = []
-    await use({
-      folder,
-      async signal() {
-        const server = await SignalServer.start({ listen: HERE, founding: { youth: 0 } })
-        signals.push(server)
-        return `ws://127.0.0.1:${server.address.port}/`
-      },
-      command(release, args, env = {}) {
-        const command = new Command(args, release === 'today' ? { env } : { env, cli: cliOf(release) })
-        commands.push(command)
-        return command
-      },
-    })
-    for (const command of commands) command.kill('SIGKILL')
-    await Promise.all([...commands.map(({ exit }) => exit), ...signals.map((server) => server.close())])
-    rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
-    // Pages that are still open report that their servers are gone.
-    const others = complaints.filter((one) => !one.includes('WebSocket connection to'))
-    complaints.splice(0, complaints.length, ...others)
-  },
+  // An automatic fixture is set up before the pages, so the servers outlive them.
+  servers: [
+    async ({ complaints }, use) => {
+      const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-servers-'))
+      const signals: SignalServer[] = []
+      const commands: Command[] = []
+      await use({
+        folder,
+        async signal() {
+          const server = await SignalServer.start({ listen: HERE, founding: { youth: 0 } })
+          signals.push(server)
+          return `ws://127.0.0.1:${server.address.port}/`
+        },
+        command(release, args, env = {}) {
+          const command = new Command(args, release === 'today' ? { env } : { env, cli: cliOf(release) })
+          commands.push(command)
+          return command
+        },
+      })
+      for (const command of commands) command.kill('SIGKILL')
+      await Promise.all([...commands.map(({ exit }) => exit), ...signals.map((server) => server.close())])
+      rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
+      // Pages report each server that a test has stopped.
+      const others = complaints.filter((one) => !one.includes('WebSocket connection to'))
+      complaints.splice(0, complaints.length, ...others)
+    },
+    { auto: true },
+  ],
 })
