@@ -50,6 +50,15 @@ interface Kept {
   readonly bytes: number
 }
 
+interface OpenedBlock {
+  /** The block as the server stores it. */
+  readonly block: Uint8Array
+  readonly flags: number
+  /** The end of the record, in its last block. */
+  readonly end: string
+  readonly content: Uint8Array
+}
+
 /** The requests of src/node/server-log/connection.ts. */
 const READ = 0
 const APPEND = 1
@@ -62,6 +71,8 @@ const TAG_BYTES = 16
 const NONCE_BYTES = 12
 /** So much of a record is in one block. */
 const PART_BYTES = LIMITS.frameBytesMax
+/** One answer of the server has this many full blocks. */
+const BLOCKS_PER_READ = 64
 /**
  * Blocks that may be on their way. Fewer while the page votes: each answer tells the leader that it
  * still leads, and a slow network must not hold that up.
@@ -82,6 +93,7 @@ export class SealedLog {
   #kept: Kept = { ensemble: null, first: 0, next: 0, snapshot: 0, bytes: 0 }
   /** The end of the last block. */
   #tag: Uint8Array = new Uint8Array(TAG_BYTES)
+  /** The end of the last whole record. Null: the log has none, or it is not known yet. */
   #end: string | null = null
   #full: unknown
   /** Has another browser used the log? Known as soon as it is open. */
@@ -139,11 +151,6 @@ export class SealedLog {
     }
   }
 
-  /** The end of the last record. Null: there is none, or it is not whole. */
-  get end(): string | null {
-    return this.#end
-  }
-
   /** Is nothing kept, not even a part? */
   get empty(): boolean {
     return this.#kept.next === 0
@@ -166,9 +173,19 @@ export class SealedLog {
     return this.#full === undefined ? null : 'full'
   }
 
-  /** The end of the last whole record, or null. Reads all if the last one is not whole. */
+  /**
+   * Returns the end of the last whole record, or null if there is none. If a page died in the middle
+   * of a record, this reads backwards through its blocks. Rejects with NotKept.
+   */
   async wholeEnd(): Promise<string | null> {
-    return this.#end ?? (await this.read()).at(-1)?.end ?? null
+    const { first, next } = this.#kept
+    for (let until = next; this.#end === null && until > first; until -= BLOCKS_PER_READ) {
+      let found: string | null = null
+      for await (const { flags, end } of this.#range(Math.max(first, until - BLOCKS_PER_READ), until))
+        if ((flags & RECORD.ends) !== 0) found = end
+      this.#end = found
+    }
+    return this.#end
   }
 
   /**
@@ -237,19 +254,13 @@ export class SealedLog {
   async read(): Promise<readonly ServerLogRecord[]> {
     const records: ServerLogRecord[] = []
     let parts: Uint8Array[] = []
-    const { first, next } = this.#kept
-    for (let from = first; from < next; ) {
-      const blocks = await this.#blocks(from)
-      if (blocks.length === 0) break
-      for (const { flags, end, content } of blocks) {
-        // The page that wrote the record before may have closed before it was whole.
-        if ((flags & RECORD.begins) !== 0) parts = []
-        parts.push(content)
-        if ((flags & RECORD.ends) === 0) continue
-        records.push({ snapshot: (flags & RECORD.snapshot) !== 0, end, content: [concat(parts)] })
-        parts = []
-      }
-      from += blocks.length
+    for await (const { flags, end, content } of this.#range(this.#kept.first, this.#kept.next)) {
+      // The page that wrote the record before may have closed before it was whole.
+      if ((flags & RECORD.begins) !== 0) parts = []
+      parts.push(content)
+      if ((flags & RECORD.ends) === 0) continue
+      records.push({ snapshot: (flags & RECORD.snapshot) !== 0, end, content: [concat(parts)] })
+      parts = []
     }
     return records
   }
@@ -266,11 +277,27 @@ export class SealedLog {
     this.#confirmAll(CLOSED)
   }
 
-  /** Gets some blocks from this number on, and opens them. */
-  async #blocks(from: number) {
-    this.#send(READ, from, this.#parts.browser ?? new Uint8Array(0))
-    const blocks: { block: Uint8Array; flags: number; end: string; content: Uint8Array }[] = []
+  /** Yields the blocks from `from` to just before `until`, as far as the server has them. */
+  async *#range(from: number, until: number): AsyncGenerator<OpenedBlock> {
     let before: Uint8Array | null = null
+    for (let at = from; at < until; ) {
+      const blocks: readonly OpenedBlock[] = await this.#blocks(at, before)
+      const last = blocks.at(-1)
+      if (last === undefined) return
+      yield* blocks.slice(0, until - at)
+      at += blocks.length
+      before = last.block.subarray(-TAG_BYTES)
+    }
+  }
+
+  /**
+   * Fetches some blocks from this number on, and decrypts them. `after`: the tag that the first one
+   * must follow, if it is known.
+   */
+  async #blocks(from: number, after: Uint8Array | null = null): Promise<readonly OpenedBlock[]> {
+    this.#send(READ, from, this.#parts.browser ?? new Uint8Array(0))
+    const blocks: OpenedBlock[] = []
+    let before = after
     for (;;) {
       const message = await this.#message()
       if (!(message instanceof Uint8Array)) {

@@ -47,7 +47,7 @@ export async function openLog(
 
 /**
  * Writes what the leader has committed to a server, until the replica leads no more or the log is
- * closed. `anew`: begins with a snapshot, because the log is too long. `offersVote`: as soon as the
+ * closed. `fromSnapshot`: begins with a snapshot, because the log is too long. `offersVote`: as soon as the
  * server has everything, the replica may have its vote. Rejects with NotKept.
  */
 export async function writeLog(
@@ -62,18 +62,19 @@ export async function writeLog(
   let offerAt = 0
   let next: Promise<ServerLogRecord | null> | null = null
   try {
+    let end = await log.wholeEnd()
     // This device was restored from a time before the vote went to the server, and no other page
     // follows it.
-    if (log.end !== null && voterOf(log.end) !== undefined && (await replica.lacksRecords(log.end)))
+    if (end !== null && voterOf(end) !== undefined && (await replica.lacksRecords(end)))
       return void (await takeLog(log, replica))
     for (;;) {
       if (log.others) replica.vote?.expectOthers()
-      if (vote !== undefined && log.end !== null && !needsSnapshot && clock.now() >= offerAt) {
+      if (vote !== undefined && end !== null && !needsSnapshot && clock.now() >= offerAt) {
         await log.hold()
-        if (await voteWith(log, log.end, vote)) return
+        if (await voteWith(log, end, vote)) return
         offerAt = clock.now() + OFFER_EVERY_MS
       }
-      next ??= replica.nextRecord(log.end, needsSnapshot || log.long)
+      next ??= replica.nextRecord(end, needsSnapshot || log.long)
       // While nothing happens, the server may go away, and come back with an older log.
       const record = await log.life.within(vote === undefined ? next : Promise.race([next, clock.wait(OFFER_EVERY_MS)]))
       if (record === undefined) continue
@@ -87,6 +88,7 @@ export async function writeLog(
         if (waited) continue
       }
       await log.append(record)
+      end = record.end
       needsSnapshot = false
     }
   } finally {
@@ -132,8 +134,7 @@ const takeLog = async (log: ServerLog, replica: RecordedReplica): Promise<unknow
 export async function storedEnsemble(parts: SealedLogParts): Promise<EnsembleId | null> {
   const log = await SealedLog.open(parts)
   try {
-    const end = log.end ?? (await log.read()).at(-1)?.end
-    const { ensemble } = JSON.parse(end ?? '{}') as { readonly ensemble?: unknown }
+    const { ensemble } = JSON.parse((await log.wholeEnd()) ?? '{}') as { readonly ensemble?: unknown }
     return isEnsembleId(ensemble) ? ensemble : null
   } finally {
     log.close()

@@ -24,6 +24,11 @@ const BROWSER_BYTES = 8
 
 /** What one answer to READ brings, in bytes. The page asks for more when it has that. */
 const ANSWER_BYTES = 1024 * 1024
+/**
+ * A page asks for one answer at a time. A connection with more unsent bytes than this does not read
+ * its answers, and is closed.
+ */
+const UNSENT_BYTES_MAX = 4 * ANSWER_BYTES
 /** If more bytes than this wait for the disk, the connection is not read. */
 const WAITING_BYTES_MAX = 1024 * 1024
 
@@ -44,6 +49,8 @@ export class LogConnection implements LinkEnd, LogUser {
    */
   #id: string | null = null
   #waiting = 0
+  /** The number of READ requests whose blocks are being fetched from the disk. */
+  #reading = 0
   #refused = false
   browser: string | null = null
 
@@ -63,6 +70,7 @@ export class LogConnection implements LinkEnd, LogUser {
 
   pass(data: Uint8Array): boolean {
     if (this.#id === null || data.length < HEADER_BYTES) return false
+    if (this.#socket.bufferedAmount + this.#reading * ANSWER_BYTES > UNSENT_BYTES_MAX) return false
     const number = Number(new DataView(data.buffer, data.byteOffset).getBigUint64(1))
     const kind = data[0] as number
     if (!Number.isSafeInteger(number)) return false
@@ -104,18 +112,21 @@ export class LogConnection implements LinkEnd, LogUser {
   async #read(id: string, from: number, browser: Uint8Array): Promise<void> {
     if (browser.length === BROWSER_BYTES) this.browser = toHex(browser)
     let next = from
+    this.#reading += 1
     try {
       for (const { number, bytes } of await this.#logs.read(id, from, ANSWER_BYTES)) {
         const message = new Uint8Array(8 + bytes.length)
         new DataView(message.buffer).setBigUint64(0, BigInt(number))
         message.set(bytes, 8)
         this.#socket.send(message, { binary: true })
+        this.#throttle.passed(message.length)
         next = number + 1
       }
       this.#answer('read', id, next)
     } catch {
       this.#refuse('failed')
     }
+    this.#reading -= 1
   }
 
   #answer(type: 'stored' | 'holds' | 'read', id: string, next: number): void {

@@ -404,7 +404,8 @@ export class SignalHub {
   }
 
   #cut(client: Client, code: number, reason: string): void {
-    this.#counts.cut += 1
+    // Messages that were already in flight may give more reasons to close the same connection.
+    if (client.socket.readyState === client.socket.OPEN) this.#counts.cut += 1
     this.#topics.leave(client)
     dismiss(client.socket, code, reason)
   }

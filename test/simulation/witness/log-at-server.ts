@@ -20,7 +20,7 @@ export class LogAtServer implements ServerLog {
   #last = 0
   /** Ends when all that was to be sent so far has left. */
   #sent: Promise<unknown> = Promise.resolve()
-  end: string | null = null
+  #end: string | null = null
   others = false
   #records = 0
   #full = false
@@ -49,7 +49,7 @@ export class LogAtServer implements ServerLog {
     await log.#ask(() => undefined)
     const { last, end } = await log.#ask(({ state, end }) => ({ last: state.last, end }))
     log.#last = last
-    log.end = end
+    log.#end = end
     return log
   }
 
@@ -65,7 +65,7 @@ export class LogAtServer implements ServerLog {
     return this.long ? 'long' : this.#full ? 'full' : null
   }
 
-  wholeEnd = async (): Promise<string | null> => this.end
+  wholeEnd = async (): Promise<string | null> => this.#end
 
   async hold(): Promise<void> {
     await this.#sent
@@ -85,7 +85,7 @@ export class LogAtServer implements ServerLog {
     this.#sent = sent.catch(() => undefined)
     const added = await (await sent).added
     if (typeof added !== 'number') return this.#demand(added)
-    this.end = record.end
+    this.#end = record.end
   }
 
   /** At the server: the record names the one that this connection has sent before. */

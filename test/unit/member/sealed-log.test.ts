@@ -36,6 +36,15 @@ async function open(of: string | null = ensemble, key = keys.log, browser?: Uint
   return log
 }
 
+/** Opens the log, and also returns its socket. */
+async function connect(): Promise<{ readonly socket: WebSocket; readonly log: SealedLog }> {
+  const socket = new WebSocket(`ws://127.0.0.1:${server.address.port}`)
+  const { signal: over } = new AbortController()
+  const log = await SealedLog.open({ socket, key: keys.log, topic: keys.topic, ensemble, over })
+  logs.push(log)
+  return { socket, log }
+}
+
 const record = (text: string, snapshot = false): ServerLogRecord => ({
   snapshot,
   end: `end of ${text.slice(0, 10)}`,
@@ -47,7 +56,7 @@ const texts = async (log: SealedLog): Promise<string[]> =>
 describe('a sealed log at a signaling server', () => {
   test('comes back whole, also after the server was started again, and without the name of the ensemble', async () => {
     const log = await open()
-    expect([log.empty, log.end]).toEqual([true, null])
+    expect([log.empty, await log.wholeEnd()]).toEqual([true, null])
     const large = 'large '.repeat(10_000)
     await log.append(record('the tree', true))
     await log.append(record(large))
@@ -56,7 +65,7 @@ describe('a sealed log at a signaling server', () => {
     server = await start()
     for (const of of [ensemble, null]) {
       const again = await open(of)
-      expect([again.empty, again.end]).toEqual([false, 'end of more'])
+      expect([again.empty, await again.wholeEnd()]).toEqual([false, 'end of more'])
       expect(await texts(again)).toEqual(['the tree', large, 'more'])
     }
     await (await open(null)).append(record('last'))
@@ -128,23 +137,40 @@ describe('a sealed log at a signaling server', () => {
     expect(log.others).toBe(true)
   })
 
-  test('leaves out a record that is not whole, and says that its end is not known', async () => {
+  test('leaves out a record that is not whole, and finds the end before it without reading the whole log', async () => {
     const log = await open()
-    await log.append(record('tree', true))
-    const socket = new WebSocket(`ws://127.0.0.1:${server.address.port}`)
-    const { signal: over } = new AbortController()
-    const dying = await SealedLog.open({ socket, key: keys.log, topic: keys.topic, ensemble, over })
-    // The page dies after three blocks of this.
-    const send = socket.send.bind(socket)
-    let left = 3
-    socket.send = ((data: Uint8Array) => (left-- > 0 ? send(data) : socket.close())) as typeof socket.send
-    await expect(dying.append(record('x'.repeat(200_000)))).rejects.toMatchObject({ reason: 'closed' })
-    await expect.poll(() => server.health.kept.bytes).toBeGreaterThan(3 * 16 * 1024)
-    const next = await open()
-    expect([next.empty, next.end]).toEqual([false, null])
-    expect([await texts(next), await next.wholeEnd()]).toEqual([['tree'], 'end of tree'])
-    await next.append(record('new tree', true))
-    expect(await texts(await open())).toEqual(['new tree'])
+    const tree = 'tree'.repeat(1_000_000)
+    await log.append(record(tree, true))
+    await log.append(record('whole'))
+    const dying = await connect()
+    // The page dies after 70 blocks of this.
+    const send = dying.socket.send.bind(dying.socket)
+    let left = 70
+    dying.socket.send = ((data: Uint8Array) => (left-- > 0 ? send(data) : dying.socket.close())) as typeof send
+    await expect(dying.log.append(record('x'.repeat(2_000_000)))).rejects.toMatchObject({ reason: 'closed' })
+    await expect.poll(() => server.health.kept.bytes).toBeGreaterThan(tree.length + 70 * 16 * 1024)
+    const next = await connect()
+    let downloaded = 0
+    next.socket.on('message', (data: ArrayBuffer) => {
+      downloaded += data.byteLength
+    })
+    expect(await next.log.wholeEnd()).toBe('end of whole')
+    expect(downloaded).toBeLessThan(tree.length)
+    await next.log.append(record('more'))
+    expect((await (await open()).read()).map(({ end }) => end)).toEqual([
+      'end of treetreetr',
+      'end of whole',
+      'end of more',
+    ])
+  }, 30_000)
+
+  test('closes a connection that asks for blocks and does not read them', async () => {
+    await (await open()).append(record('x'.repeat(1_000_000), true))
+    const { socket } = await connect()
+    socket.pause()
+    for (let request = 0; request < 50; request++) socket.send(new Uint8Array(9))
+    await expect.poll(() => server.health.cut, { timeout: 5000 }).toBe(1)
+    socket.terminate()
   })
 
   test('says why the server takes no more', async () => {
