@@ -16,7 +16,7 @@ export interface LogStoreLimits {
 export interface StoredLog {
   /** The first block that is kept. A whole snapshot begins with it, unless `snapshot` is 0. */
   first: number
-  /** The number of the next block. No number is used twice while the log lives. */
+  /** The number of the next block. Only those of a discarded snapshot are used again. */
   next: number
   /** The last bytes of the last block, as hexadecimal digits. The next block repeats them. */
   last: string
@@ -51,8 +51,8 @@ export interface StoredBlock {
 }
 
 /**
- * Why a block was not taken. `moved`: another page has written meanwhile. `held`: another page
- * votes with the log now. `full`: it exceeds a limit. `failed`: the disk does not take it.
+ * Why a block was not taken. `moved`: the log does not end where the page thinks. `held`: another
+ * page votes with the log now. `full`: it exceeds a limit. `failed`: the disk does not take it.
  */
 export type Refused = 'moved' | 'held' | 'full' | 'failed'
 
@@ -99,6 +99,11 @@ export class LogStore {
   /** Was it said that the limit for all is reached? */
   #reported = false
   readonly #holds = new WriteLeases()
+  /**
+   * For each log with an unfinished snapshot: the connection that sends it, and the tag of the block
+   * before it.
+   */
+  readonly #uploads = new Map<string, { readonly by: LogUser; readonly after: Uint8Array }>()
   readonly #days: UptimeDays
   /** The day on which unvisited logs were last deleted. */
   #sweptOn = 0
@@ -168,6 +173,7 @@ export class LogStore {
   /** The connection is over. */
   release(id: string, by: LogUser): void {
     this.#holds.release(id, by)
+    if (this.#uploads.get(id)?.by === by) this.#abandonUpload(id)
     const users = this.#users.get(id)
     users?.delete(by)
     if (users?.size !== 0) return
@@ -188,7 +194,7 @@ export class LogStore {
     if (!(await this.#folder.works())) return 'failed'
     if (this.#holds.isHeld(id, by)) return 'held'
     const log = this.#logs.get(id)
-    if (log === undefined || !follows(log, number, tag)) return 'moved'
+    if (log === undefined || !follows(log, number, tag) || this.#abandonUpload(id)) return 'moved'
     this.#holds.hold(id, by)
     return null
   }
@@ -221,14 +227,18 @@ export class LogStore {
     if (this.#users.get(id)?.has(by) !== true) return 'moved'
     const before = this.#logs.get(id)
     const log = before ?? { first: 0, next: 0, last: '', bytes: 0, snapshot: 0, begun: null, heard: 0 }
+    const { number, bytes, snapshot } = block
+    if (!follows(log, number, bytes)) return 'moved'
+    const continuesUpload = snapshot?.begins === false && this.#uploads.get(id)?.by === by
+    if (!continuesUpload && this.#abandonUpload(id)) return 'moved'
     const refused = this.#refusal(log, block, this.#holds.heard(id, by))
     if (refused !== null) return refused
-    const { number, bytes, snapshot } = block
     const { length } = bytes
     if (by.browser !== null) addBrowser(log, by.browser)
-    // Without its end, the snapshot that another page has begun is worth nothing.
-    if (snapshot === null) log.begun = null
-    if (snapshot?.begins) log.begun = { at: number, bytes: 0 }
+    if (snapshot?.begins) {
+      log.begun = { at: number, bytes: 0 }
+      this.#uploads.set(id, { by, after: bytes.subarray(0, TAG_BYTES) })
+    }
     if (log.begun !== null) log.begun = { ...log.begun, bytes: log.begun.bytes + length }
     log.next = number + 1
     log.last = toHex(bytes.subarray(-TAG_BYTES))
@@ -247,6 +257,7 @@ export class LogStore {
       log.bytes = log.begun.bytes
       log.snapshot = log.begun.bytes
       log.begun = null
+      this.#uploads.delete(id)
     }
     this.#store(id, log)
     return (await this.#folder.written) ? null : 'failed'
@@ -297,10 +308,10 @@ export class LogStore {
     return this.#folder.close()
   }
 
-  #refusal(log: StoredLog, { number, bytes, snapshot }: StoredBlock, votes: boolean): Refused | null {
+  #refusal(log: StoredLog, { bytes, snapshot }: StoredBlock, votes: boolean): Refused | null {
     // What follows a snapshot needs a whole one, and a part needs its beginning.
     const fits = snapshot === null ? log.snapshot > 0 : snapshot.begins || log.begun !== null
-    if (!follows(log, number, bytes) || !fits) return 'moved'
+    if (!fits) return 'moved'
     const before = snapshot === null ? log.bytes : snapshot.begins ? 0 : (log.begun?.bytes ?? 0)
     const { perEnsemble, inAll } = this.#limits
     if (this.#bytes + bytes.length > inAll * (votes ? 1 : FULL)) this.#reportFull()
@@ -334,6 +345,32 @@ export class LogStore {
     if (stored !== undefined && !this.#logs.has(id) && users.has(by)) this.#logs.set(id, readLog(stored))
   }
 
+  /** Discards the unfinished snapshot of this log. Returns false if there is none. */
+  #abandonUpload(id: string): boolean {
+    const [log, upload] = [this.#logs.get(id), this.#uploads.get(id)]
+    if (log === undefined || upload === undefined) return false
+    this.#uploads.delete(id)
+    this.#rollBack(id, log, upload.after)
+    return true
+  }
+
+  /**
+   * Makes the log end where its unfinished snapshot began, at the block with the tag `after`. No
+   * page depends on these blocks, and they would otherwise count against the quota permanently.
+   */
+  #rollBack(id: string, log: StoredLog, after: Uint8Array): void {
+    if (log.snapshot === 0) this.#drop(id, log)
+    else if (log.begun !== null) {
+      for (let number = log.begun.at; number < log.next; number++) this.#folder.change(blockKey(id, number), null)
+      this.#bytes -= log.begun.bytes
+      log.bytes -= log.begun.bytes
+      log.next = log.begun.at
+      log.last = toHex(after)
+      log.begun = null
+      this.#store(id, log)
+    }
+  }
+
   #drop(id: string, log: StoredLog): void {
     for (let number = log.first; number < log.next; number++) this.#folder.change(blockKey(id, number), null)
     this.#folder.change(LOG + id, null)
@@ -346,9 +383,13 @@ export class LogStore {
     this.#folder.change(LOG + id, utf8(JSON.stringify(log)))
   }
 
-  /** Counts what the disk has, and forgets what it has not taken. */
+  /**
+   * Counts what the disk has, and forgets what it has not taken. Unfinished snapshots are discarded,
+   * because no connection can continue them.
+   */
   async #read(): Promise<void> {
     this.#logs.clear()
+    this.#uploads.clear()
     this.#bytes = 0
     this.#size = 0
     for await (const [key, value] of this.#folder.entries(LOG, `${LOG}~`)) {
@@ -357,6 +398,8 @@ export class LogStore {
       if (this.#users.has(id)) this.#logs.set(id, log)
       this.#bytes += log.bytes
       this.#size += 1
+      const first = log.begun === null ? undefined : await this.#folder.get(blockKey(id, log.begun.at))
+      if (first !== undefined) this.#rollBack(id, log, first.subarray(0, TAG_BYTES))
     }
   }
 }

@@ -35,6 +35,8 @@ async function restart(limits?: Parameters<typeof start>[0]): Promise<LogStore> 
 
 const tag = (n: number): Uint8Array => new Uint8Array(16).fill(n)
 const WHOLE = { begins: true, ends: true }
+const BEGINS = { begins: true, ends: false }
+const ENDS = { begins: false, ends: true }
 /** A block whose end is the tag of its number plus one; it follows that of `after`. */
 const block = (number: number, snapshot: StoredBlock['snapshot'] = null, size = 0, after = number): StoredBlock => ({
   number,
@@ -72,10 +74,11 @@ describe('the folder of a server that keeps logs', () => {
   it('begins with a snapshot, and goes on when that is whole', async () => {
     const logs = await start()
     expect(await append(logs, block(0))).toBe('moved')
-    expect(await append(logs, block(0, { begins: false, ends: true }))).toBe('moved')
-    expect(await append(logs, block(0, { begins: true, ends: false }))).toBeNull()
+    expect(await append(logs, block(0, ENDS))).toBe('moved')
+    expect(await append(logs, block(0, BEGINS))).toBeNull()
     expect(await append(logs, block(1))).toBe('moved')
-    expect(await append(logs, block(1, { begins: false, ends: true }))).toBeNull()
+    expect(await append(logs, block(0, BEGINS))).toBeNull()
+    expect(await append(logs, block(1, ENDS))).toBeNull()
     expect(await append(logs, block(2))).toBeNull()
   })
 
@@ -83,15 +86,11 @@ describe('the folder of a server that keeps logs', () => {
     const logs = await start()
     await append(logs, block(0, WHOLE))
     await append(logs, block(1))
-    await append(logs, block(2, { begins: true, ends: false }))
-    const again = await restart()
-    expect(again.get(id)).toMatchObject({ first: 0, next: 3 })
-    // The page that wrote it is gone. The next one begins anew.
-    await append(again, block(3, { begins: true, ends: false }))
-    expect(await numbers(again)).toEqual([0, 1, 2, 3])
-    await append(again, block(4, { begins: false, ends: true }))
-    expect(await numbers(again)).toEqual([3, 4])
-    expect(await numbers(await restart())).toEqual([3, 4])
+    await append(logs, block(2, BEGINS))
+    expect(await numbers(logs)).toEqual([0, 1, 2])
+    await append(logs, block(3, ENDS))
+    expect(await numbers(logs)).toEqual([2, 3])
+    expect(await numbers(await restart())).toEqual([2, 3])
     expect(open[0]).toMatchObject({ bytes: 64 })
   })
 
@@ -187,13 +186,59 @@ describe('the folder of a server that keeps logs', () => {
     expect([again.visited(id, 'ann'), again.visited('another', 'ann')]).toEqual([true, false])
   })
 
-  it('goes on behind a snapshot that was never finished', async () => {
-    const logs = await start()
-    await append(logs, block(0, WHOLE))
-    await append(logs, block(1, { begins: true, ends: false }))
-    expect(await append(logs, block(2))).toBeNull()
-    expect(await append(logs, block(3, { begins: false, ends: true }))).toBe('moved')
-    expect(await numbers(logs)).toEqual([0, 1, 2])
+  describe('discards an unfinished snapshot', () => {
+    const bob: LogUser = { browser: null }
+    const interruptions: Record<string, (logs: LogStore) => Promise<LogStore>> = {
+      'when its connection closes': async (logs) => {
+        logs.release(id, ann)
+        return logs
+      },
+      'when the server restarts': () => restart({ perEnsemble: 200 }),
+      'when another connection appends to it': async (logs) => {
+        expect(await append(logs, block(3), bob)).toBe('moved')
+        return logs
+      },
+      'when another connection begins a snapshot after it': async (logs) => {
+        expect(await append(logs, block(3, BEGINS), bob)).toBe('moved')
+        return logs
+      },
+      'when another connection wants to vote': async (logs) => {
+        await logs.use(id, bob)
+        expect(await logs.hold(id, 3, tag(3), bob)).toBe('moved')
+        return logs
+      },
+    }
+    for (const [when, interrupt] of Object.entries(interruptions))
+      it(`${when}, so that it does not count against the quota`, async () => {
+        const before = await start({ perEnsemble: 200 })
+        await append(before, block(0, WHOLE, 100))
+        await append(before, block(1, BEGINS, 50))
+        await append(before, block(2, { begins: false, ends: false }, 50))
+        const logs = await interrupt(before)
+        expect([logs.bytes, await numbers(logs)]).toEqual([132, [0]])
+        expect(await append(logs, block(3, ENDS))).toBe('moved')
+        expect(await append(logs, block(1), bob)).toBeNull()
+        expect((await restart()).get(id)).toMatchObject({ next: 2, bytes: 164, begun: null })
+      })
+
+    it('only if the other connection knows its last block, so that a stale page cannot interrupt it', async () => {
+      const logs = await start()
+      await append(logs, block(0, WHOLE))
+      await append(logs, block(1, BEGINS))
+      expect([await append(logs, block(1), bob), await logs.hold(id, 1, tag(1), bob)]).toEqual(['moved', 'moved'])
+      logs.release(id, bob)
+      expect(await append(logs, block(2, ENDS))).toBeNull()
+    })
+
+    it('each time that a page with more data than the quota tries', async () => {
+      const logs = await start({ perEnsemble: 200 })
+      for (let load = 0; load < 3; load++) {
+        expect(await append(logs, block(0, BEGINS, 150))).toBeNull()
+        expect(await append(logs, block(1, ENDS, 150))).toBe('full')
+        logs.release(id, ann)
+        expect([logs.bytes, logs.size, await numbers(logs)]).toEqual([0, 0, []])
+      }
+    })
   })
 
   it('has only those logs in memory that a connection uses', async () => {
