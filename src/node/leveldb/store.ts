@@ -2,6 +2,7 @@ import { mkdir, realpath } from 'node:fs/promises'
 import type { ClassicLevel } from 'classic-level'
 import { KeeperError } from '../../base/errors.ts'
 import type { Zxid } from '../../base/zxid.ts'
+import { checkWriteAheadLogs } from './damage.ts'
 
 /** A LevelDB database: bytes under ordered keys. */
 export type Level = ClassicLevel<string, Uint8Array>
@@ -62,9 +63,9 @@ export class LevelStore {
   }
 
   /**
-   * Makes the directory if it does not exist. Rejects with StorageFailed, also if this or another
-   * process has it open, or with Unsupported if there is no LevelDB for this platform.
-   * `maxOpenFiles`: the files that LevelDB keeps open, with their indexes in memory.
+   * Makes the directory if it does not exist. Rejects with StorageFailed, also if its write-ahead
+   * log is damaged or a process has it open, or with Unsupported if there is no LevelDB for this
+   * platform. `maxOpenFiles`: the files that LevelDB keeps open, with their indexes in memory.
    */
   static async open(directory: string, maxOpenFiles = 1000): Promise<LevelStore> {
     const refused = (error: unknown): KeeperError =>
@@ -73,6 +74,7 @@ export class LevelStore {
     try {
       await mkdir(directory, { recursive: true })
       real = await realpath(directory)
+      await checkWriteAheadLogs(real)
     } catch (error) {
       throw refused(error)
     }

@@ -3,6 +3,7 @@ import { editIn, type Mutant } from '../mutant.ts'
 const core = editIn('src/zab')
 const replica = editIn('src/replica')
 const member = editIn('src/member')
+const node = editIn('src/node')
 
 /** Mutants of the rules for the voter that a signaling server keeps. */
 export const WITNESS_MUTANTS: readonly Mutant[] = [
@@ -174,6 +175,38 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
         'if (waited) void 0',
       ),
     ],
+  },
+  {
+    name: 'half-record-hides-the-log',
+    why: 'a leader takes a log that ends in half a record for an empty one, and replaces it',
+    harness: 'test',
+    budget: 1,
+    shownBy: 'member/server-log',
+    edits: [member('server-log/sealed-log', 'this.#end = found', 'void found')],
+  },
+  {
+    name: 'unfinished-snapshot-stays',
+    why: 'an unfinished snapshot counts against the quota, so no page can write again',
+    harness: 'test',
+    budget: 1,
+    shownBy: 'node/log-store',
+    edits: [node('server-log/log-store', 'this.#rollBack(id, log, upload.after)', 'void 0')],
+  },
+  {
+    name: 'unread-answers-pile-up',
+    why: 'a connection that does not read its answers takes the memory of the server',
+    harness: 'test',
+    budget: 1,
+    shownBy: 'member/sealed-log',
+    edits: [node('server-log/connection', '> UNSENT_BYTES_MAX) return false', '< 0) return false')],
+  },
+  {
+    name: 'damaged-write-ahead-log-opens',
+    why: 'LevelDB skips damaged records, and acknowledged writes are lost without a notice',
+    harness: 'test',
+    budget: 1,
+    shownBy: 'node/leveldb-damage',
+    edits: [node('leveldb/store', 'await checkWriteAheadLogs(real)', 'void checkWriteAheadLogs')],
   },
   {
     name: 'witness-vote-lost-in-silence',

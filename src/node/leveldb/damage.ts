@@ -1,0 +1,70 @@
+// LevelDB skips damaged records of its write-ahead log when it opens a folder, and then deletes that
+// log. classic-level has no option against this, so the log is checked before LevelDB sees it.
+import { readdir, readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+
+/** Records never cross the border of a block. A larger write is split into several records. */
+const BLOCK_BYTES = 32 * 1024
+/** A record's header: its checksum (4 bytes), the length of its content (2), and its type (1). */
+const HEADER_BYTES = 7
+/** The types of the records with which a write begins. */
+const FULL = 1
+const FIRST = 2
+
+const CRC32C = Int32Array.from({ length: 256 }, (_, byte) => {
+  let crc = byte
+  for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ 0x82f63b78 : crc >>> 1
+  return crc
+})
+
+/** Returns CRC-32C in the form that LevelDB stores: rotated, and with a constant added. */
+function maskedChecksum(bytes: Uint8Array): number {
+  let crc = -1
+  for (let at = 0; at < bytes.length; at++) crc = (crc >>> 8) ^ (CRC32C[(crc ^ (bytes[at] as number)) & 255] as number)
+  crc = ~crc
+  return (((crc >>> 15) | (crc << 17)) + 0xa282ead8) >>> 0
+}
+
+const blockEnd = (at: number): number => at - (at % BLOCK_BYTES) + BLOCK_BYTES
+
+/** Returns where the record at this offset ends, or null if there is no intact record. */
+function recordEnd(log: Buffer, at: number): number | null {
+  const limit = Math.min(log.length, blockEnd(at))
+  if (at + HEADER_BYTES > limit) return null
+  const end = at + HEADER_BYTES + log.readUInt16LE(at + 4)
+  return end <= limit && log.readUInt32LE(at) === maskedChecksum(log.subarray(at + 6, end)) ? end : null
+}
+
+/**
+ * Returns the offset of the first damaged record, or null. A record counts as damaged only if a later
+ * write is intact. Otherwise a crash may have torn the last write, which was never acknowledged.
+ */
+function damagedAt(log: Buffer): number | null {
+  let firstBad: number | null = null
+  for (let at = 0; at < log.length; ) {
+    const beginsWrite = log[at + 6] === FULL || log[at + 6] === FIRST
+    // After a bad record the lengths cannot be trusted, so every offset may begin a write.
+    const end = firstBad === null || beginsWrite || at % BLOCK_BYTES === 0 ? recordEnd(log, at) : null
+    if (end === null) {
+      firstBad ??= at
+      at += 1
+    } else if (firstBad !== null && beginsWrite) return firstBad
+    // The rest of a block is padding if no header fits into it.
+    else at = blockEnd(end) - end < HEADER_BYTES ? blockEnd(end) : end
+  }
+  return null
+}
+
+/** Throws if a write-ahead log in this folder is damaged. It changes nothing. */
+export async function checkWriteAheadLogs(directory: string): Promise<void> {
+  for (const name of (await readdir(directory)).filter((one) => /^\d+\.log$/.test(one)).sort()) {
+    // LevelDB reports a file that cannot be read, and a folder that another process is changing.
+    const log = await readFile(join(directory, name)).catch(() => null)
+    const at = log === null ? null : damagedAt(log)
+    if (at === null) continue
+    throw new Error(
+      `${name} is damaged at byte ${at}, and acknowledged writes would be lost. Restore a backup, or make one of ` +
+        `what is intact: in a copy of the folder, truncate ${name} to ${at} bytes and delete any later .log file`,
+    )
+  }
+}
