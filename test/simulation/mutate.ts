@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process'
-import { cpSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { applyEdits, type Mutant } from './mutant.ts'
@@ -7,7 +8,7 @@ import { MUTANTS } from './mutants.ts'
 import { unknownNames } from './unknown-names.ts'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '../..')
-const tsx = join(top, 'node_modules/tsx/dist/cli.mjs')
+const tsx = import.meta.resolve('tsx')
 
 /**
  * The mutants that the exhaustive search of the small world must notice (docs/simulation.md), each
@@ -36,34 +37,54 @@ export interface Verdict {
   readonly by: string
 }
 
-/** Applies the mutant to a copy of the sources, and returns the folder of that copy. */
-function copyWith(mutant: Mutant): string {
-  const dir = join(top, 'out/mutants', `${mutant.name}-${process.pid}`)
-  rmSync(dir, { recursive: true, force: true })
+/**
+ * Copies of the sources that no mutant uses now. They are reused because tsx caches compiled files
+ * by their path.
+ */
+const idleCopies: string[] = []
+let copies = 0
+
+function newCopy(): string {
+  const dir = join(top, 'out/mutants', `${process.pid}-${++copies}`)
+  process.once('exit', () => rmSync(dir, { recursive: true, force: true }))
   mkdirSync(join(dir, 'test'), { recursive: true })
   const helpers = readdirSync(join(top, 'test'))
     .filter((name) => name.endsWith('.ts'))
     .map((name) => `test/${name}`)
-  const forTests = mutant.harness === 'test' ? ['test/unit', 'test/conformance', 'tsconfig.base.json'] : []
-  for (const part of ['src', 'test/releases', 'test/scenarios', 'test/simulation', ...helpers, ...forTests])
+  const tests = ['test/releases', 'test/scenarios', 'test/simulation', 'test/unit', 'test/conformance']
+  for (const part of ['src', 'tsconfig.base.json', ...tests, ...helpers])
     cpSync(join(top, part), join(dir, part), { recursive: true })
   writeFileSync(join(dir, 'package.json'), '{ "type": "module" }\n')
-  applyEdits(mutant, dir)
   return dir
 }
+
+/** Calls `use` with the folder of a copy of the sources to which the mutant is applied. */
+async function withMutant<T>(mutant: Mutant, use: (dir: string) => Promise<T>): Promise<T> {
+  const dir = idleCopies.pop() ?? newCopy()
+  const originals = mutant.edits.map(({ file }) => [join(dir, file), readFileSync(join(dir, file))] as const)
+  try {
+    applyEdits(mutant, dir)
+    return await use(dir)
+  } finally {
+    for (const [path, text] of originals) writeFileSync(path, text)
+    idleCopies.push(dir)
+  }
+}
+
+const simulator = (dir: string, args: readonly string[]): readonly string[] => [
+  '--import',
+  tsx,
+  join(dir, 'test/simulation/main.ts'),
+  ...args,
+]
 
 /** Runs the command line `args` on the mutant's sources. Resolves with its exit code. */
 export function playMutant(name: string, args: readonly string[]): Promise<number> {
   const mutant = MUTANTS.find((one) => one.name === name)
   if (mutant === undefined) throw new Error(`--mutation ${name}: no such mutant`)
-  const dir = copyWith(mutant)
-  return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, [tsx, join(dir, 'test/simulation/main.ts'), ...args], { stdio: 'inherit' })
-    child.on('error', reject)
-    child.on('close', (code) => {
-      rmSync(dir, { recursive: true, force: true })
-      resolve(code ?? 1)
-    })
+  return withMutant(mutant, async (dir) => {
+    const [code] = await once(spawn(process.execPath, simulator(dir, args), { stdio: 'inherit' }), 'close')
+    return code ?? 1
   })
 }
 
@@ -78,8 +99,14 @@ interface Ran {
   readonly out: string
 }
 
-const run = (dir: string, args: readonly string[]): Promise<Ran> =>
-  outcome(dir, [tsx, join(dir, 'test/simulation/main.ts'), ...args])
+const controls = new Map<string, Promise<boolean>>()
+
+/** Returns whether this command passes on the original sources. Each command runs only once. */
+function passesUnchanged(command: readonly string[]): Promise<boolean> {
+  const passes = controls.get(command.join(' ')) ?? outcome(top, command).then(({ code }) => code === 0)
+  controls.set(command.join(' '), passes)
+  return passes
+}
 
 function outcome(dir: string, command: readonly string[]): Promise<Ran> {
   return new Promise((resolve, reject) => {
@@ -101,15 +128,11 @@ function outcome(dir: string, command: readonly string[]): Promise<Ran> {
  */
 async function tryMutant(mutant: Mutant, exhaustive: boolean): Promise<Verdict> {
   if (mutant.harness === 'test') return test(mutant)
-  const dir = copyWith(mutant)
   const began = performance.now()
   const { harness } = mutant
-  const { code, out } = await run(
-    dir,
-    exhaustive ? ['--exhaustive', ...(SMALL_WORLD_MUTANTS[mutant.name] ?? [])] : argsFor(mutant),
-  )
+  const args = exhaustive ? ['--exhaustive', ...(SMALL_WORLD_MUTANTS[mutant.name] ?? [])] : argsFor(mutant)
+  const { code, out } = await withMutant(mutant, (dir) => outcome(dir, simulator(dir, args)))
   const seconds = (performance.now() - began) / 1000
-  rmSync(dir, { recursive: true, force: true })
   const by = /(?:seed|world) (\d+) failed.*?: (.*)/.exec(out)
   // A violation in a callback may end the whole run before it counts.
   const counts = /(\d+) passed, (\d+) failed/.exec(out) ?? (by === null ? null : ['', '0', '1'])
@@ -118,7 +141,7 @@ async function tryMutant(mutant: Mutant, exhaustive: boolean): Promise<Verdict> 
   let cause = (by?.[2] ?? '').slice(0, 100)
   if (killed && !exhaustive && harness !== 'scenario' && by !== null) {
     const harnessArgs = harness === 'walk' ? ['--walk'] : ['--profile', harness]
-    if ((await run(top, [...harnessArgs, '--trace', by[1] ?? ''])).code !== 0) {
+    if (!(await passesUnchanged(simulator(top, [...harnessArgs, '--trace', by[1] ?? ''])))) {
       killed = false
       cause = `nothing: without the mutant seed ${by[1]} fails too`
     }
@@ -146,14 +169,11 @@ async function tryMutant(mutant: Mutant, exhaustive: boolean): Promise<Verdict> 
 async function test(mutant: Mutant): Promise<Verdict> {
   const began = performance.now()
   const file = `test/unit/${mutant.shownBy}.test.ts`
-  const vitest = (dir: string): Promise<Ran> =>
-    outcome(dir, [join(top, 'node_modules/vitest/vitest.mjs'), 'run', '--root', dir, '--no-color', file])
-  const dir = copyWith(mutant)
-  const { code, out } = await vitest(dir)
-  rmSync(dir, { recursive: true, force: true })
-  const by = /FAIL +\S+ > (.*)/.exec(out)?.[1]
+  const vitest = [join(top, 'node_modules/vitest/vitest.mjs'), 'run', '--no-color', '--bail', '1', file]
+  const { code, out } = await withMutant(mutant, (dir) => outcome(dir, [...vitest, '--root', dir]))
+  const by = /FAIL .*?\.test\.ts > (.*)/.exec(out)?.[1]
   if (code !== 0 && by === undefined) throw new Error(`mutant ${mutant.name} did not run:\n${out.slice(-2000)}`)
-  const sound = code === 0 || (await vitest(top)).code === 0
+  const sound = code === 0 || (await passesUnchanged(vitest))
   const seconds = (performance.now() - began) / 1000
   return { mutant, killed: code === 1 && by !== undefined && sound, took: 'one file of tests', seconds, by: by ?? '' }
 }
