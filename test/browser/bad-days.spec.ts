@@ -1,3 +1,4 @@
+import { PEER_VERSION_MAX } from '../../src/transport/codec.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, open, settled } from './in-page.ts'
 
@@ -6,67 +7,70 @@ test('garbage from a peer closes that link and nothing else', async ({ tabs }) =
   const [one, two, stranger] = pages as [Page, Page, Page]
   await Promise.all([open(one, 'bad'), open(two, 'bad')])
   const ensembleId = await one.evaluate(async () => (await window.keeper.inspect()).ensembleId)
-  const closings = await stranger.evaluate(async (ensemble) => {
-    const load = (path: string) => import(/* @vite-ignore */ path)
-    const { Mesh } = (await load('/src/mesh/mesh.ts')) as typeof import('../../src/mesh/mesh.ts')
-    const { openRtcConnection } = (await load(
-      '/src/mesh/rtc-connection.ts',
-    )) as typeof import('../../src/mesh/rtc-connection.ts')
-    const { PlainSignaling } = (await load(
-      '/src/signaling/plain-signaling.ts',
-    )) as typeof import('../../src/signaling/plain-signaling.ts')
-    const { rtcByteChannel } = (await load(
-      '/src/transport/rtc-byte-channel.ts',
-    )) as typeof import('../../src/transport/rtc-byte-channel.ts')
-    const { openPeerLink } = (await load(
-      '/src/transport/open-peer-link.ts',
-    )) as typeof import('../../src/transport/open-peer-link.ts')
-    const self = (2 ** 53 - 1) as import('../../src/index.ts').ReplicaId
-    const versions = { versionMin: 1, versionMax: 1, format: 1 }
-    const hello = {
-      ensemble: ensemble as import('../../src/index.ts').EnsembleId,
-      replica: self,
-      incarnation: 1,
-      ...versions,
-      browser: 'elsewhere',
-      build: 'stranger',
-    }
-    return new Promise<string[]>((resolve) => {
-      const closed: string[] = []
-      const mesh = new Mesh(
-        {
-          topic: 'bad',
-          ensemble: hello.ensemble,
-          self,
-          incarnation: 1,
-          signaling: new PlainSignaling(new window.tabkeeper.BroadcastChannelSignaling()),
-          iceServers: () => [],
-          openConnection: openRtcConnection,
-          now: () => performance.now(),
-          random: () => Math.random(),
-        },
-        {
-          addLink: async (_peer, attempt, { control }) => {
-            const channel = control as RTCDataChannel
-            const raw = rtcByteChannel(channel)
-            const link = await openPeerLink(raw, hello, { linkId: attempt as never })
-            link.onclose = (reason) => {
-              closed.push(reason)
-              if (closed.length < 2) return
-              mesh.close()
-              resolve(closed)
-            }
-            channel.send(crypto.getRandomValues(new Uint8Array(512)))
+  const closings = await stranger.evaluate(
+    async ({ ensemble, version }) => {
+      const load = (path: string) => import(/* @vite-ignore */ path)
+      const { Mesh } = (await load('/src/mesh/mesh.ts')) as typeof import('../../src/mesh/mesh.ts')
+      const { openRtcConnection } = (await load(
+        '/src/mesh/rtc-connection.ts',
+      )) as typeof import('../../src/mesh/rtc-connection.ts')
+      const { PlainSignaling } = (await load(
+        '/src/signaling/plain-signaling.ts',
+      )) as typeof import('../../src/signaling/plain-signaling.ts')
+      const { rtcByteChannel } = (await load(
+        '/src/transport/rtc-byte-channel.ts',
+      )) as typeof import('../../src/transport/rtc-byte-channel.ts')
+      const { openPeerLink } = (await load(
+        '/src/transport/open-peer-link.ts',
+      )) as typeof import('../../src/transport/open-peer-link.ts')
+      const self = (2 ** 53 - 1) as import('../../src/index.ts').ReplicaId
+      const versions = { versionMin: version, versionMax: version, format: 1 }
+      const hello = {
+        ensemble: ensemble as import('../../src/index.ts').EnsembleId,
+        replica: self,
+        incarnation: 1,
+        ...versions,
+        browser: 'elsewhere',
+        build: 'stranger',
+      }
+      return new Promise<string[]>((resolve) => {
+        const closed: string[] = []
+        const mesh = new Mesh(
+          {
+            topic: 'bad',
+            ensemble: hello.ensemble,
+            self,
+            incarnation: 1,
+            signaling: new PlainSignaling(new window.tabkeeper.BroadcastChannelSignaling()),
+            iceServers: () => [],
+            openConnection: openRtcConnection,
+            now: () => performance.now(),
+            random: () => Math.random(),
           },
-          bindLink: () => {},
-          signalled: () => {},
-          otherEnsemble: () => {},
-          notice: () => {},
-        },
-      )
-      void mesh.join()
-    })
-  }, ensembleId)
+          {
+            addLink: async (_peer, attempt, { control }) => {
+              const channel = control as RTCDataChannel
+              const raw = rtcByteChannel(channel)
+              const link = await openPeerLink(raw, hello, { linkId: attempt as never })
+              link.onclose = (reason) => {
+                closed.push(reason)
+                if (closed.length < 2) return
+                mesh.close()
+                resolve(closed)
+              }
+              channel.send(crypto.getRandomValues(new Uint8Array(512)))
+            },
+            bindLink: () => {},
+            signalled: () => {},
+            otherEnsemble: () => {},
+            notice: () => {},
+          },
+        )
+        void mesh.join()
+      })
+    },
+    { ensemble: ensembleId, version: PEER_VERSION_MAX },
+  )
   expect(closings).toHaveLength(2)
   for (const page of [one, two]) {
     await expect
