@@ -141,8 +141,9 @@ async function runList(stages) {
 }
 
 /**
- * Runs several lists of stages concurrently, and the stages of each list in order. All stages run,
- * even if one fails. Prints the failed tests and a line of totals, and resolves with the exit code.
+ * Runs several lists of stages concurrently, and the stages of each list in order. Stages marked
+ * `alone` run after all others. All stages run, even if one fails. Prints the failed tests and a
+ * line of totals, and resolves with the exit code.
  */
 export async function runStages(name, ...lists) {
   const start = performance.now()
@@ -150,7 +151,8 @@ export async function runStages(name, ...lists) {
   // A stage that leaves no report must not be judged by an earlier one.
   for (const stage of lists.flat()) rmSync(join(top, `out/${fileOf(stage.name)}.json`), { force: true })
   console.log(`${name}: ${lists.flat().length} stages, with their logs in out/`)
-  const results = (await Promise.all(lists.map(runList))).flat()
+  const results = (await Promise.all(lists.map((list) => runList(list.filter(({ alone }) => !alone))))).flat()
+  results.push(...(await runList(lists.flat().filter(({ alone }) => alone))))
   const failed = results.filter((one) => !one.ok)
   for (const { name, tests } of failed) {
     console.log(`\nFAILED  ${name}: see out/${fileOf(name)}.log`)

@@ -12,7 +12,7 @@ const QUICK_MUTANTS =
  * complete browser: see `npm run test:full`.
  */
 const half = (name, shard) =>
-  browserTests(name, '--grep-invert', '@smoke|@slow|@whole-browser', '--shard', `${shard}/2`)
+  browserTests(name, '--grep-invert', '@smoke|@slow|@whole-browser|@alone', '--shard', `${shard}/2`)
 
 process.exitCode = await runStages(
   'npm run test:rest',
@@ -33,6 +33,7 @@ process.exitCode = await runStages(
     sim('more simulation with tasks', '--profile', 'tasks', '--seeds', '3-60'),
     sim('more walks', '--walk', '--seeds', '201-10000'),
     half('browser, first half', 1),
+    { ...browserTests('browser, on idle cores', '--grep', '@alone'), alone: true },
   ],
   [
     half('browser, second half', 2),

@@ -71,6 +71,8 @@ export const STEPS_MAX = 256
  * The reason when a connection ends because there is no path to the other side, or none any more.
  */
 export const FAILED = 'the connection failed'
+/** The reason if the other side has closed the connection on purpose. */
+export const CLOSED_BY_PEER = 'the other side closed it'
 
 /** A connection that ends for this reason as soon as the caller has it. */
 export function refuse(why: string, { onclose }: Pick<ConnectionEvents, 'onclose'>, again = false): Connection {

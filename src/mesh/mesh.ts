@@ -4,6 +4,7 @@ import type { Negotiation, Signal, SignalHead } from '../signaling/signal.ts'
 import {
   type Connection,
   type ConnectionEvents,
+  CLOSED_BY_PEER,
   FAILED,
   type MemberLink,
   type OpenMemberConnection,
@@ -314,8 +315,9 @@ export class Mesh {
       const letGo = this.#links.get(peer)?.opened === true && (!broke || !this.#dialing.needs(peer, now))
       this.#dialing.closed(peer, attempt, false, now)
       // Only a connection that failed had no path. If a link had opened, and the other side closed
-      // it, because its page was closed or needs this member no more, that is no failure.
-      if (!letGo && !again && !(broke && this.#noPath(peer, attempt)))
+      // it, because its page was closed or needs this member no more, that is no failure. Neither is
+      // a refused handshake, whose reason the replica reports.
+      if (!letGo && !again && reason !== CLOSED_BY_PEER && !(broke && this.#noPath(peer, attempt)))
         this.#listener.notice('LinkFailed', `The connection to replica ${peer} ended: ${reason}`, peer)
       this.#closeConnection(peer, attempt)
     }

@@ -4,6 +4,7 @@ import {
   type Connection,
   type ConnectionEvents,
   channelsBy,
+  CLOSED_BY_PEER,
   FAILED,
   hasWebRtc,
   type OpenConnection,
@@ -79,7 +80,9 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
     events.onclose(reason)
   }
   peer.on('error', ({ code = '', message }: Error & { readonly code?: string }) => {
-    why = /^ERR_(ICE_)?CONNECTION_FAILURE$/.test(code) ? FAILED : message
+    if (/^ERR_(ICE_)?CONNECTION_FAILURE$/.test(code)) why = FAILED
+    // Chromium reports the SCTP abort with which a peer closes its connection as an error.
+    else why = message.startsWith('User-Initiated Abort') ? CLOSED_BY_PEER : message
   })
   peer.on('close', () => end(why))
   peer.on('signal', (step) => {

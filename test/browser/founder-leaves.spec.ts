@@ -59,7 +59,7 @@ const reloaded: Leave = async (page) => {
 }
 const ROUNDS: readonly Leave[] = [closed, elsewhere, reloaded, closed, reloaded]
 
-test('of two browsers, the tab with the only vote is closed, goes elsewhere, is reloaded: the other page writes on, and both see the return', async ({
+test('of two browsers, the tab with the only vote is closed, goes elsewhere, is reloaded: the other page writes on, and both see the return @alone', async ({
   browsers,
 }) => {
   const far = await signaling()
@@ -110,7 +110,7 @@ const busyWhenLeft = (page: Page, ms: number) =>
     }
   }, ms)
 
-test('the only vote leaves with its page although the worker of that page is busy', async ({ browsers }) => {
+test('the only vote leaves with its page although the worker of that page is busy @alone', async ({ browsers }) => {
   const far = await signaling()
   let pages = (await browsers(2)) as [Page, Page]
   const join = async (page: Page) => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import type { LinkBinding } from '../../../src/base/link.ts'
-import { type ConnectionEvents, FAILED } from '../../../src/mesh/connection.ts'
+import { CLOSED_BY_PEER, type ConnectionEvents, FAILED } from '../../../src/mesh/connection.ts'
 import { DIALING } from '../../../src/mesh/dialing-limits.ts'
 import { Fingerprints } from '../../../src/mesh/fingerprints.ts'
 import { Mesh } from '../../../src/mesh/mesh.ts'
@@ -95,6 +95,14 @@ describe('an attempt', () => {
     expect(connections).toHaveLength(2)
     expect(notices).toHaveLength(1)
     expect(notices[0]).toMatch(/^NoPath: .*TURN/)
+  })
+
+  it('that the other side closes on purpose, as after a refused handshake, is no failure', async () => {
+    const { say, head, introduce, notices, connections } = await dialer()
+    say({ ...head, kind: 'announce' })
+    introduce()
+    connections.at(-1)?.onclose(CLOSED_BY_PEER)
+    expect(notices).toEqual([])
   })
 
   it('gives that notice again for a member that was connected meanwhile', async () => {
