@@ -15,6 +15,8 @@ export const DIALING = {
    * must be well above ten seconds.
    */
   connectWithin: 20_000,
+  /** An offer without an answer for this long is sent again if there is a sign that it was lost. */
+  answerWithin: 2000,
   /**
    * The pause after the first failure. It doubles with each further one, up to `backoffMax`. Up to
    * half of it is taken off at random.

@@ -26,6 +26,8 @@ interface Link {
   /** When it began; once it is open, when it opened. */
   since: number
   open: boolean
+  /** This member has dialled, and no step of the other one has come yet. */
+  isUnanswered?: boolean
 }
 
 interface Peer {
@@ -110,11 +112,25 @@ export class Dialing {
    */
   reached(now: number): MeshOrder[] {
     this.#announcesNow = true
-    for (const peer of this.#peers.values()) {
+    const orders: MeshOrder[] = []
+    for (const [id, peer] of this.#peers) {
+      this.#dropIfUnanswered(id, peer, now - DIALING.answerWithin, orders)
       peer.retryAt = Math.min(peer.retryAt, now)
       peer.mayAskAt = Math.min(peer.mayAskAt, now)
     }
-    return this.ticked(now)
+    return [...orders, ...this.ticked(now)]
+  }
+
+  /**
+   * Ends an attempt that began `before` this time and has no answer. Its offer was probably lost on
+   * a dead connection to a signaling server.
+   */
+  #dropIfUnanswered(id: ReplicaId, peer: Peer, before: number, orders: MeshOrder[]): void {
+    const { link } = peer
+    if (link?.isUnanswered !== true || link.open || link.since > before) return
+    orders.push(closing(id, link, 'its offer was lost'))
+    peer.link = null
+    peer.failures += 1
   }
 
   /** See `Mesh.votes`. */
@@ -153,7 +169,13 @@ export class Dialing {
     const peer = this.#meet(from, incarnation, now, orders, asked || called || stands !== 'observes', called)
     if (peer === null) return orders
     peer.stands = stands
-    if (called) peer.askedAt = now
+    if (called) {
+      peer.askedAt = now
+      // A member that has got an offer does not ask for one. But a hidden page needs seconds to make
+      // its offer, so this waits longer, and longer again after each failure.
+      const patience = backoff(DIALING.answerWithin, peer.failures + 1, DIALING.connectWithin)
+      this.#dropIfUnanswered(from, peer, now - patience, orders)
+    }
     const needed = this.#needed(now)
     if (asked && peer.link?.open !== true && this.#answers(from, peer, needed, now)) {
       peer.answeredAt = now
@@ -171,6 +193,7 @@ export class Dialing {
   stepArrived(from: ReplicaId, incarnation: number, attempt: number, now: number): MeshOrder[] {
     const orders: MeshOrder[] = []
     const peer = this.#meet(from, incarnation, now, orders, true, true)
+    if (peer?.link?.attempt === attempt) peer.link.isUnanswered = false
     if (peer === null || this.#dials(from) || attempt <= peer.lastAttempt) return orders
     peer.lastAttempt = attempt
     if (this.#full(from, peer)) return [...orders, { kind: 'full', to: from }]
@@ -425,7 +448,7 @@ export class Dialing {
     }
     if ((!needed.has(id) && now - peer.askedAt >= DIALING.askEvery) || this.#full(id, peer)) return
     const attempt = this.#nextAttempt++
-    peer.link = { attempt, since: now, open: false }
+    peer.link = { attempt, since: now, open: false, isUnanswered: true }
     peer.lastAttempt = attempt
     orders.push({ kind: 'dial', peer: id, attempt })
   }

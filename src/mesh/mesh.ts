@@ -2,9 +2,9 @@ import { LINGER_MS } from '../base/closing-timeouts.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import type { Negotiation, Signal, SignalHead } from '../signaling/signal.ts'
 import {
+  CLOSED_BY_PEER,
   type Connection,
   type ConnectionEvents,
-  CLOSED_BY_PEER,
   FAILED,
   type MemberLink,
   type OpenMemberConnection,

@@ -1,10 +1,10 @@
 import SimplePeer from 'simple-peer/simplepeer.min.js'
 import { parseNegotiation } from '../signaling/parse-signal.ts'
 import {
+  CLOSED_BY_PEER,
   type Connection,
   type ConnectionEvents,
   channelsBy,
-  CLOSED_BY_PEER,
   FAILED,
   hasWebRtc,
   type OpenConnection,

@@ -18,6 +18,8 @@ export interface ConnectionParts {
   readonly after: (ms: number, then: () => void) => () => void
   /** In [0, 1). */
   readonly random: () => number
+  /** Monotonic milliseconds. Default: `performance.now`. */
+  readonly now?: () => number
 }
 
 /** Times in milliseconds. */
@@ -34,10 +36,14 @@ export const CONNECTION = {
   openWithin: 10_000,
   /** How often the server is pinged. It must have sent something before the next ping. */
   pingEvery: 25_000,
+  /** The same while the page can write nothing without the server. Two round trips come on top. */
+  pingHurried: 3000,
 } as const
 
 /** Longer messages are ignored, in characters. */
 const MESSAGE_LENGTH_MAX = 128 * 1024
+/** A pong that has taken longer than this many milliseconds was held up by an outage. */
+const ROUND_TRIP_MAX = 5000
 const CONNECTING = 0
 const OPEN = 1
 
@@ -64,6 +70,12 @@ export class ServerConnection {
   #stopTimer: () => void = () => {}
   #failures = 0
   #answered = true
+  /** When the oldest ping without a pong has left, or null. */
+  #pingedAt: number | null = null
+  /** Has the server answered no ping of this connection yet? */
+  #isNew = true
+  /** How long the last pong, or else the last opening, has taken, in milliseconds. */
+  roundTrip = 0
   #links = false
   #keeps = false
   /** Why the server has no place for this connection. */
@@ -87,6 +99,11 @@ export class ServerConnection {
     return this.#socket?.readyState === CONNECTING
   }
 
+  /** Is the first connection still on its way to the answer that says what the server offers? */
+  get greeting(): boolean {
+    return this.#isNew && (this.open || (this.connecting && this.#failures === 0))
+  }
+
   /** Is it connected with a server that carries links between members? */
   get links(): boolean {
     return this.open && this.#links
@@ -108,6 +125,8 @@ export class ServerConnection {
     this.#hurry = hurry
     // It may have half a minute to wait.
     if (isNew && this.#socket === null) this.#again()
+    // A router may have forgotten the connection, which only a missing pong shows.
+    else if (isNew && this.#socket !== null && this.open) this.#ping(this.#socket)
   }
 
   /** Sends a message; does nothing while there is no connection. */
@@ -130,8 +149,11 @@ export class ServerConnection {
     }
     this.#socket = socket
     this.#timer(CONNECTION.openWithin, () => this.#lost(socket))
+    const began = this.#now()
+    this.#isNew = true
     socket.onopen = () => {
-      this.#answered = true
+      this.roundTrip = this.#now() - began
+      this.#pingedAt = null
       this.#ping(socket)
       this.#listener.opened()
     }
@@ -141,6 +163,9 @@ export class ServerConnection {
       this.#refusal = null
       const message = parse(data)
       if (message?.['type'] === 'pong') {
+        if (this.#pingedAt !== null) this.roundTrip = Math.min(ROUND_TRIP_MAX, this.#now() - this.#pingedAt)
+        this.#pingedAt = null
+        this.#isNew = false
         this.#links = message['links'] === true
         this.#keeps = message['keeps'] === true
       } else if (message !== null) this.#listener.received(message)
@@ -158,10 +183,15 @@ export class ServerConnection {
   }
 
   #ping(socket: ServerSocket): void {
-    if (!this.#answered) return this.#lost(socket)
     this.#answered = false
+    this.#pingedAt ??= this.#now()
     this.say({ type: 'ping', links: true })
-    this.#timer(CONNECTION.pingEvery, () => this.#ping(socket))
+    const within = this.#hurry ? CONNECTION.pingHurried + 2 * this.roundTrip : CONNECTION.pingEvery
+    this.#timer(within, () => (this.#answered ? this.#ping(socket) : this.#lost(socket)))
+  }
+
+  #now(): number {
+    return this.#parts.now?.() ?? performance.now()
   }
 
   #lost(socket: ServerSocket): void {

@@ -119,6 +119,16 @@ export class SignalServers {
     return this.#connections.filter(({ keeps }) => keeps).map(({ url }) => url)
   }
 
+  /** Is the first answer of a server, which says what it offers, still on its way? */
+  get greeting(): boolean {
+    return this.#connections.some(({ greeting }) => greeting)
+  }
+
+  /** The longest of the round trips that were last measured to the servers, in milliseconds. */
+  get roundTrip(): number {
+    return Math.max(...this.#connections.map(({ roundTrip }) => roundTrip))
+  }
+
   /** Is this page waiting for a server? Then it connects again within seconds. */
   set hurry(hurry: boolean) {
     for (const connection of this.#connections) connection.hurry = hurry

@@ -37,6 +37,21 @@ describe('dialling', () => {
     expect(low.stepArrived(HIGH, 8, 1, 2).map(({ kind }) => kind)).toEqual(['close', 'accept'])
   })
 
+  it('dials again without an answer if signals reach others now, or the other one asks for it', () => {
+    const signs = [
+      (mesh: Dialing, now: number) => mesh.reached(now),
+      (mesh: Dialing, now: number) => mesh.announced(LOW, 1, false, now, null, true),
+    ]
+    for (const sign of signs) {
+      const mesh = new Dialing(HIGH, random)
+      mesh.announced(LOW, 1, false, 0)
+      expect(dialled(sign(mesh, 1000))).toEqual([])
+      const attempt = attemptOf(sign(mesh, 4000))
+      mesh.stepArrived(LOW, 1, attempt, 4100)
+      expect(dialled(sign(mesh, 15_000))).toEqual([])
+    }
+  })
+
   it('dials once, however often the other one announces itself', () => {
     const mesh = new Dialing(HIGH, random)
     const attempt = attemptOf(mesh.announced(LOW, 1, false, 0))

@@ -216,6 +216,17 @@ describe('a connection to a server', () => {
     line.end()
   })
 
+  it('pings immediately, and gives up within seconds, once the page needs the server', () => {
+    const { open, fire, line } = stage()
+    const socket = open()
+    socket.onmessage?.({ data: '{"type":"pong"}' } as never)
+    line.hurry = true
+    expect(socket.sent).toHaveLength(2)
+    expect(fire()).toBe(CONNECTION.pingHurried + 2 * line.roundTrip)
+    expect(line.open).toBe(false)
+    line.end()
+  })
+
   it('reports once why the server has no place, until it has one', () => {
     const { line, log, open, fire } = stage()
     const refuse = () => {
