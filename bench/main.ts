@@ -15,6 +15,7 @@ import { openReplicas } from './replicas.ts'
 import { machine, ratiosOf, tableOf } from './report.ts'
 import { benchServerLog } from './server-log.ts'
 import { benchServerVote } from './server-vote.ts'
+import { benchSnapshot } from './snapshot.ts'
 import { benchTasks } from './tasks.ts'
 import { benchTree } from './tree.ts'
 import { WORKLOADS } from './workload.ts'
@@ -71,6 +72,7 @@ const others: Readonly<Record<string, () => Promise<void> | void>> = {
   channels: benchChannels,
   'server-vote': benchServerVote,
   'server-log': benchServerLog,
+  snapshot: benchSnapshot,
 }
 
 const name = process.argv[2] ?? ''

@@ -4,10 +4,10 @@ import { join } from 'node:path'
 import type { BrowserContext, Page } from '@playwright/test'
 import type { Keeper } from '../src/index.ts'
 import { launchChromium } from '../test/browser/chromium.ts'
+import { Relay } from '../test/browser/relay.ts'
 import { serve } from '../test/browser/serve.ts'
 import { LogServer } from '../test/browser/server-vote.ts'
 import { machine, median, percentile } from './report.ts'
-import { type SlowLine, slowLine } from './slow-line.ts'
 import { SETTLED_AFTER } from './workload.ts'
 
 const ROUNDS = 3
@@ -153,15 +153,15 @@ export async function benchServerVote(): Promise<void> {
   const before = loadavg()
   const site = await serve()
   const server = new LogServer()
-  const lines: SlowLine[] = []
+  const lines: Relay[] = []
   const browser = await launchChromium(profile)
   try {
     await server.start('--first-start')
     const pairs: Pair[] = []
     for (const roundTrip of ROUND_TRIPS) {
-      const line = roundTrip === 0 ? null : await slowLine(Number(new URL(server.url).port), roundTrip / 2)
-      if (line !== null) lines.push(line)
-      const url = line === null ? server.url : `ws://127.0.0.1:${line.port}`
+      const line = roundTrip === 0 ? null : await Relay.to(Number(new URL(server.url).port))
+      if (line !== null) lines.push(Object.assign(line, { delay: roundTrip / 2 }))
+      const url = line?.url ?? server.url
       for (const vote of ['at a page', 'at the server'] as const)
         pairs.push(await openPair(browser, site.origin, url, { vote, roundTrip }))
     }

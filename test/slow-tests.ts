@@ -24,6 +24,7 @@ export const SLOW_TESTS: readonly string[] = [
   'unit/member/member',
   'unit/member/native-connection',
   'unit/member/server-link',
+  'unit/member/server-log-days',
   'unit/member/server-vote',
   'unit/member/turns',
   'unit/mesh/channel-pipe',

@@ -43,6 +43,12 @@ export const proposalsInFlightMax = 4096
 export const proposalsInFlightBytesMax = 16 * 1024 * 1024
 
 /**
+ * The same while a signaling server votes. That server must store all of them before it can give
+ * its vote back, also beyond its quota.
+ */
+export const witnessInFlightBytesMax = 2 * 1024 * 1024
+
+/**
  * Delivered log entries that stay in memory, for DIFF; ten times as many while an observer
  * synchronizes. A learner that lacks more gets a SNAP.
  */

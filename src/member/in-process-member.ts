@@ -29,7 +29,7 @@ export interface InProcessMemberOptions {
   readonly openConnection: OpenConnection | null
   readonly iceServers: IceServers
   readonly notice: (message: string) => void
-  readonly serverLog: Pick<ServerLogSync, 'next' | 'setAside'>
+  readonly serverLog: Pick<ServerLogSync, 'api'>
   /** See `ReplicaServer.saidGoodbye`. */
   readonly saidGoodbye: (session: SessionId) => void
 }
@@ -106,8 +106,7 @@ export class InProcessMember {
         },
       },
       log: {
-        nextRecord: (end, fromSnapshot) => serverLog.next(end, fromSnapshot),
-        setRecordsAside: (records) => serverLog.setAside(records),
+        ...serverLog.api,
         // It is always there, so it lacks nothing that others could have written without it.
         lacksRecords: async () => false,
         takeRecords: async () => false,

@@ -78,10 +78,12 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
           vote: (...page) => new PageVote(servers, ...page),
           replicator: (ensemble, replica) => new LogReplicator({ servers, key, ensemble, replica, now }),
           storedEnsemble: async () => {
+            // On a slow network the server has not answered yet whether it keeps logs.
+            if (servers.greeting) await new Promise((resolve) => setTimeout(resolve, servers.roundTrip))
             const [url] = servers.keepers
             if (url === undefined) return null
             const { storedEnsemble } = await import('./server-log/server-log-chunk.ts')
-            const over = AbortSignal.timeout(ANSWER_WITHIN)
+            const over = AbortSignal.timeout(Math.ceil(ANSWER_WITHIN + ANSWER_ROUND_TRIPS * servers.roundTrip))
             return storedEnsemble({ socket: servers.socket(url), key: key.log, topic: key.topic, ensemble: null, over })
           },
         }),
@@ -90,8 +92,9 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
 }
 
 const now = (): number => performance.now()
-/** How long a server has to say which ensemble it keeps, in milliseconds. */
+/** How long a server has to say which ensemble it keeps, in milliseconds and round trips. */
 const ANSWER_WITHIN = 5000
+const ANSWER_ROUND_TRIPS = 8
 
 /** Connects to the servers. `openMedia` makes one more way over each medium, for one topic. */
 export function connectMedia({ urls, connect, openLocal, refused }: MediaOptions): {

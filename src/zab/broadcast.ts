@@ -20,7 +20,7 @@ import { commitEarly, takeEarlyCommit } from './early-commit.ts'
 import { currentNotification } from './election.ts'
 import { type Entry, entryBytes } from './entry.ts'
 import type { Order } from './facts.ts'
-import { entriesBetween, forget, lastZxid, whyNotAppend } from './history.ts'
+import { configOf, entriesBetween, forget, lastZxid, whyNotAppend } from './history.ts'
 import { recordProgress } from './known-progress.ts'
 import { countingLearner, type Learner, sendToLearner } from './learner.ts'
 import type { Commit } from './messages.ts'
@@ -31,6 +31,7 @@ import { relayInform, relayTurnEnded } from './relay.ts'
 import { refuse, stepDown } from './roles.ts'
 import { answerSyncs } from './sync-read.ts'
 import { leaderSyncLearner } from './synchronization.ts'
+import { witnessOf } from './witness.ts'
 import { restoring, write } from './writes.ts'
 
 /**
@@ -80,7 +81,7 @@ export function prepareNext(peer: Peer, role: Leading, orders: Order[]): void {
   if (role.preparing !== null || role.handingOver !== null || peer.diverged) return
   if (role.queueStart === role.queue.length) return
   if (role.counter - committedCounter(peer, role) >= peer.options.proposalsInFlightMax) return
-  if (role.inFlightBytes + role.batchBytes >= LIMITS.proposalsInFlightBytesMax) return
+  if (role.inFlightBytes + role.batchBytes >= bytesInFlightMax(peer)) return
   const request = role.queue[role.queueStart] as Uint8Array
   role.queueStart++
   // Under load the queue may never be empty, so it is cut in bulk here.
@@ -92,6 +93,16 @@ export function prepareNext(peer: Peer, role: Leading, orders: Order[]): void {
   if (zxid === null) return
   role.preparing = zxid
   orders.push({ kind: 'prepare', zxid, request })
+}
+
+/**
+ * A witness must store all earlier proposals before the record that takes its vote away. So few are
+ * in flight while it votes, and none are added once it has announced that its server is full.
+ */
+function bytesInFlightMax({ history, links }: Peer): number {
+  const witness = witnessOf(configOf(history))
+  if (witness === null) return LIMITS.proposalsInFlightBytesMax
+  return links.get(witness)?.closing === true ? 0 : LIMITS.witnessInFlightBytesMax
 }
 
 const committedCounter = (peer: Peer, role: Leading): number =>

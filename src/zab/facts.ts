@@ -101,6 +101,8 @@ export interface PeerAbout {
   readonly lasting?: boolean
   /** The peer's page runs on a phone. */
   readonly phone?: boolean
+  /** How long the peer's answers are known to take, in milliseconds. Only a witness's link has it. */
+  readonly roundTrip?: number
 }
 
 /**

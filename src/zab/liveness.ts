@@ -95,6 +95,10 @@ const SILENCE_MARGIN = 2
 
 const silenceLimit = (peer: Peer): number => peer.options.timing.silence * Math.min(SILENCE_PATIENCE_MAX, peer.patience)
 
+/** The patience with which a silence of so many milliseconds ends no role. */
+const patienceFor = (peer: Peer, silence: number): number =>
+  Math.min(SILENCE_PATIENCE_MAX, (SILENCE_MARGIN * silence) / peer.options.timing.silence)
+
 /** Ends the role by a timeout, and has the next role wait longer. */
 export function giveUpWaiting(peer: Peer, reason: string, orders: Order[]): void {
   peer.patience = Math.min(PATIENCE_MAX, peer.patience * PATIENCE_GROWTH * (0.9 + nextRandom(peer) / 5))
@@ -107,7 +111,7 @@ export function giveUpWaiting(peer: Peer, reason: string, orders: Order[]): void
  */
 function adaptPatience(peer: Peer, role: Following | Leading, silent: number): void {
   if (silent < role.silentFor) {
-    const fitting = Math.min(SILENCE_PATIENCE_MAX, (SILENCE_MARGIN * role.silentFor) / peer.options.timing.silence)
+    const fitting = patienceFor(peer, role.silentFor)
     peer.patience = Math.max(peer.patience, fitting)
     // One step less would be too short for these links, so `patience` does not shrink for now.
     if (peer.patience < fitting * PATIENCE_GROWTH) role.patienceReviewedAt = peer.now
@@ -220,6 +224,7 @@ export function onLinkOpened(peer: Peer, id: ReplicaId, link: LinkId, about: Pee
     rival: null,
     log: NO_LOG,
   })
+  peer.patience = Math.max(peer.patience, patienceFor(peer, about.roundTrip ?? 0))
   peer.goneVoters.delete(id)
   notifyNewLink(peer, id, link, orders)
 }

@@ -14,6 +14,13 @@ import { type Config, votersOf } from './membership.ts'
 export const votesAtServer = (config: Config | null): boolean =>
   config !== null && votersOf(config).every((id) => isWitness(config.ensemble, id))
 
+/** A leader asks for each request, so the answer is cached for each configuration. */
+const witnesses = new WeakMap<Config, ReplicaId | null>()
+
 /** The witness among the voters, or null. */
-export const witnessOf = (config: Config | null): ReplicaId | null =>
-  votersOf(config).find((id) => isWitness((config as Config).ensemble, id)) ?? null
+export function witnessOf(config: Config | null): ReplicaId | null {
+  if (config === null) return null
+  if (!witnesses.has(config))
+    witnesses.set(config, votersOf(config).find((id) => isWitness(config.ensemble, id)) ?? null)
+  return witnesses.get(config) as ReplicaId | null
+}

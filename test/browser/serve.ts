@@ -3,7 +3,8 @@ import { createServer as createHttpServer, type IncomingMessage, type ServerResp
 import type { AddressInfo } from 'node:net'
 import { dirname, extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { build, createServer, type ViteDevServer } from 'vite'
+import { build, createServer, type Plugin, type ViteDevServer } from 'vite'
+import { edited, type Mutant } from '../simulation/mutant.ts'
 
 const THIS_CHECKOUT = join(dirname(fileURLToPath(import.meta.url)), '../..')
 
@@ -44,9 +45,18 @@ export interface Serving {
   close(): Promise<void>
 }
 
+/** Applies a mutant to the sources as they are read. */
+const mutating = ({ name, edits }: Mutant): Plugin => ({
+  name: 'mutant',
+  enforce: 'pre',
+  transform: (source, id) =>
+    edits.filter(({ file }) => id.endsWith(file)).reduce((text, edit) => edited(name, text, edit), source),
+})
+
 /** The built pages and their assets, by their paths in the site. */
-async function buildSite(top: string): Promise<ReadonlyMap<string, string | Uint8Array>> {
+async function buildSite(top: string, mutant?: Mutant): Promise<ReadonlyMap<string, string | Uint8Array>> {
   const built = await build({
+    ...(mutant && { plugins: [mutating(mutant)], worker: { plugins: () => [mutating(mutant)] } }),
     root: top,
     configFile: join(top, 'vite.config.ts'),
     base: '/',
@@ -75,9 +85,12 @@ const serveSources = (top: string): Promise<ViteDevServer> =>
     server: { middlewareMode: true, hmr: false, watch: null },
   })
 
-/** Serves the pages of the tests, the benches and the demo, on a port of the system's choice. */
-export async function serve(top = THIS_CHECKOUT): Promise<Serving> {
-  const site = await buildSite(top)
+/**
+ * Serves the pages of the tests, the benches and the demo, on a port of the system's choice. With a
+ * `mutant`, their library is broken on purpose.
+ */
+export async function serve(top = THIS_CHECKOUT, mutant?: Mutant): Promise<Serving> {
+  const site = await buildSite(top, mutant)
   let sources: Promise<ViteDevServer> | null = null
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { pathname } = new URL(request.url ?? '/', 'http://here')

@@ -31,6 +31,16 @@ export class LogServer {
     this.url = /ws:[^\s,]+/.exec(String(line))?.[0] ?? ''
   }
 
+  get pid(): number {
+    return this.#process?.pid ?? 0
+  }
+
+  /** Returns the size of all logs that it keeps. */
+  async bytes(): Promise<number> {
+    const health = await (await fetch(new URL('/health', this.url.replace('ws:', 'http:')))).json()
+    return (health as { readonly kept: { readonly bytes: number } }).kept.bytes
+  }
+
   /** Ends it as a power cut does. */
   async kill(): Promise<void> {
     const ended = once(this.#process as ChildProcess, 'exit')

@@ -54,16 +54,17 @@ export const byScenario = (name: string, shownBy: string, why: string, ...edits:
  * code.
  */
 export function applyEdits({ name, edits }: Mutant, dir: string): void {
-  for (const { file, find, replace } of edits) {
-    const path = join(dir, file)
-    const text = readFileSync(path, 'utf8')
-    const place = anyWhiteSpace(find)
-    if (text.match(place)?.length !== 1) throw new Error(`mutant ${name}: in ${file} there is not exactly one: ${find}`)
-    writeFileSync(
-      path,
-      text.replace(place, () => replace),
-    )
+  for (const edit of edits) {
+    const path = join(dir, edit.file)
+    writeFileSync(path, edited(name, readFileSync(path, 'utf8'), edit))
   }
+}
+
+/** Returns the text of a file after one edit of the mutant `name`. */
+export function edited(name: string, text: string, { file, find, replace }: Mutant['edits'][number]): string {
+  const place = anyWhiteSpace(find)
+  if (text.match(place)?.length !== 1) throw new Error(`mutant ${name}: in ${file} there is not exactly one: ${find}`)
+  return text.replace(place, () => replace)
 }
 
 /** A pattern for the text that allows any white space where the text has some. */

@@ -12,6 +12,7 @@ import { SAFETY_MUTANTS } from './safety-mutants.ts'
 import { SCALE_MUTANTS } from './scale-mutants.ts'
 import { SERVICE_MUTANTS } from './service-mutants.ts'
 import { TASK_MUTANTS } from './tasks/task-mutants.ts'
+import { SERVER_LOG_MUTANTS } from './witness/server-log-mutants.ts'
 import { WITNESS_MUTANTS } from './witness/witness-mutants.ts'
 
 const edit = editIn('src/zab')
@@ -39,6 +40,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...EARLY_COMMIT_MUTANTS,
   ...SCALE_MUTANTS,
   ...WITNESS_MUTANTS,
+  ...SERVER_LOG_MUTANTS,
   ...RESTORED_MUTANTS,
   {
     name: 'ack-before-durable',

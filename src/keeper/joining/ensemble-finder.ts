@@ -39,6 +39,9 @@ const DENIED: ReadonlyMap<string, string> = new Map([
   ['full', 'the signaling server cannot remember another ensemble, because its memory is full or its disk fails'],
 ])
 
+/** This is advised only where no server can have the ensemble's data. */
+const CREATE_ADVICE = " Open it with create: 'always' to found one here, or use an invitation."
+
 interface Status {
   readonly url: string
   readonly open: boolean
@@ -126,16 +129,21 @@ export class EnsembleFinder {
    */
   async #tryToFound(): Promise<Entered | number> {
     const { servers, topic } = this.#setup
-    const kept = await this.#setup.storedEnsemble?.().catch(() => null)
+    const kept = await this.#setup.storedEnsemble?.().catch(() => false as const)
     if (kept) return this.#join(kept)
+    // A new ensemble would hide the data that this server may have.
+    if (kept === false)
+      return this.#reportWaiting('the signaling server keeps data, and this page could not read it yet')
     if (this.#options.create === 'never') return this.#reportWaiting('`create` is "never"')
-    if (servers === null) return this.#reportWaiting('no signaling server says who may found')
+    if (servers === null) return this.#reportWaiting('no signaling server says who may found', CREATE_ADVICE)
     const answer = await servers.mayFound(topic, this.#claim)
     if (answer.kind === 'denied') {
       this.#reportWaiting(DENIED.get(answer.reason) ?? 'the signaling server lets no page found now')
       return Math.max(RETRY_MIN, Math.min(answer.retryAfter, TIMES.foundWait))
     }
-    if (answer.kind !== 'granted') return this.#reportWaiting(silenceOf(servers.status[0]))
+    // A server that answers and neither keeps logs nor decides on this has no data either.
+    const advice = servers.status[0]?.open === true && servers.keepers.length === 0 ? CREATE_ADVICE : ''
+    if (answer.kind !== 'granted') return this.#reportWaiting(silenceOf(servers.status[0]), advice)
     const grantedUntil = performance.now() + answer.lease
     const entered = await this.#start({ create: 'auto' })
     // Another page of this browser may have been faster: then this one has joined.
@@ -187,10 +195,10 @@ export class EnsembleFinder {
    * Reports why the page waits, unless the last notice gave the same reason. Returns for how many
    * milliseconds to ask members again.
    */
-  #reportWaiting(why: string): number {
+  #reportWaiting(why: string, advice = ''): number {
     if (this.#reported !== why) {
       this.#reported = why
-      const message = `No member of "${this.#options.ensemble}" answers, and this page goes on asking: ${why}. Open it with create: 'always' to found one here, or use an invitation.`
+      const message = `No member of "${this.#options.ensemble}" answers, and this page goes on asking: ${why}.${advice}`
       this.#notice({ code: 'FounderNeeded', message })
     }
     return TIMES.foundWait

@@ -50,8 +50,12 @@ export async function reportPermission(
       const isAsked = state === 'prompt' && isPrivate && (isPublicPage || connecting)
       if (signal.aborted || !(state === 'denied' || isAsked)) continue
       const where = isPrivate ? 'has a private address' : 'may have a private address'
+      const isCertain = state === 'denied' || isPublicPage
+      const cause = isCertain
+        ? 'and this browser has'
+        : 'and has not answered yet. The network is slow, or this browser has'
       return tell(
-        `The server ${protocol}//${host}${pathname} ${where}, and this browser has not allowed the page to reach such servers. Allow "Local network access" for this site: the browser asks for it, or has it in the site's settings.`,
+        `The server ${protocol}//${host}${pathname} ${where}, ${cause} not allowed the page to reach such servers. Allow "Local network access" for this site: the browser asks for it, or has it in the site's settings.`,
       )
     }
   }

@@ -95,22 +95,29 @@ export class Tab implements Backend {
     this.id = String(started.replica)
     const { exchange, iceServers } = signaling
     this.#vote = signaling.vote?.(started, options, host.replica, listener.notice)
-    const { nextRecord, setRecordsAside, lacksRecords, takeRecords } = host.replica
+    const { nextRecord, setRecordsAside, lacksRecords, findKnownRecord, takeRecords } = host.replica
+    const { snapshotBytes, beginSnapshot, nextSnapshotPiece } = host.replica
     this.#member = new Member({
       setup: signaling,
       identity: started,
       replica: host.replica,
-      log: { nextRecord, setRecordsAside, lacksRecords, takeRecords, vote: this.#vote?.vote },
+      log: {
+        ...{ nextRecord, setRecordsAside, lacksRecords, findKnownRecord, takeRecords },
+        ...{ snapshotBytes, beginSnapshot, nextSnapshotPiece },
+        vote: this.#vote?.vote,
+      },
       exchange,
       iceServers,
       openConnection: hasWebRtc() ? this.#openConnection : null,
-      notice: (code, message, peer, ends) =>
+      notice: (code, message, peer, ends) => {
+        if (code === 'NoQuorum' && this.#vote !== undefined) return this.#vote.noQuorum(message, peer)
         listener.notice({
           code,
-          message: this.#vote?.named(code, message, peer) ?? message,
+          message,
           ...(peer === undefined ? {} : { peer }),
           ...(ends === undefined ? {} : { ends }),
-        }),
+        })
+      },
     })
     host.onevent = (event) => this.#on(event)
     host.ondeath = (error) => {
@@ -129,9 +136,10 @@ export class Tab implements Backend {
   /** A replica that looks for no leader has found one, and is catching up. */
   get lateNotice(): Backend['lateNotice'] {
     const yet = `No session with the ensemble "${this.#options.ensemble}" yet: `
-    return this.#state.now?.role === 'looking'
-      ? { code: 'NoQuorum', message: `${yet}too few of its voters are here to decide anything.` }
-      : { code: 'Starting', message: `${yet}this page is taking up its data.` }
+    if (this.#state.now?.role !== 'looking')
+      return { code: 'Starting', message: `${yet}this page is taking up its data.` }
+    const general = { code: 'NoQuorum', message: `${yet}too few of its voters are here to decide anything.` } as const
+    return this.#vote?.late(general) ?? general
   }
 
   /** Why it has ended, or null. */

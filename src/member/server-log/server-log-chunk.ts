@@ -1,11 +1,14 @@
 import { type EnsembleId, isEnsembleId, type ReplicaId } from '../../base/ids.ts'
 import type { ServerLogRecord } from '../../replica/server-log/records.ts'
 import { bootstrapMark, browserMark } from '../signaling-setup.ts'
+import { sizeOf } from './blocks.ts'
+import { Compactor, type UploadSlot } from './compactor.ts'
+import { type LogActivity, NotKept } from './log-channel.ts'
 import type { LogReplicatorParts, RecordedReplica } from './replicator.ts'
-import { NotKept, SealedLog, type SealedLogParts } from './sealed-log.ts'
+import { SealedLog, type SealedLogParts } from './sealed-log.ts'
 import { voterOf, voteWith } from './server-vote.ts'
 
-// Loaded only if a signaling server keeps logs.
+// This is the entry of the lazy chunk that is loaded if a signaling server keeps logs.
 
 /** For so many milliseconds a leader may go on that has lost its followers. */
 const CUT_OFF_MS = 10_000
@@ -15,16 +18,15 @@ const CUT_OFF_MS = 10_000
  */
 const OFFER_EVERY_MS = 10_000
 
-/** An open log at a server: what these functions need of SealedLog. */
-export type ServerLog = Pick<SealedLog, keyof SealedLog>
-
-/** Milliseconds. */
-export interface Clock {
+/** What the simulator replaces. Times are in milliseconds. */
+export interface Environment {
   now(): number
   wait(ms: number): Promise<undefined>
+  /** See CompactorParts. */
+  readonly gainBytes?: number
 }
 
-const CLOCK: Clock = {
+const ENVIRONMENT: Environment = {
   now: () => performance.now(),
   wait: (ms) =>
     new Promise((resolve) => {
@@ -32,31 +34,49 @@ const CLOCK: Clock = {
     }),
 }
 
+export interface WriteTerms {
+  /** The log has reached its quota, so only a snapshot can continue it. */
+  readonly fromSnapshot: boolean
+  /** May the replica have the server's vote? `ifRoom`: unless the server is full. */
+  readonly offersVote: boolean | 'ifRoom'
+  readonly slot: UploadSlot
+}
+
+export interface ReadTerms {
+  /** The voter of a server without which the ensemble cannot decide anything, or null. */
+  readonly needed: ReplicaId | null
+  /** May the replica also take a log that has no vote? */
+  readonly mayTake: boolean
+  readonly slot: UploadSlot
+}
+
 /** Opens the log at the server of this address, until `over` aborts. Rejects with NotKept. */
 export async function openLog(
-  { servers, key, ensemble, replica }: Omit<LogReplicatorParts, 'now'>,
+  { servers, key, ensemble, replica, now }: LogReplicatorParts,
   url: string,
   over: AbortSignal,
-): Promise<ServerLog> {
+  activity: LogActivity,
+): Promise<SealedLog> {
   const { log, topic } = key
   const mark = await bootstrapMark(topic, ensemble)
   const browser = replica.vote && (await browserMark(topic, replica.vote.browser))
   if (over.aborted) throw new NotKept('closed')
-  return SealedLog.open({ socket: servers.socket(url), key: log, topic, ensemble: mark, browser, over })
+  return SealedLog.open({ socket: servers.socket(url), key: log, topic, ensemble: mark, browser, over, now, activity })
 }
 
 /**
  * Writes what the leader has committed to a server, until the replica leads no more or the log is
- * closed. `fromSnapshot`: begins with a snapshot, because the log is too long. `offersVote`: as soon as the
- * server has everything, the replica may have its vote. Rejects with NotKept.
+ * closed. Rejects with NotKept. The reason `too large` means that a snapshot was needed and not
+ * sent, because the server has no room for it. With `sent in vain` it was sent and refused.
  */
 export async function writeLog(
-  log: ServerLog,
+  log: SealedLog,
   replica: RecordedReplica,
-  { fromSnapshot, offersVote }: { readonly fromSnapshot: boolean; readonly offersVote: boolean },
-  clock = CLOCK,
+  { fromSnapshot, offersVote, slot }: WriteTerms,
+  { now, wait, gainBytes }: Environment = ENVIRONMENT,
 ): Promise<void> {
-  const vote = offersVote ? replica.vote : undefined
+  const vote = offersVote === false ? undefined : replica.vote
+  const { room = Number.POSITIVE_INFINITY } = log.summary
   let needsSnapshot = fromSnapshot
   let waited = false
   let offerAt = 0
@@ -66,24 +86,33 @@ export async function writeLog(
     // This device was restored from a time before the vote went to the server, and no other page
     // follows it.
     if (end !== null && voterOf(end) !== undefined && (await replica.lacksRecords(end)))
-      return void (await takeLog(log, replica))
+      return await takeLog(log, replica)
+    if (needsSnapshot && log.sealedSize(await replica.snapshotBytes()) > room) throw new NotKept('too large')
+    const compactor = new Compactor(log, { snapshots: replica, slot, now, gainBytes })
     for (;;) {
-      if (log.others) replica.vote?.expectOthers()
-      if (vote !== undefined && end !== null && !needsSnapshot && clock.now() >= offerAt) {
-        await log.hold()
-        if (await voteWith(log, end, vote)) return
-        offerAt = clock.now() + OFFER_EVERY_MS
+      if (log.status.others) replica.vote?.expectOthers()
+      if (vote !== undefined && end !== null && !needsSnapshot && now() >= offerAt) {
+        if (offersVote === 'ifRoom' && log.status.full !== undefined) await log.refresh()
+        if (offersVote === true || log.status.full === undefined) {
+          await log.hold()
+          if (await voteWith(log, end, vote, compactor)) return
+        }
+        offerAt = now() + OFFER_EVERY_MS
       }
-      next ??= replica.nextRecord(end, needsSnapshot || log.long)
+      if (next === null) {
+        if (end !== null && !needsSnapshot) end = await compactor.check(end, true)
+        next = replica.nextRecord(end, needsSnapshot || compactor.takeAppendRequest())
+      }
       // While nothing happens, the server may go away, and come back with an older log.
-      const record = await log.life.within(vote === undefined ? next : Promise.race([next, clock.wait(OFFER_EVERY_MS)]))
+      const record = await log.life.within(vote === undefined ? next : Promise.race([next, wait(OFFER_EVERY_MS)]))
       if (record === undefined) continue
       next = null
       if (record === null) return
+      if (record.snapshot && log.sealedSize(sizeOf(record)) > room) throw new NotKept('too large')
       if (record.replaces === true) {
         // A leader that was cut off and does not know it yet gives up sooner than this.
         if (waited) await replica.setRecordsAside(await log.read())
-        else await log.life.within(clock.wait(CUT_OFF_MS))
+        else await log.life.within(wait(CUT_OFF_MS))
         waited = !waited
         if (waited) continue
       }
@@ -91,6 +120,10 @@ export async function writeLog(
       end = record.end
       needsSnapshot = false
     }
+  } catch (error) {
+    // Only a server that does not report its room can have a snapshot sent in vain again and again.
+    const isInVain = needsSnapshot && log.summary.room === undefined && (error as NotKept).reason === 'full'
+    throw isInVain ? new NotKept('sent in vain') : error
   } finally {
     log.close()
   }
@@ -98,19 +131,18 @@ export async function writeLog(
 
 /**
  * Gives the replica what a server has, if it lacks something of it; otherwise the server's vote, if
- * that has one. `needed`: the voter of a server without which the ensemble cannot decide anything,
- * or null. If another page has it, there is a leader, and this does nothing. `mayTake`: also a log
- * without a vote. Rejects with NotKept.
+ * that has one. If another page has the vote, there is a leader, and this does nothing. Rejects with
+ * NotKept.
  */
 export async function readLog(
-  log: ServerLog,
+  log: SealedLog,
   replica: RecordedReplica,
-  needed: ReplicaId | null,
-  mayTake: boolean,
+  { needed, mayTake, slot }: ReadTerms,
+  { now, gainBytes }: Environment = ENVIRONMENT,
 ): Promise<void> {
   const { vote } = replica
   try {
-    if (log.others) vote?.expectOthers()
+    if (log.status.others) vote?.expectOthers()
     const end = await log.wholeEnd()
     const voter = end === null ? undefined : voterOf(end)
     if (voter === undefined && needed === null && !mayTake) return
@@ -120,15 +152,18 @@ export async function readLog(
     else if (needed !== null && voter !== needed) vote?.lost()
     else if (end !== null && voter !== undefined && vote !== undefined) {
       if (needed === null) await log.hold()
-      await voteWith(log, end, vote)
+      await voteWith(log, end, vote, new Compactor(log, { snapshots: replica, slot, now, gainBytes }))
     }
   } finally {
     log.close()
   }
 }
 
-const takeLog = async (log: ServerLog, replica: RecordedReplica): Promise<unknown> =>
-  replica.takeRecords(await log.read())
+/** Downloads the records that the replica lacks, or all of them if its own log is of no help. */
+async function takeLog(log: SealedLog, replica: RecordedReplica): Promise<void> {
+  const missing = await log.read((ends) => replica.findKnownRecord(ends))
+  if ((await replica.takeRecords(missing)) === 'needsAll') await replica.takeRecords(await log.read())
+}
 
 /** The ensemble whose log this is. Null: there is none. Rejects with NotKept. */
 export async function storedEnsemble(parts: SealedLogParts): Promise<EnsembleId | null> {

@@ -1,14 +1,15 @@
 import type { ReplicaId } from '../../base/ids.ts'
 import { Lifetime } from '../../base/lifetime.ts'
 import type { WitnessWrite } from '../../replica/service/service-api.ts'
-import { NotKept } from './sealed-log.ts'
-import type { ServerLog } from './server-log-chunk.ts'
+import type { Compactor } from './compactor.ts'
+import { NotKept } from './log-channel.ts'
+import type { SealedLog } from './sealed-log.ts'
 
-// Loaded only if a signaling server keeps logs.
+// This file belongs to the lazy chunk that is loaded if a signaling server keeps logs.
 
 /** The replica's side of the vote that a signaling server keeps; see ReplicaService. */
 export interface VotingReplica {
-  runWitness(end: string | null): Promise<boolean>
+  runWitness(end: string | null, roundTrip: number): Promise<boolean>
   nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null>
   witnessHeard(asked: number, stored?: number): Promise<number>
   endWitness(reason: string): Promise<unknown>
@@ -21,22 +22,31 @@ export interface VotingReplica {
 const IN_FLIGHT_MAX = 4
 
 /**
- * Votes with the log that a server keeps, as long as this page's replica needs that to lead. `end`:
+ * Votes with the log that a server keeps, as long as this page's replica needs that to lead. `from`:
  * where the log ends. The page must hold it (see SealedLog.hold). Resolves with false if the
  * replica has no use for the vote now. Rejects with NotKept if the server, or another page, takes
  * it away.
  */
-export async function voteWith(log: ServerLog, end: string, replica: VotingReplica): Promise<boolean> {
-  if (!(await replica.runWitness(end))) return false
+export async function voteWith(
+  log: SealedLog,
+  from: string,
+  replica: VotingReplica,
+  compactor: Compactor,
+): Promise<boolean> {
+  if (!(await replica.runWitness(from, log.roundTrip))) return false
   let why = 'this page does not need it'
+  let end = from
   /** Ends with the first write that fails. */
   const voting = new Lifetime()
   const inFlight: Promise<unknown>[] = []
   try {
     for (;;) {
-      const write = await voting.within(log.life.within(replica.nextWrite(0, log.room ?? undefined)))
+      end = await compactor.check(end, false)
+      const room = compactor.takeAppendRequest() ? 'long' : compactor.isFull ? 'full' : undefined
+      const write = await voting.within(log.life.within(replica.nextWrite(0, room)))
       if (write === null) return true
       const { number, record } = write
+      end = record?.end ?? end
       const stored = record === null ? log.hold() : log.append(record, (asked) => replica.witnessHeard(asked))
       const done = Promise.all([stored, inFlight.at(-1)]).then(() => replica.witnessHeard(0, number))
       done.catch((error: unknown) => voting.end(error))
@@ -49,6 +59,7 @@ export async function voteWith(log: ServerLog, end: string, replica: VotingRepli
     why = error instanceof NotKept ? error.reason : String(error)
     throw error
   } finally {
+    // The worker may have ended, and the witness with it.
     await replica.endWitness(why).catch(() => undefined)
   }
 }

@@ -1,6 +1,6 @@
 // LevelDB skips damaged records of its write-ahead log when it opens a folder, and then deletes that
 // log. classic-level has no option against this, so the log is checked before LevelDB sees it.
-import { readdir, readFile } from 'node:fs/promises'
+import { copyFile, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
 /** Records never cross the border of a block. A larger write is split into several records. */
@@ -55,16 +55,37 @@ function damagedAt(log: Buffer): number | null {
   return null
 }
 
-/** Throws if a write-ahead log in this folder is damaged. It changes nothing. */
-export async function checkWriteAheadLogs(directory: string): Promise<void> {
+interface Damage {
+  /** The file's name, and the offset of its first damaged record. */
+  readonly name: string
+  readonly at: number
+}
+
+async function findDamage(directory: string): Promise<Damage[]> {
+  const found: Damage[] = []
   for (const name of (await readdir(directory)).filter((one) => /^\d+\.log$/.test(one)).sort()) {
     // LevelDB reports a file that cannot be read, and a folder that another process is changing.
     const log = await readFile(join(directory, name)).catch(() => null)
     const at = log === null ? null : damagedAt(log)
-    if (at === null) continue
-    throw new Error(
-      `${name} is damaged at byte ${at}, and acknowledged writes would be lost. Restore a backup, or make one of ` +
-        `what is intact: in a copy of the folder, truncate ${name} to ${at} bytes and delete any later .log file`,
-    )
+    if (at !== null) found.push({ name, at })
   }
+  return found
+}
+
+/** Throws if a write-ahead log in this folder is damaged. It changes nothing. */
+export async function checkWriteAheadLogs(directory: string): Promise<void> {
+  const [damage] = await findDamage(directory)
+  if (damage === undefined) return
+  const { name, at } = damage
+  throw new Error(
+    `${name} is damaged at byte ${at}, and acknowledged writes would be lost. Restore a backup, or make one of ` +
+      `what is intact: in a copy of the folder, truncate ${name} to ${at} bytes and delete any later .log file`,
+  )
+}
+
+/** Copies each damaged write-ahead log, because LevelDB will delete it, and returns the damage. */
+export async function setAsideDamagedLogs(directory: string): Promise<(Damage & { readonly copy: string })[]> {
+  const found = (await findDamage(directory)).map((damage) => ({ ...damage, copy: `${damage.name}.damaged` }))
+  for (const { name, copy } of found) await copyFile(join(directory, name), join(directory, copy))
+  return found
 }

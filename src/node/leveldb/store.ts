@@ -66,15 +66,20 @@ export class LevelStore {
    * Makes the directory if it does not exist. Rejects with StorageFailed, also if its write-ahead
    * log is damaged or a process has it open, or with Unsupported if there is no LevelDB for this
    * platform. `maxOpenFiles`: the files that LevelDB keeps open, with their indexes in memory.
+   * `check` replaces the check of the write-ahead log.
    */
-  static async open(directory: string, maxOpenFiles = 1000): Promise<LevelStore> {
+  static async open(
+    directory: string,
+    maxOpenFiles = 1000,
+    check: (directory: string) => Promise<void> = checkWriteAheadLogs,
+  ): Promise<LevelStore> {
     const refused = (error: unknown): KeeperError =>
       storageFailed(`the directory ${directory} cannot be opened: ${reasonOf(error)}`, error)
     let real: string
     try {
       await mkdir(directory, { recursive: true })
       real = await realpath(directory)
-      await checkWriteAheadLogs(real)
+      await check(real)
     } catch (error) {
       throw refused(error)
     }

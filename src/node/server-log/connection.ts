@@ -1,29 +1,26 @@
-import type { WebSocket } from 'ws'
 import { toHex } from '../../base/bytes.ts'
-import { dismiss } from '../net/admission.ts'
-import { Throttle } from '../net/throttle.ts'
+import {
+  ANSWER_BYTES,
+  APPEND,
+  DAMAGED,
+  FLAGS,
+  HEADER_BYTES,
+  HOLD,
+  type LogStatus,
+  READ,
+  READ_BACK,
+  type Refusal,
+  TAG_BYTES,
+  UPLOAD,
+  UPLOAD_BLOCK,
+  type UploadProgress,
+} from '../../base/server-log-protocol.ts'
+import { type Flow, Throttle } from '../net/throttle.ts'
 import type { LinkEnd } from '../signal/links.ts'
-import type { LogStore, LogUser, Refused } from './log-store.ts'
+import type { LogStore, LogUser } from './log-store.ts'
 
-/**
- * What a page sends: one of these numbers, the number of a block in eight bytes, and more.
- *
- * - READ: the fingerprint of its browser, or nothing.
- * - APPEND: the block. A part of a snapshot adds SNAPSHOT, and BEGINS or ENDS.
- * - HOLD: the end of the block before. The page votes with the log: it is the only one that writes
- *   it from now on, and learns whether it still is.
- */
-const READ = 0
-const APPEND = 1
-const SNAPSHOT = 2
-const BEGINS = 4
-const ENDS = 8
-const HOLD = 16
-const HEADER_BYTES = 9
 const BROWSER_BYTES = 8
-
-/** What one answer to READ brings, in bytes. The page asks for more when it has that. */
-const ANSWER_BYTES = 1024 * 1024
+const UPLOAD_ID_BYTES_MAX = 16
 /**
  * A page asks for one answer at a time. A connection with more unsent bytes than this does not read
  * its answers, and is closed.
@@ -32,53 +29,80 @@ const UNSENT_BYTES_MAX = 4 * ANSWER_BYTES
 /** If more bytes than this wait for the disk, the connection is not read. */
 const WAITING_BYTES_MAX = 1024 * 1024
 
+/** What a connection needs of its WebSocket. */
+export interface LogSocket extends Flow {
+  send(message: string | Uint8Array): void
+  unsentBytes(): number
+  close(reason: string): void
+}
+
 /**
- * A page's connection to one ensemble's log. The server answers in texts: `kept` once, with what
- * there is; `stored` for each block; `read` after the blocks that were asked for; `holds`;
- * `refused`, and then it closes the connection. Blocks come as their number in eight bytes, and
- * their content. An answer tells with `full` that there is little room (see LogStore.shortage), and
- * with `others` that another browser has used the log.
+ * The server's side of a page's connection to one ensemble's log. It answers with `kept` once, then
+ * with `stored`, `holds`, `read` and `upload`, each type in the order of the requests. After
+ * `refused` it closes the connection. See server-log-protocol.ts.
  */
 export class LogConnection implements LinkEnd, LogUser {
   readonly #logs: LogStore
-  readonly #socket: WebSocket
+  readonly #socket: LogSocket
   readonly #throttle: Throttle
+  readonly #begun: Promise<void>
   /**
    * Null: the page was not told yet what there is; or nothing is kept of the topic, and the page
    * names no ensemble.
    */
   #id: string | null = null
   #waiting = 0
-  /** The number of READ requests whose blocks are being fetched from the disk. */
+  /** The number of reads whose blocks are being fetched from the disk. */
   #reading = 0
+  /** Resolves when the last request of an upload is answered. */
+  #uploadAnswered: Promise<void> = Promise.resolve()
   #refused = false
   browser: string | null = null
+  isStale = false
 
   /** `ensemble`: null for the one of this topic that was written last. */
-  constructor(logs: LogStore, socket: WebSocket, bytesPerSecond: number, topic: string, ensemble: string | null) {
+  constructor(logs: LogStore, socket: LogSocket, bytesPerSecond: number, topic: string, ensemble: string | null) {
     this.#logs = logs
     this.#socket = socket
     this.#throttle = new Throttle(bytesPerSecond, socket)
-    const begun = this.#begin(topic, ensemble).catch(() => this.#refuse('failed'))
-    socket.on('close', () => {
-      this.#throttle.stop()
-      void begun.then(() => {
-        if (this.#id !== null) logs.release(this.#id, this)
-      })
+    this.#begun = this.#begin(topic, ensemble).catch(() => this.#refuse('failed'))
+  }
+
+  /** To be called when the socket has closed. */
+  closed(): void {
+    this.#throttle.stop()
+    void this.#begun.then(() => {
+      if (this.#id !== null) this.#logs.release(this.#id, this)
     })
   }
 
   pass(data: Uint8Array): boolean {
     if (this.#id === null || data.length < HEADER_BYTES) return false
-    if (this.#socket.bufferedAmount + this.#reading * ANSWER_BYTES > UNSENT_BYTES_MAX) return false
-    const number = Number(new DataView(data.buffer, data.byteOffset).getBigUint64(1))
+    if (this.#socket.unsentBytes() + this.#reading * ANSWER_BYTES > UNSENT_BYTES_MAX) return false
+    const view = new DataView(data.buffer, data.byteOffset, data.length)
+    const number = Number(view.getBigUint64(1))
     const kind = data[0] as number
     if (!Number.isSafeInteger(number)) return false
     this.#throttle.passed(data.length)
-    const content = data.subarray(HEADER_BYTES)
-    if (kind === READ) void this.#read(this.#id, number, content)
-    else if (kind === HOLD) void this.#hold(this.#id, number, content)
-    else if ((kind & APPEND) !== 0) void this.#append(this.#id, kind, number, content)
+    const [id, logs, content] = [this.#id, this.#logs, data.subarray(HEADER_BYTES)]
+    if (kind === READ) {
+      if (content.length === BROWSER_BYTES) this.browser = toHex(content)
+      void this.#read(id, number, ANSWER_BYTES, false)
+    } else if (kind === READ_BACK && content.length === 4)
+      void this.#read(id, number, Math.min(ANSWER_BYTES, view.getUint32(HEADER_BYTES)), true)
+    else if (kind === HOLD) void this.#hold(id, number, content)
+    else if (kind === DAMAGED) logs.reportDamage(id, number, this)
+    else if (kind === UPLOAD && content.length <= TAG_BYTES + UPLOAD_ID_BYTES_MAX)
+      this.#answerUpload(id, logs.upload(id, number, content, toHex(content.subarray(TAG_BYTES)), this))
+    // A shorter block has no tag, and an empty one would be stored without counting.
+    else if (content.length < TAG_BYTES) return false
+    else if (kind === UPLOAD_BLOCK) {
+      const stored = this.#store(content, logs.uploadBlock(id, number, content, this))
+      this.#answerUpload(
+        id,
+        stored.then((refused) => (refused === null ? {} : { refused })),
+      )
+    } else if ((kind & APPEND) !== 0) void this.#append(id, kind, number, content)
     else return false
     return true
   }
@@ -87,62 +111,79 @@ export class LogConnection implements LinkEnd, LogUser {
     const id = named === null ? await this.#logs.newest(topic) : `${topic}/${named}`
     if (id !== null) await this.#logs.use(id, this)
     this.#id = id
-    const ensemble = id?.slice(topic.length + 1) ?? null
-    const { first = 0, next = 0, snapshot = 0, bytes = 0 } = (id === null ? null : this.#logs.get(id)) ?? {}
-    this.#say({ type: 'kept', ensemble, first, next, snapshot, bytes })
+    this.isStale = false
+    this.#say({ type: 'kept', ensemble: id?.slice(topic.length + 1) ?? null, ...this.#logs.summary(id) })
   }
 
   async #append(id: string, kind: number, number: number, bytes: Uint8Array): Promise<void> {
-    const snapshot = (kind & SNAPSHOT) === 0 ? null : { begins: (kind & BEGINS) !== 0, ends: (kind & ENDS) !== 0 }
-    this.#waiting += bytes.length
-    if (this.#waiting > WAITING_BYTES_MAX) this.#throttle.hold()
-    const refused = await this.#logs.append(id, { number, bytes, snapshot }, this)
-    this.#waiting -= bytes.length
-    if (this.#waiting <= WAITING_BYTES_MAX / 2) this.#throttle.release()
-    if (refused === null) this.#answer('stored', id, number + 1)
+    const has = (flag: number): boolean => (kind & flag) !== 0
+    const snapshot = has(FLAGS.snapshot) ? { begins: has(FLAGS.begins), ends: has(FLAGS.ends) } : null
+    const block = { number, bytes, snapshot, continues: has(FLAGS.continues) }
+    const refused = await this.#store(bytes, this.#logs.append(id, block, this))
+    if (refused === null) this.#answer(id, { type: 'stored', next: number + 1 })
     else this.#refuse(refused)
+  }
+
+  /** Applies backpressure while this block waits for the disk. */
+  async #store({ length }: Uint8Array, storing: Promise<Refusal | null>): Promise<Refusal | null> {
+    this.#waiting += length
+    if (this.#waiting > WAITING_BYTES_MAX) this.#throttle.hold()
+    const refused = await storing.catch((): Refusal => 'failed')
+    this.#waiting -= length
+    if (this.#waiting <= WAITING_BYTES_MAX / 2) this.#throttle.release()
+    return refused
+  }
+
+  /** Keeps the answers in order: a refusal is known before earlier blocks are on the disk. */
+  #answerUpload(id: string, progress: Promise<UploadProgress>): void {
+    this.#uploadAnswered = this.#uploadAnswered.then(async () => {
+      const answer = await progress
+      if (answer.refused === 'failed' || answer.refused === 'held') this.#refuse(answer.refused)
+      else this.#answer(id, { type: 'upload', ...answer })
+    })
   }
 
   async #hold(id: string, number: number, tag: Uint8Array): Promise<void> {
     const refused = await this.#logs.hold(id, number, tag, this)
-    if (refused === null) this.#answer('holds', id, number)
+    if (refused === null) this.#answer(id, { type: 'holds', next: number })
     else this.#refuse(refused)
   }
 
-  async #read(id: string, from: number, browser: Uint8Array): Promise<void> {
-    if (browser.length === BROWSER_BYTES) this.browser = toHex(browser)
-    let next = from
+  async #read(id: string, number: number, bytes: number, backward: boolean): Promise<void> {
     this.#reading += 1
-    try {
-      for (const { number, bytes } of await this.#logs.read(id, from, ANSWER_BYTES)) {
-        const message = new Uint8Array(8 + bytes.length)
-        new DataView(message.buffer).setBigUint64(0, BigInt(number))
-        message.set(bytes, 8)
-        this.#socket.send(message, { binary: true })
-        this.#throttle.passed(message.length)
-        next = number + 1
-      }
-      this.#answer('read', id, next)
-    } catch {
-      this.#refuse('failed')
-    }
+    const blocks = await this.#logs.read(id, { number, bytes, backward }, this).catch((): Refusal => 'failed')
     this.#reading -= 1
+    if (typeof blocks === 'string') return this.#refuse(blocks)
+    for (const block of blocks) {
+      const message = new Uint8Array(8 + block.bytes.length)
+      new DataView(message.buffer).setBigUint64(0, BigInt(block.number))
+      message.set(block.bytes, 8)
+      this.#socket.send(message)
+      this.#throttle.passed(message.length)
+    }
+    this.#answer(id, { type: 'read', next: (blocks.at(-1)?.number ?? number - 1) + 1 })
   }
 
-  #answer(type: 'stored' | 'holds' | 'read', id: string, next: number): void {
+  #answer(id: string, answer: { readonly type: string; readonly next?: number }): void {
+    const log = this.#logs.get(id)
     const full = this.#logs.shortage(id)
-    const others = this.#logs.visited(id, this.browser)
-    this.#say({ type, next, ...(full && { full }), ...(others && { others }) })
+    const status: LogStatus = {
+      bytes: log?.bytes ?? 0,
+      ...(full && { full }),
+      ...(this.#logs.visited(id, this.browser) && { others: true }),
+      ...(log?.damaged !== undefined && { damaged: true }),
+    }
+    this.#say({ ...answer, ...status })
   }
 
   #say(message: object): void {
     this.#socket.send(JSON.stringify(message))
   }
 
-  #refuse(reason: Refused): void {
+  #refuse(reason: Refusal): void {
     if (this.#refused) return
     this.#refused = true
     this.#say({ type: 'refused', reason })
-    dismiss(this.#socket, 1000, reason)
+    this.#socket.close(reason)
   }
 }

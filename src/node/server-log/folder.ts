@@ -1,6 +1,8 @@
 import { statfs } from 'node:fs/promises'
 import { utf8 } from '../../base/bytes.ts'
+import { setAsideDamagedLogs } from '../leveldb/damage.ts'
 import { LevelStore, reasonOf, storageFailed } from '../leveldb/store.ts'
+import type { KeyRange, LogDisk } from './log-disk.ts'
 
 /**
  * A folder that could not be written is opened again after this number of milliseconds, if the disk
@@ -23,9 +25,22 @@ interface FolderParts {
 }
 
 /**
- * The disk of a server that keeps logs. All changes that arrive during a write share the next one.
+ * Opens the folder even if its write-ahead log is damaged. A refusal would stop all ensembles, while
+ * pages can repair the few logs that are affected.
  */
-export class LogFolder {
+const openStore = (directory: string, damaged: (message: string) => void): Promise<LevelStore> =>
+  LevelStore.open(directory, OPEN_FILES, async (real) => {
+    for (const { name, at, copy } of await setAsideDamagedLogs(real))
+      damaged(
+        `StorageFailed: ${name} in ${directory} is damaged at byte ${at}, and the writes there are lost (${copy} is a copy). Pages that have the data repair their logs.`,
+      )
+  })
+
+/**
+ * The LevelDB folder of a server that keeps logs. All changes that arrive during a write share the
+ * next one.
+ */
+export class LogFolder implements LogDisk {
   readonly #directory: string
   readonly #notice: (message: string) => void
   #store: LevelStore
@@ -36,10 +51,7 @@ export class LogFolder {
   #failedAt: number | null = null
   #reopening: Promise<void> | null = null
   #closed = false
-  /**
-   * Called before the folder is written again after a failure: it lacks what has changed since. If
-   * this rejects, there is another attempt.
-   */
+  wasDamaged = false
   onrestored: () => Promise<void> = () => Promise.resolve()
 
   private constructor(store: LevelStore, notice: (message: string) => void) {
@@ -50,7 +62,11 @@ export class LogFolder {
 
   /** Rejects with StorageFailed or Unsupported. */
   static async open(directory: string, { firstStart, notice }: FolderParts): Promise<LogFolder> {
-    const store = await LevelStore.open(directory, OPEN_FILES)
+    let wasDamaged = false
+    const store = await openStore(directory, (message) => {
+      wasDamaged = true
+      notice(message)
+    })
     try {
       const [first] = await store.db.keys({ limit: 1 }).all()
       if (first === undefined && !firstStart)
@@ -60,7 +76,7 @@ export class LogFolder {
       if (first === undefined) await store.db.put(MADE, utf8('1'), { sync: true })
       else if ((await store.db.get(MADE)) === undefined)
         throw storageFailed(`${directory} cannot be read: it holds ${first}`)
-      return new LogFolder(store, notice)
+      return Object.assign(new LogFolder(store, notice), { wasDamaged })
     } catch (error) {
       await store.close()
       throw error
@@ -100,9 +116,9 @@ export class LogFolder {
   }
 
   /** What the disk has in this range, in the order of the keys. */
-  async *entries(gte: string, lt: string): AsyncGenerator<readonly [string, Uint8Array]> {
+  async *entries(range: KeyRange): AsyncGenerator<readonly [string, Uint8Array]> {
     await this.#written
-    yield* this.#store.db.iterator({ gte, lt })
+    yield* this.#store.db.iterator(range)
   }
 
   /** Closes the folder after all writes. */
@@ -144,7 +160,10 @@ export class LogFolder {
       if (bavail * bsize < ROOM_BYTES) throw new Error('the disk is full')
       await this.#written
       await this.#store.close()
-      this.#store = await LevelStore.open(this.#directory, OPEN_FILES)
+      this.#store = await openStore(this.#directory, (message) => {
+        this.wasDamaged = true
+        this.#notice(message)
+      })
       this.#written = Promise.resolve(true)
       await this.onrestored()
       this.#failedAt = null

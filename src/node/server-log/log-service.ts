@@ -1,7 +1,8 @@
 import { join } from 'node:path'
 import type { WebSocket } from 'ws'
+import { dismiss } from '../net/admission.ts'
 import type { LinkEnd } from '../signal/links.ts'
-import { LogConnection } from './connection.ts'
+import { LogConnection, type LogSocket } from './connection.ts'
 import { LogStore, type LogStoreLimits } from './log-store.ts'
 
 export interface LogServiceOptions {
@@ -59,7 +60,17 @@ export class LogService {
    * nothing.
    */
   join(socket: WebSocket, topic: string, ensemble: string | null): LinkEnd | null {
-    return this.#logs && new LogConnection(this.#logs, socket, BYTES_PER_SECOND, topic, ensemble)
+    if (this.#logs === null) return null
+    const ends: LogSocket = {
+      send: (message) => socket.send(message),
+      unsentBytes: () => socket.bufferedAmount,
+      close: (reason) => dismiss(socket, 1000, reason),
+      pause: () => socket.pause(),
+      resume: () => socket.resume(),
+    }
+    const connection = new LogConnection(this.#logs, ends, BYTES_PER_SECOND, topic, ensemble)
+    socket.on('close', () => connection.closed())
+    return connection
   }
 
   /** Resolves when the folder is closed. Idempotent. */

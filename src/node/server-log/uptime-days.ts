@@ -1,5 +1,5 @@
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
-import type { LogFolder } from './folder.ts'
+import type { LogDisk } from './log-disk.ts'
 
 const DAYS = 'days'
 const DAY_MS = 24 * 3_600_000
@@ -10,18 +10,18 @@ const DAY_MS = 24 * 3_600_000
  * counts as one day.
  */
 export class UptimeDays {
-  readonly #folder: LogFolder
+  readonly #disk: LogDisk
   /** The date of the last day that was counted, in days since 1970. */
   #date = 0
   #count = 0
 
-  private constructor(folder: LogFolder) {
-    this.#folder = folder
+  private constructor(disk: LogDisk) {
+    this.#disk = disk
   }
 
-  static async read(folder: LogFolder): Promise<UptimeDays> {
-    const days = new UptimeDays(folder)
-    const stored = await folder.get(DAYS)
+  static async read(disk: LogDisk): Promise<UptimeDays> {
+    const days = new UptimeDays(disk)
+    const stored = await disk.get(DAYS)
     if (stored !== undefined) [days.#date, days.#count] = JSON.parse(fromUtf8(stored)) as [number, number]
     days.look()
     return days
@@ -38,6 +38,6 @@ export class UptimeDays {
     if (date === this.#date) return
     this.#date = date
     this.#count += 1
-    this.#folder.change(DAYS, utf8(JSON.stringify([date, this.#count])))
+    this.#disk.change(DAYS, utf8(JSON.stringify([date, this.#count])))
   }
 }

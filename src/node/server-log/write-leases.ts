@@ -8,23 +8,29 @@ const HELD_MS = 2000
  */
 export class WriteLeases {
   readonly #holders = new Map<string, { readonly by: object; heard: number }>()
+  readonly #now: () => number
+
+  /** `now`: monotonic milliseconds. */
+  constructor(now: () => number = () => performance.now()) {
+    this.#now = now
+  }
 
   /** Does another connection hold the log of this id? */
   isHeld(id: string, by: object): boolean {
     const holder = this.#holders.get(id)
-    return holder !== undefined && holder.by !== by && performance.now() - holder.heard < HELD_MS
+    return holder !== undefined && holder.by !== by && this.#now() - holder.heard < HELD_MS
   }
 
   /** The log must not be held by another connection. */
   hold(id: string, by: object): void {
-    this.#holders.set(id, { by, heard: performance.now() })
+    this.#holders.set(id, { by, heard: this.#now() })
   }
 
   /** Does this connection hold the log? If so, it goes on with that. */
   heard(id: string, by: object): boolean {
     const holder = this.#holders.get(id)
     if (holder?.by !== by) return false
-    holder.heard = performance.now()
+    holder.heard = this.#now()
     return true
   }
 

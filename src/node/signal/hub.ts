@@ -81,7 +81,7 @@ export interface SignalOptions {
   readonly keepBytes?: number
   /**
    * The most that the server keeps of one ensemble, in bytes; default 256 MiB. While a new snapshot
-   * arrives, it may be twice that.
+   * arrives, it may be twice that. A page may use 8 MiB more to take the vote back.
    */
   readonly keepBytesPerEnsemble?: number
   /**

@@ -58,7 +58,8 @@ export interface ServerLogHistory {
   readonly lineage: Lineage
   readonly base: Zxid
   readonly config: Entry | null
-  readonly chunks: readonly Uint8Array[]
+  /** Null: the records have no snapshot, and `base` is in the reader's own log. */
+  readonly chunks: readonly Uint8Array[] | null
   readonly entries: readonly Entry[]
 }
 
@@ -88,20 +89,30 @@ export interface ServerLogSnapshot {
   readonly entries: readonly Entry[]
 }
 
-/** A record that replaces all before it. */
-export function snapshotRecord(end: ServerLogEnd, snapshot: ServerLogSnapshot, replaces: boolean): ServerLogRecord {
-  const { lineage, base, config, chunks, entries } = snapshot
-  // Each in a buffer of its own, because that is what is copied to the page.
-  const content = Array.from(chunks, owned)
-  const head = new Writer().string(JSON.stringify({ lineage, base, chunks: content.map(({ length }) => length) }))
+/** What stands before and after the chunks in the content of a snapshot record. */
+export interface SnapshotFrame {
+  readonly head: Uint8Array
+  readonly entries: Uint8Array
+}
+
+/** `chunks`: the lengths of the snapshot's chunks. */
+export function snapshotFrame(snapshot: ServerLogSnapshot, chunks: readonly number[]): SnapshotFrame {
+  const { lineage, base, config, entries } = snapshot
+  const head = new Writer().string(JSON.stringify({ lineage, base, chunks }))
   writeOptionalEntry(head, config)
   const bytes = head.finish()
-  return {
-    snapshot: true,
-    replaces,
-    end: JSON.stringify(end),
-    content: [concat([new Writer().int(bytes.length).finish(), bytes]), ...content, owned(encodeEntries(entries))],
-  }
+  return { head: concat([new Writer().int(bytes.length).finish(), bytes]), entries: owned(encodeEntries(entries)) }
+}
+
+/** A record that replaces all before it. */
+export function snapshotRecord(end: ServerLogEnd, snapshot: ServerLogSnapshot, replaces: boolean): ServerLogRecord {
+  // Each chunk gets a buffer of its own, because the whole buffer is copied to the page.
+  const chunks = Array.from(snapshot.chunks, owned)
+  const { head, entries } = snapshotFrame(
+    snapshot,
+    chunks.map(({ length }) => length),
+  )
+  return { snapshot: true, replaces, end: JSON.stringify(end), content: [head, ...chunks, entries] }
 }
 
 /** Throws DecodeError. */
@@ -143,11 +154,14 @@ export function isNeeded(witness: StoredWitness): boolean {
 export const committedIn = ({ last, witness }: ServerLogEnd): Zxid =>
   witness === undefined || isNeeded(witness) ? last : (Math.min(last, witness.committed) as Zxid)
 
+/** A log that begins with a snapshot. */
+export type WholeServerLog = ServerLogHistory & { readonly chunks: readonly Uint8Array[] }
+
 /**
  * Puts the records together, beginning with the last snapshot. `all`: also what a witness does not
  * know to be committed of its last epoch. Throws DecodeError.
  */
-export function readRecords(records: readonly ServerLogRecord[], all = false): ServerLogHistory {
+export function readRecords(records: readonly ServerLogRecord[], all = false): WholeServerLog {
   const from = records.findLastIndex(({ snapshot }) => snapshot)
   const first = records[from]
   if (first === undefined) throw new DecodeError('a kept log without a snapshot')
@@ -157,22 +171,37 @@ export function readRecords(records: readonly ServerLogRecord[], all = false): S
     const known = JSON.parse(reader.text()) as { lineage: Lineage; base: Zxid; chunks: readonly number[] }
     return { ...known, config: readOptionalEntry(reader) }
   })
-  const { base, config } = head
   const chunks: Uint8Array[] = []
   let at = 4 + headLength
   for (const length of head.chunks) {
     chunks.push(whole.subarray(at, at + length))
     at += length
   }
-  let { lineage } = head
-  let entries = decodeEntries(whole.subarray(at))
-  let end = readEnd(first.end)
-  for (const record of records.slice(from + 1)) {
+  const start = { ...head, chunks, end: readEnd(first.end), entries: decodeEntries(whole.subarray(at)) }
+  return { ...extended(start, records.slice(from + 1), all), chunks }
+}
+
+/**
+ * Puts together the records after the first one, which ends in the reader's own log. `own`: the
+ * lineage of that log. Throws DecodeError.
+ */
+export function readLastRecords(own: Lineage, records: readonly ServerLogRecord[], all: boolean): ServerLogHistory {
+  const end = readEnd(records[0]?.end ?? '')
+  const lineage = own.filter(({ epoch }) => epoch <= end.epoch)
+  return extended({ end, lineage, base: end.last, config: null, chunks: null, entries: [] }, records.slice(1), all)
+}
+
+function extended(start: ServerLogHistory, records: readonly ServerLogRecord[], all: boolean): ServerLogHistory {
+  const { config, chunks } = start
+  let { lineage, base, end } = start
+  let entries = [...start.entries]
+  for (const record of records) {
     end = readEnd(record.end)
     const { after } = end
     if (after !== undefined) {
       entries = entries.filter(({ zxid }) => zxid <= after)
       lineage = cutLineage(lineage, after)
+      if (chunks === null && after < base) base = after
     }
     for (const entry of decodeEntries(joined(record.content))) entries.push(entry)
     if (end.led === null) lineage = []

@@ -1,9 +1,9 @@
 import type { EnsembleId } from '../../base/ids.ts'
-import type { Zxid } from '../../base/zxid.ts'
+import { follows, type Zxid } from '../../base/zxid.ts'
 import type { ReplicaServer } from '../../sessions/orders.ts'
 import type { TxnLog } from '../../storage/txn-log.ts'
 import type { DurableChange } from '../../zab/facts.ts'
-import { configEntryAt, configOf, holdsZxid, lastZxid } from '../../zab/history.ts'
+import { configEntryAt, configOf, entriesBetween, holdsZxid, lastZxid } from '../../zab/history.ts'
 import { takeProgressChange } from '../../zab/known-progress.ts'
 import { type Lineage, partingPoint, withEpoch } from '../../zab/lineage.ts'
 import type { Peer } from '../../zab/peer.ts'
@@ -17,6 +17,7 @@ import {
   entriesRecord,
   isNeeded,
   readEnd,
+  readLastRecords,
   readRecords,
   type ServerLogEnd,
   type ServerLogHistory,
@@ -24,6 +25,33 @@ import {
   type StoredWitness,
   snapshotRecord,
 } from './records.ts'
+import { type BegunSnapshot, SnapshotEncoder, type SnapshotSource } from './snapshot-source.ts'
+
+/** What a member needs of its replica for the logs that signaling servers keep. */
+export interface ServerLogReplica extends SnapshotSource {
+  /**
+   * The next part of the ensemble's log for a server that keeps it. `end`: where the server's log
+   * ends (null: there is none). `fromSnapshot`: that log is to begin again with a snapshot. Waits
+   * until something is committed that the server lacks. Null: this replica does not lead.
+   */
+  nextRecord(end: string | null, fromSnapshot: boolean): Promise<ServerLogRecord | null>
+  /**
+   * Stores a copy of what a server keeps, because the leader's log replaces it there: one of the
+   * two was restored from a backup. The copy is one of `copies`.
+   */
+  setRecordsAside(records: readonly ServerLogRecord[]): Promise<void>
+  /** Has this replica no leader, and less than a server whose log has this end? */
+  lacksRecords(end: string): Promise<boolean>
+  /** Returns the index of the last of these ends up to which this replica has a server's log, or -1. */
+  findKnownRecord(ends: readonly string[]): Promise<number>
+  /**
+   * Takes over the log that a server keeps. The records begin with a snapshot, or with one that
+   * `findKnownRecord` has named. Then this replica ends, as if the browser had closed its database,
+   * and the next one has that log. False: this replica has a leader, or knows something that the
+   * server lacks. `needsAll`: only the records from the snapshot on will do.
+   */
+  takeRecords(records: readonly ServerLogRecord[]): Promise<boolean | 'needsAll'>
+}
 
 /**
  * A replica's side of the log that signaling servers keep for its ensemble. The leader writes it. A
@@ -36,6 +64,7 @@ export class ServerLogSync {
   readonly #server: ReplicaServer
   readonly #newServer: () => ReplicaServer
   readonly #setAside: () => void
+  readonly #encoder: SnapshotEncoder
   readonly #waiting: (() => void)[] = []
   /** Has this replica ended because it took over the log of a server? */
   hasReplacedLog = false
@@ -58,13 +87,26 @@ export class ServerLogSync {
     this.#server = server
     this.#newServer = newServer
     this.#setAside = setAside
+    this.#encoder = new SnapshotEncoder(server)
   }
 
-  /** See ReplicaService.nextRecord. */
-  async next(end: string | null, fromSnapshot: boolean): Promise<ServerLogRecord | null> {
+  /** The methods for the replica's member. They need no `this`. */
+  readonly api: ServerLogReplica = {
+    nextRecord: (end, fromSnapshot) => this.#next(end, fromSnapshot),
+    setRecordsAside: (records) => this.#copy(records),
+    lacksRecords: async (end) => lacks(this.#replica.peer, this.#ensemble, readEnd(end)),
+    findKnownRecord: async (ends) => ends.findLastIndex((end) => isPart(this.#replica.peer, readEnd(end))),
+    takeRecords: (records) => this.#take(records),
+    snapshotBytes: async () => this.#encoder.estimate,
+    beginSnapshot: async (end, mayExtend) => this.#beginSnapshot(end, mayExtend),
+    nextSnapshotPiece: async (id) => this.#encoder.next(id),
+  }
+
+  async #next(end: string | null, fromSnapshot: boolean): Promise<ServerLogRecord | null> {
     const { peer } = this.#replica
     while (isLeading(peer)) {
       const record = nextRecord(peer, this.#server, this.#ensemble, end, fromSnapshot)
+      if (record?.snapshot) this.#encoder.measured(record)
       if (record !== null) return record
       await new Promise<void>((resolve) => this.#waiting.push(resolve))
     }
@@ -77,13 +119,33 @@ export class ServerLogSync {
     for (const goOn of this.#waiting.splice(0)) goOn()
   }
 
-  /** See ReplicaService.lacksRecords. */
-  lacks(end: string): boolean {
-    return lacks(this.#replica.peer, this.#ensemble, readEnd(end))
+  #beginSnapshot(from: string, mayExtend: boolean): BegunSnapshot | null {
+    const { peer } = this.#replica
+    const { history, delivered } = peer
+    if (!isLeading(peer) || peer.diverged || this.#server.applied !== delivered) return null
+    const before: ServerLogRecord[] = []
+    let kept = readEnd(from)
+    if (kept.ensemble !== this.#ensemble || !isPart(peer, kept) || !holdsZxid(history, kept.last)) return null
+    while (kept.last < delivered) {
+      const record = mayExtend ? nextRecord(peer, this.#server, this.#ensemble, JSON.stringify(kept)) : null
+      if (record === null) return null
+      before.push(record)
+      kept = readEnd(record.end)
+    }
+    const { ensemble, epoch, led, last, witness } = kept
+    const committed = Math.max(witness?.committed ?? 0, delivered) as Zxid
+    const end: ServerLogEnd = { ensemble, epoch, led, last, ...(witness && { witness: { ...witness, committed } }) }
+    const id = this.#encoder.begin({
+      lineage: peer.lineage.filter((one) => one.epoch <= epoch),
+      base: delivered,
+      config: configEntryAt(history, delivered),
+      chunks: this.#server.snapshot(),
+      entries: entriesBetween(history, delivered, last),
+    })
+    return { id, before, follower: entriesRecord(history, last, end) }
   }
 
-  /** See ReplicaService.setRecordsAside. */
-  async setAside(records: readonly ServerLogRecord[]): Promise<void> {
+  async #copy(records: readonly ServerLogRecord[]): Promise<void> {
     const { base, chunks, entries, end } = readRecords(records)
     const tree = this.#newServer()
     tree.restore(base, chunks)
@@ -91,16 +153,22 @@ export class ServerLogSync {
     await this.#log.keepCopy(end.last, tree.snapshot())
   }
 
-  /** See ReplicaService.takeRecords. */
-  async take(records: readonly ServerLogRecord[]): Promise<boolean> {
+  async #take(records: readonly ServerLogRecord[]): Promise<boolean | 'needsAll'> {
     const { peer } = this.#replica
     const end = readEnd(records.at(-1)?.end ?? '')
     const { witness } = end
     if (!lacks(peer, this.#ensemble, end)) return false
-    const kept = readRecords(records, witness !== undefined && needs(peer, witness))
+    const all = witness !== undefined && needs(peer, witness)
+    const isWhole = records.some(({ snapshot }) => snapshot)
+    // The replica's log may have changed since it has named the first record.
+    if (!isWhole && !isPart(peer, readEnd(records[0]?.end ?? ''))) return false
+    const kept = isWhole ? readRecords(records, all) : readLastRecords(peer.lineage, records, all)
+    if (!isWhole && !canExtend(peer, kept)) return 'needsAll'
+    // What stays of the replica's own log must be on its disk.
+    if (!isWhole && peer.durable.zxid < commonWith(peer, kept)) return false
     demandReadable({ baseConfig: kept.config, entries: kept.entries })
     // A log that begins with an unreadable snapshot could never be opened again.
-    this.#newServer().decodeSnapshot(kept.base, kept.chunks)
+    if (kept.chunks !== null) this.#newServer().decodeSnapshot(kept.base, kept.chunks)
     const changes = () =>
       witness !== undefined && isNeeded(witness) ? changesToJoin(peer, kept) : changesToTake(peer, kept)
     let taken = changes()
@@ -250,7 +318,7 @@ function changesToJoin(peer: Readonly<Peer>, kept: ServerLogHistory): Taken {
   const own = lastZxid(history)
   const common = commonWith(peer, kept)
   if (common !== last || led === null || epoch <= peer.currentEpoch || !holdsZxid(history, common))
-    return { changes: replacement(peer, kept), committed: shownBy(kept), aside: common < committed }
+    return { changes: replacement(peer, kept), committed: shownBy(peer, kept), aside: common < committed }
   // What only this page has, and does not know to be committed, was given up by a later leader.
   const isCut = committed <= common && common < own
   const entered = withEpoch(lineage, { ...led, after: isCut ? common : own })
@@ -266,7 +334,8 @@ function changesToJoin(peer: Readonly<Peer>, kept: ServerLogHistory): Taken {
  * leader has counted so far. That leader may still answer reads, because this page has written
  * nothing yet that would end its witness.
  */
-const shownBy = ({ base, end }: ServerLogHistory): Zxid => Math.max(base, end.witness?.committed ?? end.last) as Zxid
+const shownBy = (peer: Readonly<Peer>, { base, chunks, end }: ServerLogHistory): Zxid =>
+  Math.max(chunks === null ? peer.committed : base, end.witness?.committed ?? end.last) as Zxid
 
 /** Enters an epoch of a log with this lineage. */
 function entering(peer: Readonly<Peer>, epoch: number, lineage: Lineage): readonly DurableChange[] {
@@ -279,11 +348,29 @@ function entering(peer: Readonly<Peer>, epoch: number, lineage: Lineage): readon
   ]
 }
 
-const replacement = (peer: Readonly<Peer>, kept: ServerLogHistory): readonly DurableChange[] => [
-  { kind: 'install', zxid: kept.base, config: kept.config, chunks: kept.chunks },
-  ...(kept.entries.length === 0 ? [] : [{ kind: 'append', entries: kept.entries } as const]),
-  ...entering(peer, kept.end.epoch, kept.lineage),
-]
+/**
+ * Can the replica get this log, which lacks its snapshot, by truncating and extending its own? It
+ * cannot if one of the two was restored, so that it would have to give up what is committed.
+ */
+function canExtend(peer: Readonly<Peer>, kept: ServerLogHistory): boolean {
+  const common = commonWith(peer, kept)
+  const next = kept.entries.find(({ zxid }) => zxid > common)
+  const continues = next === undefined ? common === kept.end.last : follows(common, next.zxid)
+  const isLater = kept.end.epoch >= peer.currentEpoch && common >= peer.committed
+  return continues && isLater && common >= Math.min(kept.base, kept.end.last) && holdsZxid(peer.history, common)
+}
+
+/** The changes that make the replica's log equal to this one. */
+function replacement(peer: Readonly<Peer>, kept: ServerLogHistory): readonly DurableChange[] {
+  const { base, config, chunks } = kept
+  const from = chunks === null ? commonWith(peer, kept) : base
+  const entries = kept.entries.filter(({ zxid }) => zxid > from)
+  return [
+    chunks === null ? { kind: 'truncate', zxid: from } : { kind: 'install', zxid: base, config, chunks },
+    ...(entries.length === 0 ? [] : [{ kind: 'append', entries } as const]),
+    ...entering(peer, kept.end.epoch, kept.lineage),
+  ]
+}
 
 /**
  * What a replica without a leader writes to take over a kept log: the same as after a
@@ -297,5 +384,5 @@ function changesToTake(peer: Readonly<Peer>, kept: ServerLogHistory): Taken | nu
   if (common < peer.committed) return null
   // Entries after it may be needed by others, and stay.
   const changes = epoch === peer.currentEpoch && common === last ? [] : replacement(peer, kept)
-  return { changes, committed: shownBy(kept), aside: false }
+  return { changes, committed: shownBy(peer, kept), aside: false }
 }

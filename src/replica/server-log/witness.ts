@@ -28,7 +28,10 @@ export interface WitnessParts {
 
 /** Links to witnesses are numbered from here. */
 const FIRST_LINK_ID = 2 ** 41
-/** A page whose replica does not lead after so many milliseconds lets others have the witness. */
+/**
+ * A page whose replica does not lead after so many milliseconds and two round trips to the server
+ * lets others have the witness.
+ */
 const ELECTED_WITHIN_MS = 4000
 /** After its lead has ended, it leaves the witness to other pages for so many milliseconds. */
 const PAUSE_MS = 3000
@@ -36,10 +39,11 @@ const PAUSE_MS = 3000
 interface Run {
   readonly log: WitnessLog
   readonly replica: Replica
-  readonly since: number
+  /** By then the page's replica must lead. */
+  readonly electedBy: number
   hasLed: boolean
-  /** The server has no more room for this log. */
-  leaves: boolean
+  /** `full`: the server has no more room for this log. `leaving`: the leader knows that. */
+  room: 'enough' | 'full' | 'leaving'
 }
 
 /**
@@ -65,16 +69,17 @@ export class Witness {
   }
 
   /** See ReplicaService.runWitness. */
-  start(kept: string | null): boolean {
+  start(kept: string | null, roundTrip = 0): boolean {
     const { main, platform, ensemble } = this.#parts
     if (this.#run !== null || kept === null || platform.now() < this.#pausedUntil) return false
     const begins = startOf(main.peer, ensemble, readEnd(kept), platform)
     if (begins === null) return false
     const log = new WitnessLog(begins)
     const replica = this.#replica(log, begins)
-    this.#run = { log, replica, since: platform.now(), hasLed: false, leaves: false }
+    const electedBy = platform.now() + ELECTED_WITHIN_MS + 2 * roundTrip
+    this.#run = { log, replica, electedBy, hasLed: false, room: 'enough' }
     replica.start()
-    const [toMain, toWitness] = this.#link(log, begins)
+    const [toMain, toWitness] = this.#link(log, begins, roundTrip)
     replica.linkOpened(toMain)
     main.linkOpened(toWitness)
     return true
@@ -85,10 +90,9 @@ export class Witness {
     const run = this.#run
     if (run === null) return null
     if (room === 'long') this.#compact(run)
-    else if (room === 'full' && !run.leaves) {
-      // The leader gives the vote to a page, as when a voter's page is closed.
-      run.leaves = true
-      run.replica.leave()
+    else if (room === 'full' && run.room === 'enough') {
+      run.room = 'full'
+      this.look()
     }
     return run.log.next(stored)
   }
@@ -103,18 +107,24 @@ export class Witness {
     const { main, platform } = this.#parts
     const run = this.#run
     if (run === null) return
-    const { kind } = main.peer.role
+    const { role } = main.peer
+    const { kind } = role
     if (kind === 'leading') {
       run.hasLed = true
+      // Only an established leader can give the vote to a page, as when a voter's page is closed.
+      if (run.room === 'full' && role.phase === 'broadcast') {
+        run.room = 'leaving'
+        run.replica.leave()
+      }
       const { history, committed } = main.peer
       const isOver = witnessOf(configOf(history)) === null && configZxid(history) <= committed
-      if (run.leaves && isOver) this.end()
+      if (run.room === 'leaving' && isOver) this.end()
     } else if (run.hasLed) {
       // Other members may go on at once, if there are any.
       if (main.peer.links.size > 1) this.#pausedUntil = platform.now() + PAUSE_MS
       this.end()
     } else if (kind === 'following') this.end()
-    else if (platform.now() - run.since > ELECTED_WITHIN_MS) this.end()
+    else if (platform.now() > run.electedBy) this.end()
   }
 
   end(reason = 'the witness has ended'): void {
@@ -149,10 +159,10 @@ export class Witness {
     })
   }
 
-  #link(log: WitnessLog, { replica, incarnation }: WitnessStart): readonly [PeerLink, PeerLink] {
+  #link(log: WitnessLog, { replica, incarnation }: WitnessStart, roundTrip: number): readonly [PeerLink, PeerLink] {
     const { main, browser } = this.#parts
     const { id, incarnation: own = 0 } = main.peer.options
-    const both = { format: HIGHEST_FORMAT }
+    const both = { format: HIGHEST_FORMAT, roundTrip }
     return localLink(
       {
         id: replica,

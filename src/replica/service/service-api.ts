@@ -5,6 +5,7 @@ import type { Ancestry } from '../../storage/txn-log.ts'
 import type { ReplicaListener, ReplicaState } from '../api.ts'
 import type { LinkChannels } from '../links/link-acceptor.ts'
 import type { ServerLogRecord } from '../server-log/records.ts'
+import type { ServerLogReplica } from '../server-log/server-log-sync.ts'
 import type { SnapshotProgress } from '../snapshot-progress.ts'
 import type { ErrorData } from './reply.ts'
 
@@ -85,7 +86,7 @@ export interface HeldFiles {
  * What a page can ask of its worker, by Comlink (see reply.ts and WorkerHost). `hello` comes first,
  * then `start`. Until that has answered, all other calls but `close` are refused.
  */
-export interface ReplicaService {
+export interface ReplicaService extends ServerLogReplica {
   /**
    * Answers immediately, to show that the worker runs. `build` is the page's; a worker of another
    * build refuses with `UpdateNeeded`.
@@ -138,37 +139,18 @@ export interface ReplicaService {
    */
   connectRelay(port: MessagePort, session: string): Promise<void>
   /**
-   * The next part of the ensemble's log for a server that keeps it. `end`: where the server's log
-   * ends (null: there is none). `fromSnapshot`: its log is too long, so it begins again with a
-   * snapshot. Waits until something is committed that the server lacks. Null: this replica does not
-   * lead.
-   */
-  nextRecord(end: string | null, fromSnapshot: boolean): Promise<ServerLogRecord | null>
-  /**
-   * Stores a copy of what a server keeps, because the leader's log replaces it there: one of the
-   * two was restored from a backup. The copy is one of `copies`.
-   */
-  setRecordsAside(records: readonly ServerLogRecord[]): Promise<void>
-  /** Has this replica no leader, and less than a server whose log has this end? */
-  lacksRecords(end: string): Promise<boolean>
-  /**
-   * Takes over the log that a server keeps, which must begin with a snapshot. Then this replica
-   * ends, as if the browser had closed its database, and the next one has that log. False: this
-   * replica has a leader, or knows something that the server lacks.
-   */
-  takeRecords(records: readonly ServerLogRecord[]): Promise<boolean>
-  /**
    * Runs the voter that a server keeps, the witness, in this worker, beside the page's own replica.
    * `end`: where the server's log ends (null: there is none). Until `nextWrite` answers null, no
    * other call may write to that log. False: the witness is of no use here now. Either its log is
    * no part of this replica's, so that `nextRecord` or `takeRecords` must come first; or the
-   * replica neither leads nor needs the witness to lead.
+   * replica neither leads nor needs the witness to lead. `roundTrip`: the time to the server and
+   * back, in milliseconds.
    */
-  runWitness(end: string | null): Promise<boolean>
+  runWitness(end: string | null, roundTrip: number): Promise<boolean>
   /**
    * Waits for the next thing that the witness needs of its server. `stored`: the number of the last
    * one that is done; 0: none is. `room`: the server's log is `long`, and should restart with a
-   * snapshot. Null: the witness has ended.
+   * snapshot; or it is `full`, and the vote should leave it. Null: the witness has ended.
    */
   nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null>
   /**

@@ -17,8 +17,7 @@ import { Introducer } from '../links/introducer.ts'
 import { LinkAcceptor, type LinkChannels } from '../links/link-acceptor.ts'
 import { ownHello } from '../links/own-hello.ts'
 import { Replica } from '../replica.ts'
-import type { ServerLogRecord } from '../server-log/records.ts'
-import { ServerLogSync } from '../server-log/server-log-sync.ts'
+import { type ServerLogReplica, ServerLogSync } from '../server-log/server-log-sync.ts'
 import { Witness } from '../server-log/witness.ts'
 import { wakesPage } from '../ticker.ts'
 import { Adoption } from './adoption.ts'
@@ -126,24 +125,21 @@ export class Service implements ReplicaService {
     if (id !== null) relay.serve(portByteChannel(port as unknown as Port), id, false)
   }
 
-  async nextRecord(end: string | null, fromSnapshot: boolean): Promise<ServerLogRecord | null> {
-    return this.#running.serverLog.next(end, fromSnapshot)
+  nextRecord: ReplicaService['nextRecord'] = (...args) => this.#serverLog.nextRecord(...args)
+  lacksRecords: ReplicaService['lacksRecords'] = (end) => this.#serverLog.lacksRecords(end)
+  findKnownRecord: ReplicaService['findKnownRecord'] = (ends) => this.#serverLog.findKnownRecord(ends)
+  setRecordsAside: ReplicaService['setRecordsAside'] = (records) => this.#serverLog.setRecordsAside(records)
+  takeRecords: ReplicaService['takeRecords'] = (records) => this.#serverLog.takeRecords(records)
+  snapshotBytes: ReplicaService['snapshotBytes'] = () => this.#serverLog.snapshotBytes()
+  beginSnapshot: ReplicaService['beginSnapshot'] = (...args) => this.#serverLog.beginSnapshot(...args)
+  nextSnapshotPiece: ReplicaService['nextSnapshotPiece'] = (id) => this.#serverLog.nextSnapshotPiece(id)
+
+  get #serverLog(): ServerLogReplica {
+    return this.#running.serverLog.api
   }
 
-  async lacksRecords(end: string): Promise<boolean> {
-    return this.#running.serverLog.lacks(end)
-  }
-
-  async setRecordsAside(records: readonly ServerLogRecord[]): Promise<void> {
-    await this.#running.serverLog.setAside(records)
-  }
-
-  async takeRecords(records: readonly ServerLogRecord[]): Promise<boolean> {
-    return this.#running.serverLog.take(records)
-  }
-
-  async runWitness(end: string | null): Promise<boolean> {
-    return this.#running.witness.start(end)
+  async runWitness(end: string | null, roundTrip: number): Promise<boolean> {
+    return this.#running.witness.start(end, roundTrip)
   }
 
   async nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null> {

@@ -9,10 +9,11 @@ import type { Random } from '../random.ts'
 import { type Applied, readList, shared } from '../restored/list-server.ts'
 import { Violation } from '../violation.ts'
 import { ChainedServer, mixedAt, txnsOf } from './chained-server.ts'
-import { type KeptState, type LogServer, NOTHING } from './log-server.ts'
+import type { LogServer } from './log-server.ts'
 import { Scene, type WitnessReport } from './scene.ts'
 import type { Wire } from './server-path.ts'
 import { isServed } from './states.ts'
+import { type KeptState, NOTHING } from './stored-records.ts'
 
 const ROUNDS = 3
 /** Within so many milliseconds all pages have one history again. */

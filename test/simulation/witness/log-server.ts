@@ -1,62 +1,63 @@
-import type { ServerLogRecord } from '../../../src/replica/server-log/records.ts'
+import { LogConnection } from '../../../src/node/server-log/connection.ts'
+import { LogStore } from '../../../src/node/server-log/log-store.ts'
+import type { World } from '../world.ts'
+import { SimulatedLogDisk } from './log-disk.ts'
 import type { Wire } from './server-path.ts'
+import { type KeptState, MARK, NOTHING, stateOf, TOPIC } from './stored-records.ts'
 
-/** The log belongs to the page that votes with it until it was silent for so many milliseconds. */
-const HELD_MS = 2000
-
-/** The log at one moment. `last` names its last record; 0: there is none. */
-export interface KeptState {
-  readonly records: readonly ServerLogRecord[]
-  readonly last: number
-}
-
-export const NOTHING: KeptState = { records: [], last: 0 }
-
-type Stored = (before: KeptState, after: KeptState, by: Wire) => void
-
-export type Refused = 'moved' | 'held'
-
-/** Gives each record a name that no other one has, at whichever server. */
-export class Names {
-  #last = 0
-  next = (): number => ++this.#last
-}
-
-/**
- * One process of a signaling server that keeps one log: the rules of src/node/server-log/log-store.ts and
- * write-leases.ts, without seals. It takes a record only if that names the last one.
- */
-export class LogServer {
+/** What all processes at one address share. */
+export interface ServerSite {
   readonly url: string
-  readonly #names: Names
-  readonly #stored: Stored
+  readonly world: World
+  /** A fault may change the quotas while the server runs. */
+  readonly limits: { perEnsemble: number; inAll: number; readonly reserve: number }
+  readonly damage: SimulatedLogDisk['damage']
+  /** The server claims to be of the previous release, so pages append their snapshots. */
+  readonly isPrevious: boolean
+  /** Called with the log before and after each write. `by`: whose request has caused it, if any. */
+  readonly stored: (before: KeptState, after: KeptState, by: Wire | null) => void
+  readonly broken: (cause: unknown) => void
+}
+
+/** One process of a signaling server: the product's store and connections, over a simulated disk. */
+export class LogServer {
+  readonly site: ServerSite
+  readonly #store: Promise<LogStore>
   #state: KeptState
   /** All states that this folder has had. */
   readonly past: KeptState[]
-  readonly browsers: Set<string>
-  /** There is room only for what takes the vote away. */
-  full = false
   /** The process has ended. */
   ended = false
-  #holder: { readonly by: Wire; heardAt: number } | null = null
+  /** The connection whose message is being handled. */
+  #current: Wire | null = null
 
-  /** `stored`: called with the log before and after each record. */
-  constructor(url: string, names: Names, stored: Stored, state = NOTHING, before?: LogServer) {
-    this.url = url
-    this.#stored = stored
-    this.#names = names
+  constructor(site: ServerSite, state = NOTHING, before?: LogServer) {
+    const { world, limits, damage } = site
+    this.site = site
     this.#state = state
     this.past = [...(before?.past ?? []), state]
-    this.browsers = new Set(before?.browsers)
+    const disk = new SimulatedLogDisk(state.keys, damage, {
+      flush: (done) => world.after(world.random('server disk').exp(3), null, () => this.ended || done()),
+      issued: () => {
+        const by = this.#current
+        return (keys) => this.#stored(keys, by)
+      },
+    })
+    this.#store = LogStore.over(disk, limits, { notice: () => undefined, now: () => world.now })
+  }
+
+  get url(): string {
+    return this.site.url
   }
 
   /** The next process, over the same folder, or over `state`. `twin`: has backups, too. */
   again(state = this.#state, twin?: LogServer): LogServer {
-    const next = new LogServer(this.url, this.#names, this.#stored, state, this)
+    const next = new LogServer(this.site, state, this)
     next.past.unshift(...(twin?.past ?? []))
     return next
   }
 
+  /** What is durable. */
   get state(): KeptState {
     return this.#state
   }
@@ -65,39 +66,44 @@ export class LogServer {
     return this.#state.records.at(-1)?.end ?? null
   }
 
-  /** The page is to write alone. Null: it does, and `after` still is the last record. */
-  hold(by: Wire, after: number, now: number): Refused | null {
-    if (this.#isHeld(by, now)) return 'held'
-    if (after !== this.#state.last) return 'moved'
-    this.#holder = { by, heardAt: now }
-    return null
+  /** Serves a connection to the log. Returns what passes it a request, or null for its end. */
+  accept(wire: Wire, send: (message: string | Uint8Array | null) => void): (request: Uint8Array | null) => void {
+    let isOpen = true
+    const socket = {
+      send: (message: string | Uint8Array) => isOpen && send(this.site.isPrevious ? asVersion1(message) : message),
+      unsentBytes: () => 0,
+      close: () => {
+        send(null)
+        isOpen = false
+      },
+      pause: () => undefined,
+      resume: () => undefined,
+    }
+    const connection = this.#store.then((store) => new LogConnection(store, socket, Infinity, TOPIC, MARK))
+    return (request) => {
+      this.#current = wire
+      void connection.then((open) => {
+        if (request === null) open.closed()
+        else if (!open.pass(request)) this.site.broken(new Error(`the server cannot read request ${request[0]}`))
+      })
+    }
   }
 
-  release(by: Wire): void {
-    if (this.#holder?.by === by) this.#holder = null
+  #stored(keys: KeptState['keys'], by: Wire | null): void {
+    try {
+      const before = this.#state
+      this.#state = stateOf(keys)
+      this.past.push(this.#state)
+      this.site.stored(before, this.#state, by)
+    } catch (error) {
+      this.site.broken(error)
+    }
   }
+}
 
-  /** The page has sent a part of a record. */
-  heard(by: Wire, now: number): Refused | null {
-    if (this.#isHeld(by, now)) return 'held'
-    if (this.#holder?.by === by) this.#holder.heardAt = now
-    return null
-  }
-
-  /** Returns the name of the new record, or why it was not taken. */
-  add(by: Wire, after: number, record: ServerLogRecord, now: number): number | Refused {
-    const refused = this.heard(by, now)
-    if (refused !== null) return refused
-    const before = this.#state
-    if (after !== before.last || (before.records.length === 0 && !record.snapshot)) return 'moved'
-    const records = record.snapshot ? [record] : [...before.records, record]
-    this.#state = { records, last: this.#names.next() }
-    this.past.push(this.#state)
-    this.#stored(before, this.#state, by)
-    return this.#state.last
-  }
-
-  #isHeld(by: Wire, now: number): boolean {
-    return this.#holder !== null && this.#holder.by !== by && now - this.#holder.heardAt < HELD_MS
-  }
+/** Removes the fields that a server of the previous release does not send. */
+function asVersion1(message: string | Uint8Array): string | Uint8Array {
+  if (typeof message !== 'string') return message
+  const { version, boundary, oldest, quota, room, damaged, bytes, ...rest } = JSON.parse(message)
+  return JSON.stringify(rest.type === 'kept' ? { ...rest, bytes } : rest)
 }

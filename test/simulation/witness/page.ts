@@ -1,5 +1,8 @@
+import { utf8 } from '../../../src/base/bytes.ts'
 import type { EnsembleId } from '../../../src/base/ids.ts'
+import type { Cipher } from '../../../src/member/server-log/blocks.ts'
 import { LogReplicator, type RecordedReplica } from '../../../src/member/server-log/replicator.ts'
+import { SealedLog } from '../../../src/member/server-log/sealed-log.ts'
 import { readLog, writeLog } from '../../../src/member/server-log/server-log-chunk.ts'
 import type { StateChange } from '../../../src/replica/api.ts'
 import { ServerLogSync } from '../../../src/replica/server-log/server-log-sync.ts'
@@ -8,8 +11,8 @@ import type { ReplicaServer } from '../../../src/sessions/orders.ts'
 import type { SecretKeys } from '../../../src/signaling/secret-keys.ts'
 import { SignalServers } from '../../../src/signaling/signal-servers.ts'
 import type { Node } from '../node.ts'
-import { LogAtServer } from './log-at-server.ts'
-import { type ServerPath, SignalSocket } from './server-path.ts'
+import { type ServerPath, SimulatedSocket } from './server-path.ts'
+import { MARK, TOPIC } from './stored-records.ts'
 
 /** How often a page looks after its connections, in milliseconds. */
 const TICK_MS = 250
@@ -18,8 +21,11 @@ export interface PageParts {
   readonly ensemble: EnsembleId
   readonly path: ServerPath
   readonly makeServer: () => ReplicaServer
-  /** A snapshot goes to the server in so many messages. */
-  readonly snapshotParts: number
+  readonly cipher: Cipher
+  /** See SealedLogParts and CompactorParts. Both are small here, as the records are. */
+  readonly partBytes: number
+  readonly gainBytes: number
+  readonly count: (mark: string) => void
   /** The page has kept a copy of its tree, because the ensemble has gone on without it. */
   readonly setAside: () => void
   readonly say: (line: string) => void
@@ -27,7 +33,7 @@ export interface PageParts {
 
 /**
  * All of a page that concerns signaling servers, from the start of its process to its end. This is
- * the product's code, but for sockets and seals.
+ * the product's code, but for the socket and the cipher.
  */
 export class PageAtServer {
   readonly witness: Witness
@@ -50,7 +56,7 @@ export class PageAtServer {
     this.witness = new Witness({ ensemble, main: replica, server, browser, platform })
     this.#log = new ServerLogSync(replica, log, ensemble, server, makeServer, setAside)
     const servers = new SignalServers(path.urls, {
-      connect: (url) => new SignalSocket(path, node, url),
+      connect: (url) => new SimulatedSocket(path, node, url),
       after: (ms, then) => {
         let on = true
         world.after(Math.ceil(ms), node, () => on && then())
@@ -59,8 +65,10 @@ export class PageAtServer {
         }
       },
       random: () => world.random('backoff').real(),
+      now: platform.now,
     })
     const clock = {
+      gainBytes: parts.gainBytes,
       now: platform.now,
       wait: (ms: number) => new Promise<undefined>((resolve) => world.after(ms, node, () => resolve(undefined))),
     }
@@ -71,8 +79,12 @@ export class PageAtServer {
       replica: this.#recorded(browser),
       now: platform.now,
       code: async () => ({
-        openLog: (_, url, over) => LogAtServer.open(path, node, url, over, parts.snapshotParts),
-        readLog,
+        openLog: (_, url, over, activity) =>
+          SealedLog.open({
+            ...{ socket: servers.socket(url), key: parts.cipher, topic: TOPIC, ensemble: MARK },
+            ...{ browser: utf8(browser.padEnd(8)), over, now: platform.now, activity, partBytes: parts.partBytes },
+          }),
+        readLog: (log, recorded, terms) => readLog(log, recorded, terms, clock),
         writeLog: (log, recorded, options) => writeLog(log, recorded, options, clock),
       }),
     })
@@ -98,15 +110,15 @@ export class PageAtServer {
 
   #recorded(browser: string): RecordedReplica {
     const { id } = this.#node
-    const { say } = this.#parts
+    const { say, count } = this.#parts
     const [log, witness] = [this.#log, this.witness]
     return {
-      nextRecord: (end, fromSnapshot) => log.next(end, fromSnapshot),
-      setRecordsAside: (records) => log.setAside(records),
-      lacksRecords: async (end) => log.lacks(end),
+      ...log.api,
       takeRecords: async (records) => {
-        const taken = await log.take(records)
-        if (taken) say(`${id} takes over a server's log`)
+        const taken = await log.api.takeRecords(records)
+        const what = records[0]?.snapshot ? 'whole' : 'end'
+        if (taken === true) say(`${id} takes over the ${what} of a server's log`)
+        if (taken !== false) count(taken === true ? `took-${what}` : 'needs-all')
         return taken
       },
       vote: {
@@ -114,11 +126,12 @@ export class PageAtServer {
         mayMove: () => true,
         expectOthers: () => undefined,
         refused: () => undefined,
+        reached: () => undefined,
         lost: () => {
           this.isLost = true
         },
-        runWitness: async (end) => {
-          const runs = witness.start(end)
+        runWitness: async (end, roundTrip) => {
+          const runs = witness.start(end, roundTrip)
           if (runs) say(`${id} runs the witness`)
           return runs
         },

@@ -1,6 +1,7 @@
 import type { EnsembleId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { formatZxid, type Zxid } from '../../../src/base/zxid.ts'
 import { readEnd, readRecords, type ServerLogRecord } from '../../../src/replica/server-log/records.ts'
+import { isPart } from '../../../src/replica/server-log/server-log-sync.ts'
 import type { ServerOrder } from '../../../src/sessions/orders.ts'
 import { decodeEntries } from '../../../src/zab/entry-codec.ts'
 import { Checkers } from '../checkers.ts'
@@ -9,9 +10,10 @@ import type { Node } from '../node.ts'
 import { NumberServer } from '../number-server.ts'
 import type { Random } from '../random.ts'
 import { Violation } from '../violation.ts'
-import type { KeptState } from './log-server.ts'
+import type { LogServer } from './log-server.ts'
 import { Scene, type WitnessReport } from './scene.ts'
 import { isServed, votesThere } from './states.ts'
+import { blocksOf, type KeptState } from './stored-records.ts'
 
 const ROUNDS = 3
 /** Within so many milliseconds all pages are served when all is well. */
@@ -47,6 +49,8 @@ class SyncingServer extends NumberServer {
  * - W2: after a sync, a page has all that was committed when it asked.
  * - W3: what a leader counts of the witness is at the server.
  * - W4: when all are there, the witness has the only vote, and all pages are served.
+ * - W11: all pages are served at any quota.
+ * - W12: a log with damaged blocks is repaired, and then a page that is left alone writes.
  *
  * The rules of all lives hold, too.
  */
@@ -63,6 +67,8 @@ export class WitnessRun {
   /** The highest zxid that any replica has applied. */
   #applied = 0 as Zxid
   #syncs = 0
+  /** The damaged blocks that a server may still have. */
+  readonly #damaged = new Set<Uint8Array>()
   readonly #asked = new Map<number, Zxid>()
 
   constructor(seed: number, only: readonly string[] | null = null) {
@@ -76,6 +82,7 @@ export class WitnessRun {
     this.#scene = scene
     scene.asks = (node, random) => (random.is(0.3) ? this.#sync(node) : scene.request(node))
     scene.causeFaults()
+    scene.fault('damage', 0.1, (node, random) => this.#damage(node, random))
   }
 
   live(): Promise<WitnessReport> {
@@ -99,12 +106,65 @@ export class WitnessRun {
     await scene.pass(rounds.int(2000, 12_000))
     scene.calm = true
     // A full server has given its vote to pages, which then need each other, or is about to.
-    if (scene.wasFull) {
-      await scene.pass(5000)
-      await this.#demandTogether()
-    }
+    if (scene.wasFull) await this.#demandServedWhenFull(rounds)
+    if (this.#damaged.size > 0) await this.#demandRepair()
     scene.wasFull = false
     await scene.demandAlone(rounds.pick(scene.nodes), rounds)
+  }
+
+  /** Flips a bit of a block, or loses the block, if this page has its data on its disk. */
+  #damage({ replica, options }: Node, random: Random): void {
+    const scene = this.#scene
+    const { site, state } = scene.servers.get(random.pick(scene.urls)) as LogServer
+    if (replica === null || site.isPrevious) return
+    const { peer } = replica
+    const known = state.records.findLastIndex((record) => {
+      const end = readEnd(record.end)
+      const isDurable = end.epoch <= options.disk.currentEpoch && end.last <= peer.durable.zxid
+      return isDurable && end.last <= peer.committed && isPart(peer, end)
+    })
+    // The last block of that record must stay, because it tells the page where its own log is.
+    const blocks = state.records.slice(0, known + 1).flatMap((record) => blocksOf.get(record) ?? [])
+    if (blocks.length < 2) return
+    const block = random.pick(blocks.slice(0, -1))
+    const at = random.int(0, block.length - 1)
+    site.damage.set(block, random.is(0.5) ? null : block.with(at, (block[at] as number) ^ 4))
+    this.#damaged.add(block)
+    scene.say(`a block at ${site.url} is damaged`)
+    scene.count('damaged')
+  }
+
+  /** W12. A new device reads each log, and so finds the damage. */
+  async #demandRepair(): Promise<void> {
+    const scene = this.#scene
+    const isDamaged = ({ state }: LogServer): boolean =>
+      state.records.some((record) => blocksOf.get(record)?.some((block) => this.#damaged.has(block)))
+    const servers = () => [...scene.servers.values()]
+    await this.#demandTogether()
+    for (let attempt = 0; attempt < 10 && servers().some(isDamaged); attempt++) {
+      for (const { url } of servers().filter(isDamaged)) scene.readAsNewDevice(url)
+      await scene.until(10_000, () => !servers().some(isDamaged))
+    }
+    if (servers().some(isDamaged)) throw new Violation('W12', `a damaged log is not repaired:${scene.states()}`)
+    this.#damaged.clear()
+    scene.count('repaired')
+    await this.#demandTogether()
+  }
+
+  /** W11. The vote returns to the server when it has room again. */
+  async #demandServedWhenFull(random: Random): Promise<void> {
+    const scene = this.#scene
+    scene.heal()
+    for (const server of scene.servers.values()) scene.lowerQuota(server, random)
+    await scene.pass(random.int(0, 10_000))
+    const before = this.#checkers.committed
+    const writes = (): boolean => scene.nodes.every(isServed) && this.#checkers.committed > before + 20
+    if (!(await scene.until(TOGETHER_WITHIN + 30_000, writes)))
+      throw new Violation('W11', `not served at the quota:${scene.states()}`)
+    scene.count('served-when-full')
+    scene.heal()
+    await scene.pass(5000)
+    await this.#demandTogether()
   }
 
   #makeServer(node: Node): NumberServer {

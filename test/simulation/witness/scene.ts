@@ -1,5 +1,7 @@
 import type { EnsembleId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
+import { SealedLog } from '../../../src/member/server-log/sealed-log.ts'
+import { footprint } from '../../../src/node/server-log/stored-log.ts'
 import { readEnd } from '../../../src/replica/server-log/records.ts'
 import { bootstrapEntries } from '../../../src/zab/membership.ts'
 import type { Checkers } from '../checkers.ts'
@@ -11,10 +13,13 @@ import type { Random } from '../random.ts'
 import { RandomFaults } from '../random-faults.ts'
 import { Violation } from '../violation.ts'
 import { World } from '../world.ts'
-import { type KeptState, LogServer, Names } from './log-server.ts'
+import { checksumCipher } from './checksum-cipher.ts'
+import { demandSameHistory } from './compaction-check.ts'
+import { LogServer, type ServerSite } from './log-server.ts'
 import { PageAtServer } from './page.ts'
-import type { ServerPath, Wire } from './server-path.ts'
+import { type ServerPath, SimulatedSocket, type Wire } from './server-path.ts'
 import { isServed, stateOf, votersAt, votesAlone, votesThere } from './states.ts'
+import { type KeptState, MARK, TOPIC } from './stored-records.ts'
 
 const ENSEMBLE = '0123456789abcdef0123456789abcdef' as EnsembleId
 
@@ -51,6 +56,10 @@ export interface Rules {
  */
 const ALONE_WITHIN = 20_000
 
+/** A quota that no run reaches, and the voter's reserve, in bytes. */
+const ROOMY = 1e9
+const RESERVE = 100_000
+
 /**
  * Pages on several devices, whose ensemble has its only vote at a signaling server. They crash,
  * close, freeze, and lose their links to each other and to servers.
@@ -71,9 +80,13 @@ export class Scene {
   readonly #path: ServerPath
   readonly #size: number
   readonly #sameBrowser: boolean
-  readonly #snapshotParts: number
+  readonly #partBytes: number
+  readonly #gainBytes: number
+  readonly #cipher = checksumCipher()
   /** Pages that do not reach the servers, with the number of reasons. */
   readonly #cutOff = new Map<Node, number>()
+  /** When the quota at each address was last lowered, and how much the log took then. */
+  readonly #lowered = new Map<string, { readonly at: number; bytes: number }>()
   readonly #silent = new Map<string, number>()
   /** What happens to the page that next has such a record stored. */
   #ambush: { readonly of: 'promise' | 'any'; readonly strike: (node: Node) => void } | null = null
@@ -97,20 +110,21 @@ export class Scene {
     this.#size = shape.pick([1, 2, 2, 3, 3, 4])
     const toServer = shape.pick([1, 5, 30, 100])
     this.#sameBrowser = shape.is(0.2)
-    this.#snapshotParts = shape.pick([1, 1, 5, 20])
+    this.#partBytes = shape.pick([16_384, 1000, 100, 30])
+    this.#gainBytes = shape.pick([2000, 10_000, 50_000])
     this.#network = new Network(world, 1, shape.pick([1, 5, 30]))
     this.#faults = new RandomFaults(world, only === null ? null : new Set(only), () => false)
-    const names = new Names()
     this.urls = shape.is(0.8) ? ['wss://one/'] : ['wss://one/', 'wss://two/']
-    const told = new Map<string, string>()
-    const stored = (before: KeptState, after: KeptState, wire: Wire): void => {
-      const voters = votersAt(after)
-      if (voters !== told.get(wire.server.url)) this.say(`the log at ${wire.server.url} has ${voters}`)
-      told.set(wire.server.url, voters)
-      rules.stored(before, after, wire)
-      this.#spring(after, wire.node)
+    const isPrevious = shape.is(0.15)
+    for (const url of this.urls) {
+      const site: ServerSite = {
+        ...{ url, world, isPrevious, damage: new WeakMap() },
+        limits: { perEnsemble: ROOMY, inAll: ROOMY, reserve: RESERVE },
+        stored: (before, after, wire) => this.#stored(site, before, after, wire),
+        broken: (cause) => this.breaks(cause),
+      }
+      this.servers.set(url, new LogServer(site))
     }
-    for (const url of this.urls) this.servers.set(url, new LogServer(url, names, stored))
     this.#path = {
       world,
       urls: this.urls,
@@ -208,14 +222,44 @@ export class Scene {
     // It gives its vote to pages, which then need each other.
     this.fault('full', 0.1, (_, random) => {
       const server = this.servers.get(random.pick(this.urls)) as LogServer
-      this.say(`the server ${server.url} is full`)
-      this.wasFull = true
-      server.full = true
+      this.lowerQuota(server, random)
       this.world.after(1000 + random.exp(3000), null, () => {
-        server.full = false
+        if (!this.calm) this.#raiseQuota(server.url)
       })
     })
     this.fault('restart', 0.1, (_, random) => this.restart(this.servers.get(random.pick(this.urls)) as LogServer))
+  }
+
+  /** Sets the server's quota to anything from nothing to three times the size of its log. */
+  lowerQuota({ site, state }: LogServer, random: Random): void {
+    // A page pauses for minutes after it has sent a snapshot in vain to such a server.
+    if (site.isPrevious) return
+    site.limits.perEnsemble = Math.floor(
+      (state.head?.bytes ?? 1000) * random.pick([0, 0.5, 1, 1.2, 3]) * random.real() * 2,
+    )
+    this.say(`the server ${site.url} has a quota of ${site.limits.perEnsemble} bytes`)
+    this.#lowered.set(site.url, { at: this.world.now, bytes: state.head === null ? 0 : footprint(state.head) })
+    this.wasFull = true
+  }
+
+  /** An operator restarts the server with a larger quota. */
+  #raiseQuota(url: string): void {
+    const server = this.servers.get(url) as LogServer
+    if (server.site.limits.perEnsemble === ROOMY) return
+    server.site.limits.perEnsemble = ROOMY
+    this.restart(server)
+  }
+
+  /** Downloads the whole log at this address, as a device does that has nothing. */
+  readAsNewDevice(url: string): void {
+    const node = this.nodes[0] as Node
+    const socket = new SimulatedSocket(this.#path, node, url)
+    const parts = { socket, key: this.#cipher, topic: TOPIC, ensemble: MARK, now: () => this.world.now }
+    void SealedLog.open({ ...parts, over: new AbortController().signal })
+      .then((log) => log.read())
+      // The server knows of the damage by now, and needs a moment to learn it from the page.
+      .catch(() => undefined)
+      .then(() => this.world.after(2000, node, () => socket.close()))
   }
 
   /**
@@ -235,7 +279,7 @@ export class Scene {
     this.#network.heal()
     this.#cutOff.clear()
     this.#silent.clear()
-    for (const server of this.servers.values()) server.full = false
+    for (const url of this.urls) this.#raiseQuota(url)
     for (const node of this.nodes) {
       this.thaw(node)
       this.start(node)
@@ -303,7 +347,10 @@ export class Scene {
       ensemble: ENSEMBLE,
       path: this.#path,
       makeServer: () => this.#rules.makeServer(null),
-      snapshotParts: this.#snapshotParts,
+      cipher: this.#cipher,
+      partBytes: this.#partBytes,
+      gainBytes: this.#gainBytes,
+      count: (mark) => this.count(mark),
       setAside: () => this.count('set-aside'),
       say: this.say,
     })
@@ -407,6 +454,30 @@ export class Scene {
     // Now and then nothing is written for a moment.
     const pause = writes.is(0.02) ? 1500 + writes.exp(1000) : writes.exp(100)
     this.world.after(1 + pause, null, () => this.#write())
+  }
+
+  /** A write has become durable at a server. */
+  #stored({ url, limits }: ServerSite, before: KeptState, after: KeptState, wire: Wire | null): void {
+    const [had, has] = [before.head, after.head]
+    if (has !== null && had !== null) {
+      if (has.next < had.next) this.count('record-discarded')
+      // The quota may have been lowered since the log got its size.
+      const { perEnsemble: quota, reserve } = limits
+      const lowered = this.#lowered.get(url) ?? { at: 0, bytes: 0 }
+      if (this.world.now - lowered.at < 100) lowered.bytes = Math.max(lowered.bytes, footprint(has))
+      else if (footprint(has) > Math.max(footprint(had), Math.max(quota, lowered.bytes) + quota + reserve))
+        throw new Violation('W10', `the log takes more than its share: ${JSON.stringify(has)}`)
+    }
+    if (after.records.at(-1) === before.records.at(-1)) {
+      if (after.records[0] === before.records[0]) return
+      this.say(`the log at ${url} has a new snapshot`)
+      this.count('snapshot-uploaded')
+      return demandSameHistory(before.records, after.records, () => this.#rules.makeServer(null))
+    }
+    if (wire === null || after.records.length === 0) throw new Violation('W10', 'a server has lost whole records')
+    if (votersAt(after) !== votersAt(before)) this.say(`the log at ${url} has ${votersAt(after)}`)
+    this.#rules.stored(before, after, wire)
+    this.#spring(after, wire.node)
   }
 
   #spring({ records }: KeptState, node: Node): void {

@@ -30,6 +30,8 @@ export class Wire {
   readonly #boot: number
   readonly #url: string
   readonly #lost: () => void
+  /** Called at the server when it learns that the page has closed the connection. */
+  onclosed: () => void = () => undefined
   /** What is on its way, in order, as a connection keeps it: each arrival brings the oldest. */
   readonly #toServer: (() => void)[] = []
   readonly #toPage: (() => void)[] = []
@@ -50,21 +52,24 @@ export class Wire {
     return this.#isOpen
   }
 
-  /** Asks the server. The page has the answer after two ways. */
-  ask<T>(answer: (server: LogServer) => T, then: (said: T) => void): void {
-    this.#toServer.push(() => {
-      if (this.server.ended) return
-      const said = answer(this.server)
-      this.#toPage.push(() => this.#inPage(() => then(said)))
-      this.#pass(() => this.#toPage.shift()?.())
-    })
+  /** Runs `arrive` at the server, after all that was sent before. */
+  toServer(arrive: () => void): void {
+    this.#toServer.push(() => this.server.ended || arrive())
     this.#pass(() => this.#toServer.shift()?.())
   }
 
+  /** Runs `arrive` in the page, after all that the server has sent before. */
+  toPage(arrive: () => void): void {
+    if (this.server.ended) return
+    this.#toPage.push(arrive)
+    this.#pass(() => this.#inPage(() => this.#toPage.shift()?.()))
+  }
+
+  /** What is still on its way is lost, so a record may be cut at any block. */
   close(): void {
     if (!this.#isOpen) return
     this.#isOpen = false
-    this.#pass(() => this.server.release(this), false)
+    this.#pass(() => this.server.ended || this.onclosed(), false)
   }
 
   /** Soon both sides notice whether the other one's process is gone. */
@@ -96,39 +101,55 @@ export class Wire {
   }
 }
 
-/** A page's connection for signals. It carries none here: it only tells what the server can do. */
-export class SignalSocket implements ServerSocket {
+/**
+ * A page's WebSocket. It becomes a connection to the server's log, or one for signals. That one
+ * carries none here: it only tells what the server can do.
+ */
+export class SimulatedSocket implements ServerSocket {
   readyState = 0
   binaryType = ''
   onopen: (() => void) | null = null
-  onmessage: ((event: { readonly data: string }) => void) | null = null
+  onmessage: ((event: { readonly data: string | ArrayBufferLike }) => void) | null = null
   onclose: (() => void) | null = null
   readonly #wire: Wire
+  #pass: ((request: Uint8Array | null) => void) | null = null
 
   constructor(path: ServerPath, node: Node, url: string) {
-    this.#wire = new Wire(path, node, url, () => {
-      this.readyState = 3
-      this.onclose?.()
-    })
-    this.#wire.ask(
-      () => undefined,
-      () => {
+    const wire = new Wire(path, node, url, () => this.#closed())
+    this.#wire = wire
+    wire.onclosed = () => this.#pass?.(null)
+    wire.toServer(() =>
+      wire.toPage(() => {
         this.readyState = 1
         this.onopen?.()
-      },
+      }),
     )
   }
 
   send(data: string | Uint8Array): void {
-    if (typeof data !== 'string' || !data.includes('"ping"')) return
-    this.#wire.ask(
-      () => JSON.stringify({ type: 'pong', keeps: true }),
-      (pong) => this.onmessage?.({ data: pong }),
-    )
+    const wire = this.#wire
+    if (typeof data !== 'string') wire.toServer(() => this.#pass?.(data))
+    else if (data.includes('"ping"')) wire.toServer(() => this.#answer(JSON.stringify({ type: 'pong', keeps: true })))
+    else if (data.includes('"keep"'))
+      wire.toServer(() => {
+        this.#pass = wire.server.accept(wire, (message) => this.#answer(message))
+      })
   }
 
   close(): void {
     this.readyState = 3
     this.#wire.close()
+  }
+
+  #answer(message: string | Uint8Array | null): void {
+    this.#wire.toPage(() => {
+      if (message === null) this.#closed()
+      else this.onmessage?.({ data: typeof message === 'string' ? message : message.buffer })
+    })
+  }
+
+  #closed(): void {
+    this.close()
+    this.onclose?.()
   }
 }

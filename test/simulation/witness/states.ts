@@ -3,8 +3,9 @@ import { configOf, configZxid } from '../../../src/zab/history.ts'
 import { decodeConfig, votersOf } from '../../../src/zab/membership.ts'
 import { votesAtServer } from '../../../src/zab/witness.ts'
 import type { Node } from '../node.ts'
-import type { KeptState, LogServer } from './log-server.ts'
+import type { LogServer } from './log-server.ts'
 import type { PageAtServer } from './page.ts'
+import type { KeptState } from './stored-records.ts'
 
 /** Has the page a committed record that gives a witness the only vote? */
 export const votesThere = ({ replica, history }: Node): boolean =>

@@ -72,7 +72,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     edits: [
       replica(
         'server-log/server-log-sync',
-        'committed: shownBy(kept), aside: common',
+        'committed: shownBy(peer, kept), aside: common',
         'committed: last, aside: common',
       ),
     ],
@@ -182,7 +182,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'member/server-log',
-    edits: [member('server-log/sealed-log', 'this.#end = found', 'void found')],
+    edits: [member('server-log/log-reader', 'if (ends) return end', 'return ends ? end : null')],
   },
   {
     name: 'unfinished-snapshot-stays',
@@ -190,7 +190,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'node/log-store',
-    edits: [node('server-log/log-store', 'this.#rollBack(id, log, upload.after)', 'void 0')],
+    edits: [node('server-log/log-store', '(edit) => rollBack(edit, unfinished.after)', 'undefined')],
   },
   {
     name: 'unread-answers-pile-up',
@@ -206,7 +206,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'node/leveldb-damage',
-    edits: [node('leveldb/store', 'await checkWriteAheadLogs(real)', 'void checkWriteAheadLogs')],
+    edits: [node('leveldb/store', 'await check(real)', 'void check')],
   },
   {
     name: 'witness-vote-lost-in-silence',

@@ -8,6 +8,7 @@ import { LogReplicator, type RecordedReplica } from '../../../src/member/server-
 import { SignalServer } from '../../../src/node/signal/server.ts'
 import type { ServerLogRecord } from '../../../src/replica/server-log/records.ts'
 import { deriveSecretKeys, type SecretKeys } from '../../../src/signaling/secret-keys.ts'
+import { FakeReplica, QUIET_SERVERS } from './fake-replica.ts'
 
 const ensemble = 'e'.repeat(32) as EnsembleId
 let folder: string
@@ -31,12 +32,12 @@ const start = (options: object, port = 0): Promise<SignalServer> =>
   SignalServer.start({ listen: { host: '127.0.0.1', port }, keep: folder, ...options })
 
 /** A replica whose log is a list of texts. */
-class Texts implements RecordedReplica {
+class Texts extends FakeReplica implements RecordedReplica {
   readonly texts: string[] = []
   readonly snapshots: number[] = []
   readonly taken: string[] = []
 
-  async nextRecord(end: string | null, fromSnapshot: boolean): Promise<ServerLogRecord | null> {
+  override nextRecord = async (end: string | null, fromSnapshot: boolean): Promise<ServerLogRecord | null> => {
     const snapshot = end === null || fromSnapshot
     const at = snapshot ? 0 : Number(end)
     while (at >= this.texts.length) await new Promise((resolve) => setTimeout(resolve, 5))
@@ -44,11 +45,10 @@ class Texts implements RecordedReplica {
     const content = [new Uint8Array(10_000)]
     return { snapshot, end: String(snapshot ? this.texts.length : at + 1), content }
   }
-  async setRecordsAside(): Promise<void> {}
-  async lacksRecords(end: string): Promise<boolean> {
+  override lacksRecords = async (end: string): Promise<boolean> => {
     return Number(end) > this.texts.length
   }
-  async takeRecords(records: readonly ServerLogRecord[]): Promise<boolean> {
+  override takeRecords = async (records: readonly ServerLogRecord[]): Promise<boolean> => {
     this.taken.push(...records.map(({ end }) => end))
     return true
   }
@@ -62,7 +62,7 @@ function replicator(replica: RecordedReplica, keeps = () => true): LogReplicator
     },
     socket: () => new WebSocket(url),
     hurry: false,
-    status: [],
+    ...QUIET_SERVERS,
   }
   const one = new LogReplicator({ servers, key, ensemble, replica, now: () => now })
   open.push(one)

@@ -10,6 +10,7 @@ import { SignalServer } from '../../../src/node/signal/server.ts'
 import type { RunningReplica } from '../../../src/replica/api.ts'
 import { Introducer } from '../../../src/replica/links/introducer.ts'
 import type { Introductions } from '../../../src/signaling/introductions.ts'
+import { FakeReplica } from './fake-replica.ts'
 
 const OURS = 'a'.repeat(32) as EnsembleId
 const openConnection = nativeConnectionsBy({ ...library, ...polyfill } as NativeWebRtc)
@@ -39,7 +40,7 @@ async function join(id: number, ensemble = OURS, connect = openConnection) {
   const reached = vi.spyOn(setup.introductions as Introductions, 'reached')
   const replica = { linkOpened: () => undefined, peerGone: vi.fn() } as unknown as RunningReplica
   const recovered = { ensemble, replica: id as ReplicaId, incarnation: 1 }
-  const serverLog = { next: async () => null, setAside: async () => undefined }
+  const serverLog = { api: new FakeReplica() }
   const about = { recovered, browser: `node-${id}`, files: null, saidGoodbye: () => undefined, serverLog }
   const member = new InProcessMember({ setup, ...about, openConnection: connect, iceServers: [], notice }, replica)
   members.push(member)

@@ -4,24 +4,23 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { WebSocket } from 'ws'
 import type { EnsembleId } from '../../../src/base/ids.ts'
+import { Compactor } from '../../../src/member/server-log/compactor.ts'
 import type { RecordedReplica } from '../../../src/member/server-log/replicator.ts'
-import { openLog, type ServerLog, writeLog } from '../../../src/member/server-log/server-log-chunk.ts'
+import type { SealedLog } from '../../../src/member/server-log/sealed-log.ts'
+import { openLog, writeLog } from '../../../src/member/server-log/server-log-chunk.ts'
 import { type VotingReplica, voteWith } from '../../../src/member/server-log/server-vote.ts'
 import { SignalServer } from '../../../src/node/signal/server.ts'
 import type { ServerLogRecord } from '../../../src/replica/server-log/records.ts'
 import { deriveSecretKeys } from '../../../src/signaling/secret-keys.ts'
 import { stillHeld } from '../replica/garbage.ts'
+import { FakeReplica, QUIET_SERVERS } from './fake-replica.ts'
 
 // A page may lead for weeks, so it must not keep what it has given to a server.
 
 const RECORDS = 40
 
-const REPLICA: RecordedReplica = {
-  nextRecord: async () => null,
-  setRecordsAside: async () => undefined,
-  lacksRecords: async () => false,
-  takeRecords: async () => false,
-}
+const REPLICA: RecordedReplica = new FakeReplica()
+const now = (): number => performance.now()
 
 const VOTER: VotingReplica = {
   runWitness: async () => true,
@@ -30,7 +29,7 @@ const VOTER: VotingReplica = {
   endWitness: async () => undefined,
 }
 
-async function openAtServer(): Promise<ServerLog> {
+async function openAtServer(): Promise<SealedLog> {
   const folder = await mkdtemp(join(tmpdir(), 'kept-memory-'))
   const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, keep: folder, firstStart: true })
   const over = new AbortController()
@@ -41,8 +40,16 @@ async function openAtServer(): Promise<ServerLog> {
   })
   const url = `ws://127.0.0.1:${server.address.port}`
   const key = await deriveSecretKeys(new Uint8Array(32), 'notes', crypto.subtle)
-  const servers = { keepers: [url], status: [], socket: () => new WebSocket(url), hurry: false }
-  return openLog({ servers, key, ensemble: 'e'.repeat(32) as EnsembleId, replica: REPLICA }, url, over.signal)
+  const servers = { keepers: [url], ...QUIET_SERVERS, socket: () => new WebSocket(url), hurry: false }
+  return openLog({ servers, key, ensemble: 'e'.repeat(32) as EnsembleId, replica: REPLICA, now }, url, over.signal, {
+    waitsSince: null,
+    download: null,
+  })
+}
+
+async function vote(voter: VotingReplica): Promise<void> {
+  const log = await openAtServer()
+  await voteWith(log, '{}', voter, new Compactor(log, { snapshots: REPLICA, slot: { pending: null }, now }))
 }
 
 /** Gives RECORDS records. When it is asked for one more, it counts those that are still held. */
@@ -64,7 +71,7 @@ class Records {
 test('a leader keeps no records that a server has stored', async () => {
   const records = new Records()
   const replica = { ...REPLICA, nextRecord: () => records.next() }
-  await writeLog(await openAtServer(), replica, { fromSnapshot: false, offersVote: false })
+  await writeLog(await openAtServer(), replica, { fromSnapshot: false, offersVote: false, slot: { pending: null } })
   expect(records.held).toBeLessThan(3)
 })
 
@@ -74,7 +81,7 @@ test('a leader keeps no records that it has written with the vote of a server', 
     const record = await records.next()
     return record && { number: records.given.length, record }
   }
-  await voteWith(await openAtServer(), '{}', { ...VOTER, nextWrite })
+  await vote({ ...VOTER, nextWrite })
   expect(records.held).toBeLessThan(6)
 })
 
@@ -82,7 +89,7 @@ test('no more writes are on their way to a server after many snapshots than befo
   const records = new Records()
   let stored = 0
   let most = 0
-  await voteWith(await openAtServer(), '{}', {
+  await vote({
     ...VOTER,
     nextWrite: async () => {
       const record = await records.next(records.given.length < RECORDS / 2)

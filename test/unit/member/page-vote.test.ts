@@ -8,8 +8,10 @@ const ensemble = 'e'.repeat(32) as EnsembleId
 const witness = witnessId(ensemble, 1)
 const page = 7 as ReplicaId
 const url = 'wss://signal.example.org/?token=secret'
+const told: string[] = []
 const stored = new Map<string, string>()
 beforeEach(() => {
+  told.length = 0
   stored.clear()
   vi.stubGlobal('localStorage', {
     getItem: (name: string) => stored.get(name) ?? null,
@@ -18,7 +20,6 @@ beforeEach(() => {
 })
 afterEach(() => vi.unstubAllGlobals())
 
-const told: string[] = []
 const voteOf = (of: EnsembleId, keepers: readonly string[], keepVote = false): PageVote =>
   new PageVote(
     { keepers, status: [{ url, open: false, connecting: false, refused: null }] },
@@ -28,17 +29,57 @@ const voteOf = (of: EnsembleId, keepers: readonly string[], keepVote = false): P
     ({ message }) => void told.push(message),
   )
 
+const RECOVER = 'This page waits for replica 7. If it never comes back, `recover` goes on without it.'
+
 test('a page that waits for the vote at a server is told so by the name of that, without its token', () => {
-  const message = `This page waits for replica ${witness}.`
-  expect(voteOf(ensemble, []).named('NoQuorum', message, witness)).toMatch(
-    /^The signaling server signal\.example\.org has the only vote, and this page does not reach it/,
-  )
-  expect(voteOf(ensemble, [url]).named('NoQuorum', message, witness)).toContain('another page writes with it')
-  expect(voteOf(ensemble, []).named('NoQuorum', message, page)).toBe(message)
-  expect(voteOf(ensemble, []).named('BadPeer', message, witness)).toBe(message)
+  voteOf(ensemble, []).noQuorum(`This page waits for replica ${witness}.`, witness)
+  expect(told).toEqual([
+    expect.stringMatching(
+      /^The signaling server signal\.example\.org has the only vote, and this page does not reach it/,
+    ),
+  ])
   expect(voteOf(ensemble, []).names([page, witness])).toEqual({
     [witness]: 'the signaling server signal.example.org',
   })
+})
+
+test('the notice names each step at which the page waits for the vote, once for each wait', () => {
+  const pageVote = voteOf(ensemble, [url])
+  pageVote.vote.reached({ name: 'connecting' }, 0)
+  expect(told).toEqual([])
+  pageVote.noQuorum('', witness)
+  for (const name of ['held', 'connecting', 'held', 'full', 'failed', 'damaged'] as const)
+    pageVote.vote.reached({ name }, 0)
+  const causes = [
+    /is connecting to it/,
+    /another page writes/,
+    /no more room/,
+    /cannot write to its disk/,
+    /damaged log/,
+  ]
+  expect(told.splice(0)).toEqual(causes.map((cause) => expect.stringMatching(cause)))
+  pageVote.vote.reached(null, 0)
+  pageVote.vote.reached({ name: 'held' }, 0)
+  expect(told).toEqual([])
+  pageVote.noQuorum('', witness)
+  expect(told).toEqual([expect.stringContaining('another page writes')])
+})
+
+test('a download is reported with its progress every two seconds', () => {
+  const { vote } = voteOf(ensemble, [url])
+  for (let now = 0; now <= 5000; now += 250) vote.reached({ name: 'downloading', bytes: now * 1000, total: 4e7 }, now)
+  expect(told.map((message) => message.split(': ')[1])).toEqual(['2.0 of at most 40.0 MB.', '4.0 of at most 40.0 MB.'])
+})
+
+test('`recover` is advised only once the server is known to have nothing that helps', () => {
+  const pageVote = voteOf(ensemble, [url])
+  pageVote.vote.reached({ name: 'connecting' }, 0)
+  pageVote.noQuorum(RECOVER, page)
+  pageVote.vote.reached({ name: 'downloading', bytes: 0, total: 1 }, 0)
+  expect(pageVote.late({ code: 'NoQuorum', message: 'too few voters' })).toMatchObject({ code: 'Starting' })
+  expect(told.splice(0)).toEqual([expect.stringContaining('may have newer data')])
+  pageVote.vote.reached({ name: 'done' }, 0)
+  expect(told).toEqual([RECOVER])
 })
 
 test('the vote may move once a second device is expected, which all pages of the browser know; never with keepVote', () => {
@@ -62,14 +103,11 @@ test('the loss of the vote is told once', () => {
 })
 
 test('a page is told once why its server keeps nothing more, and when that is over', () => {
-  const page = voteOf(ensemble, [url])
-  const { vote } = page
-  told.length = 0
+  const { vote } = voteOf(ensemble, [url])
   for (const why of [null, 'full', 'full', null, 'failed'] as const) vote.refused(why)
   expect(told).toEqual([
     expect.stringMatching(/^The signaling server signal\.example\.org has no more room/),
     expect.stringMatching(/keeps new data again/),
     expect.stringMatching(/cannot write to its disk/),
   ])
-  expect(page.named('NoQuorum', '', witness)).toContain('has the only vote, and cannot write to its disk')
 })

@@ -4,10 +4,11 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { concat, utf8 } from '../../../src/base/bytes.ts'
-import { SealedLog } from '../../../src/member/server-log/sealed-log.ts'
+import { SealedLog, type SnapshotMark } from '../../../src/member/server-log/sealed-log.ts'
 import { SignalServer } from '../../../src/node/signal/server.ts'
 import type { ServerLogRecord } from '../../../src/replica/server-log/records.ts'
 import { deriveSecretKeys, type SecretKeys } from '../../../src/signaling/secret-keys.ts'
+import { asPreviousRelease } from './fake-replica.ts'
 
 const ensemble = 'e'.repeat(32)
 let folder: string
@@ -56,7 +57,7 @@ const texts = async (log: SealedLog): Promise<string[]> =>
 describe('a sealed log at a signaling server', () => {
   test('comes back whole, also after the server was started again, and without the name of the ensemble', async () => {
     const log = await open()
-    expect([log.empty, await log.wholeEnd()]).toEqual([true, null])
+    expect([log.summary.next === 0, await log.wholeEnd()]).toEqual([true, null])
     const large = 'large '.repeat(10_000)
     await log.append(record('the tree', true))
     await log.append(record(large))
@@ -65,7 +66,7 @@ describe('a sealed log at a signaling server', () => {
     server = await start()
     for (const of of [ensemble, null]) {
       const again = await open(of)
-      expect([again.empty, await again.wholeEnd()]).toEqual([false, 'end of more'])
+      expect([again.summary.next === 0, await again.wholeEnd()]).toEqual([false, 'end of more'])
       expect(await texts(again)).toEqual(['the tree', large, 'more'])
     }
     await (await open(null)).append(record('last'))
@@ -79,6 +80,22 @@ describe('a sealed log at a signaling server', () => {
     expect(await texts(await open())).toEqual(['new '.repeat(10_000), '2'])
     expect(server.health.kept).toMatchObject({ ensembles: 1 })
     expect(server.health.kept.bytes).toBeLessThan(41_000)
+  })
+
+  test('has an uploaded snapshot in place of the records before its mark, and nowhere else', async () => {
+    for (const isMoved of [false, true]) {
+      const log = await open()
+      for (const one of [record('old', true), record('1'), record('2')]) await log.append(one)
+      const mark = (await log.markSnapshot(record('follower'))) as SnapshotMark
+      await log.append(record('meanwhile'))
+      const snapshot = record('new '.repeat(10_000), true)
+      // This looks to a reader as if the server had kept the snapshot of another place.
+      expect(await log.upload(isMoved ? { ...mark, after: new Uint8Array(16) } : mark, snapshot)).toBe(true)
+      await log.append(record('after'))
+      const read = texts(await open())
+      if (isMoved) await expect(read).rejects.toThrow('a block that does not follow')
+      else expect(await read).toEqual(['new '.repeat(10_000), 'follower', 'meanwhile', 'after'])
+    }
   })
 
   test('refuses a page that does not know what another one has written', async () => {
@@ -113,7 +130,7 @@ describe('a sealed log at a signaling server', () => {
     await ann.hold()
     await ann.hold()
     await expect(bob.hold()).rejects.toMatchObject({ reason: 'held' })
-    await expect(bob.life.within(new Promise(() => undefined))).rejects.toMatchObject({ reason: 'closed' })
+    await expect(bob.life.within(new Promise(() => undefined))).rejects.toMatchObject({ reason: 'held' })
     const [late, next] = [await open(), await open()]
     await ann.append(record('second'))
     ann.close()
@@ -127,14 +144,14 @@ describe('a sealed log at a signaling server', () => {
     const [ann, bob] = [new Uint8Array(8).fill(1), new Uint8Array(8).fill(2)]
     const log = await open(ensemble, keys.log, ann)
     await log.append(record('tree', true))
-    expect([log.others, (await open(ensemble, keys.log, ann)).others, (await open()).others]).toEqual([
-      false,
-      false,
-      false,
-    ])
-    expect((await open(ensemble, keys.log, bob)).others).toBe(true)
+    expect([
+      log.status.others,
+      (await open(ensemble, keys.log, ann)).status.others,
+      (await open()).status.others,
+    ]).toEqual([undefined, undefined, undefined])
+    expect((await open(ensemble, keys.log, bob)).status.others).toBe(true)
     await log.append(record('more'))
-    expect(log.others).toBe(true)
+    expect(log.status.others).toBe(true)
   })
 
   test('leaves out a record that is not whole, and finds the end before it without reading the whole log', async () => {
@@ -146,7 +163,8 @@ describe('a sealed log at a signaling server', () => {
     // The page dies after 70 blocks of this.
     const send = dying.socket.send.bind(dying.socket)
     let left = 70
-    dying.socket.send = ((data: Uint8Array) => (left-- > 0 ? send(data) : dying.socket.close())) as typeof send
+    dying.socket.send = ((data: Uint8Array) =>
+      left-- > 0 ? send(asPreviousRelease(data)) : dying.socket.close()) as typeof send
     await expect(dying.log.append(record('x'.repeat(2_000_000)))).rejects.toMatchObject({ reason: 'closed' })
     await expect.poll(() => server.health.kept.bytes).toBeGreaterThan(tree.length + 70 * 16 * 1024)
     const next = await connect()
@@ -184,7 +202,7 @@ describe('a sealed log at a signaling server', () => {
   test('cannot be opened, changed or read by others', async () => {
     await (await open()).append(record('the secret text', true))
     const other = await deriveSecretKeys(new Uint8Array(32).fill(1), 'notes', crypto.subtle)
-    await expect(open(ensemble, other.log)).rejects.toThrow('not sealed with this secret')
+    await expect(open(ensemble, other.log)).rejects.toMatchObject({ reason: 'damaged' })
     await server.close()
     const paths = await readdir(folder, { recursive: true, withFileTypes: true })
     const files = paths.filter((one) => one.isFile()).map((one) => readFile(join(one.parentPath, one.name)))

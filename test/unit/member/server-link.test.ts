@@ -11,6 +11,7 @@ import type { RunningReplica } from '../../../src/replica/api.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import type { IntroducingLink } from '../../../src/transport/peer-link.ts'
 import { type Port, portByteChannel } from '../../../src/transport/port-byte-channel.ts'
+import { FakeReplica } from './fake-replica.ts'
 
 const OURS = 'a'.repeat(32) as EnsembleId
 let signal: SignalServer
@@ -42,7 +43,7 @@ async function join(id: number, openConnection: OpenConnection | null = null) {
     peerGone: () => undefined,
   } as unknown as RunningReplica
   const recovered = { ensemble: OURS, replica: id as ReplicaId, incarnation: 1 }
-  const serverLog = { next: async () => null, setAside: async () => undefined }
+  const serverLog = { api: new FakeReplica() }
   const about = { recovered, browser: `node-${id}`, files: null, saidGoodbye: () => undefined, serverLog }
   const notice = (message: string): void => void notices.push(message)
   const member = new InProcessMember({ setup, ...about, openConnection, iceServers: [], notice }, replica)

@@ -1,8 +1,9 @@
 import { WebSocket } from 'ws'
 import type { ReplicaId } from '../../../src/base/ids.ts'
+import { UPLOAD_BLOCK } from '../../../src/base/server-log-protocol.ts'
 import type { Zxid } from '../../../src/base/zxid.ts'
 import type { Client } from '../../../src/client/client.ts'
-import { LogReplicator } from '../../../src/member/server-log/replicator.ts'
+import { LogReplicator, type Step } from '../../../src/member/server-log/replicator.ts'
 import { ServerLogSync } from '../../../src/replica/server-log/server-log-sync.ts'
 import { Witness } from '../../../src/replica/server-log/witness.ts'
 import { Server } from '../../../src/sessions/server.ts'
@@ -42,6 +43,16 @@ export class KeptDevice {
   moves = false
   role = 'looking'
   isOn = true
+  /** The step at which it is with the server while it has no leader. */
+  step: Step | null = null
+  /** The bytes that it has received from the server, and sent to it. */
+  readonly bytes = { down: 0, up: 0 }
+  /** Its latest connection to the server. */
+  socket: WebSocket | null = null
+  /** The number of blocks that it has sent of snapshots beside the log. */
+  uploadedBlocks = 0
+  /** Decides for each binary request whether it reaches the server. */
+  passes: (request: Uint8Array) => boolean = () => true
   readonly #time: RealTime
   readonly #key: SecretKeys
   readonly #url: () => string
@@ -95,6 +106,7 @@ export class KeptDevice {
   /** Opens the page again, over what it has stored. */
   on(): void {
     this.isOn = true
+    this.role = 'looking'
     this.tab.reopen()
     this.client = this.tab.client()
     this.#begin()
@@ -105,6 +117,22 @@ export class KeptDevice {
     this.isOn = false
     for (const end of this.tab.links.splice(0)) end.close('off')
     await this.tab.replica.endWith([], 0 as Zxid)
+  }
+
+  #connect(): WebSocket {
+    // A server that is away is no error here.
+    const socket = new WebSocket(this.#url()).on('error', () => undefined)
+    socket.on('message', (data: ArrayBuffer) => {
+      this.bytes.down += data.byteLength
+    })
+    const send = socket.send.bind(socket)
+    socket.send = ((data: string | Uint8Array) => {
+      this.bytes.up += data.length
+      if (data[0] === UPLOAD_BLOCK) this.uploadedBlocks += 1
+      if (typeof data === 'string' || this.passes(data)) send(data)
+    }) as typeof socket.send
+    this.socket = socket
+    return socket
   }
 
   #close(): void {
@@ -130,19 +158,17 @@ export class KeptDevice {
         get keepers() {
           return [url()]
         },
-        // A server that is away is no error here.
-        socket: () => new WebSocket(url()).on('error', () => undefined),
+        socket: () => this.#connect(),
         hurry: false,
         status: [],
+        greeting: false,
+        roundTrip: 0,
       },
       key: this.#key,
       ensemble: ENSEMBLE,
       now: () => performance.now(),
       replica: {
-        nextRecord: (end, fromSnapshot) => log.next(end, fromSnapshot),
-        setRecordsAside: (records) => log.setAside(records),
-        lacksRecords: async (end) => log.lacks(end),
-        takeRecords: (records) => log.take(records),
+        ...log.api,
         vote: {
           browser,
           mayMove: () => this.moves,
@@ -151,7 +177,10 @@ export class KeptDevice {
           },
           lost: () => void this.tab.notices.push('lost'),
           refused: (why) => void this.tab.notices.push(`refused: ${why}`),
-          runWitness: async (end) => witness.start(end),
+          reached: (step) => {
+            this.step = step
+          },
+          runWitness: async (end, roundTrip) => witness.start(end, roundTrip),
           nextWrite: (stored, room) => witness.next(stored, room),
           witnessHeard: async (asked, stored) => witness.heard(asked, stored),
           endWitness: async (reason) => witness.end(reason),

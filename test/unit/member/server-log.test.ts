@@ -8,16 +8,16 @@ import type { RecordedReplica } from '../../../src/member/server-log/replicator.
 import { openLog, writeLog } from '../../../src/member/server-log/server-log-chunk.ts'
 import { SignalServer } from '../../../src/node/signal/server.ts'
 import { deriveSecretKeys } from '../../../src/signaling/secret-keys.ts'
+import { asPreviousRelease, FakeReplica, QUIET_SERVERS } from './fake-replica.ts'
 
 /** A leader whose whole log is one snapshot, which ends so. `replaces`: it lacks what is there. */
 const leader = (own: string, replaces: boolean, did: string[]): RecordedReplica => ({
+  ...new FakeReplica(),
   nextRecord: async (end) =>
     end === own
       ? null
       : { snapshot: true, end: own, replaces: replaces && end !== null, content: [new Uint8Array(100)] },
-  setRecordsAside: async (records) => did.push(`copies ${records.map(({ end }) => end)}`),
-  lacksRecords: async () => false,
-  takeRecords: async () => false,
+  setRecordsAside: async (records) => void did.push(`copies ${records.map(({ end }) => end)}`),
 })
 
 let folder: string
@@ -36,18 +36,25 @@ async function open(replica: RecordedReplica, frames = Number.POSITIVE_INFINITY)
   const url = `ws://127.0.0.1:${server.address.port}`
   const key = await deriveSecretKeys(new Uint8Array(32), 'notes', crypto.subtle)
   const socket = new WebSocket(url)
-  const servers = { keepers: [url], status: [], socket: () => socket, hurry: false }
+  const servers = { keepers: [url], ...QUIET_SERVERS, socket: () => socket, hurry: false }
   const ensemble = 'e'.repeat(32) as EnsembleId
-  const log = await openLog({ servers, key, ensemble, replica }, url, new AbortController().signal)
+  const parts = { servers, key, ensemble, replica, now: () => performance.now() }
+  const log = await openLog(parts, url, new AbortController().signal, { waitsSince: null, download: null })
   const send = socket.send.bind(socket)
   let left = frames
-  socket.send = ((data: Uint8Array) => (left-- > 0 ? send(data) : socket.close())) as typeof socket.send
+  socket.send = ((data: Uint8Array) =>
+    left-- > 0 ? send(asPreviousRelease(data)) : socket.close()) as typeof socket.send
   return log
 }
 
 async function lead(replica: RecordedReplica, did: string[] = []): Promise<void> {
   const clock = { now: () => 0, wait: async (ms: number) => void did.push(`waits ${ms} ms`) }
-  await writeLog(await open(replica), replica, { fromSnapshot: false, offersVote: false }, clock)
+  await writeLog(
+    await open(replica),
+    replica,
+    { fromSnapshot: false, offersVote: false, slot: { pending: null } },
+    clock,
+  )
 }
 
 /** Leaves the first three blocks of a record at the server. */

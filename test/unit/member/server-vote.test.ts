@@ -10,6 +10,7 @@ import { SignalServer } from '../../../src/node/signal/server.ts'
 import type { ServerLogRecord } from '../../../src/replica/server-log/records.ts'
 import type { WitnessWrite } from '../../../src/replica/service/service-api.ts'
 import { deriveSecretKeys, type SecretKeys } from '../../../src/signaling/secret-keys.ts'
+import { FakeReplica, QUIET_SERVERS } from './fake-replica.ts'
 
 /*
  * When a page uses the vote at a signaling server. The replica is a list of texts here; the real
@@ -40,7 +41,7 @@ const record = (n: number, voted: boolean): ServerLogRecord => ({
 })
 
 /** A page whose log has `last` records, and that writes on with the server's vote. */
-class Page implements RecordedReplica {
+class Page extends FakeReplica implements RecordedReplica {
   last = 0
   /** The last record that the server has said it has stored. */
   acknowledged = 0
@@ -59,16 +60,20 @@ class Page implements RecordedReplica {
   hurry = false
   silent = false
   constructor() {
+    super()
     const url = `ws://127.0.0.1:${server.address.port}`
     const page = this
     const servers = {
       keepers: [url],
-      status: [],
+      ...QUIET_SERVERS,
       socket: () => {
         const socket = new WebSocket(url)
         const send = socket.send.bind(socket)
         socket.send = ((data: Uint8Array) => this.silent || send(data)) as typeof socket.send
         return socket
+      },
+      get hurry() {
+        return page.hurry
       },
       set hurry(hurry: boolean) {
         page.hurry = hurry
@@ -85,16 +90,15 @@ class Page implements RecordedReplica {
     clearInterval(this.timer)
     this.replicator.close()
   }
-  async nextRecord(end: string | null): Promise<ServerLogRecord | null> {
+  override nextRecord = async (end: string | null): Promise<ServerLogRecord | null> => {
     const at = end === null ? 0 : JSON.parse(end).last
     while (at >= this.last) await new Promise((resolve) => setTimeout(resolve, 5))
     return record(at + 1, false)
   }
-  async setRecordsAside(): Promise<void> {}
-  async lacksRecords(end: string): Promise<boolean> {
+  override lacksRecords = async (end: string): Promise<boolean> => {
     return JSON.parse(end).last > this.last
   }
-  async takeRecords(records: readonly ServerLogRecord[]): Promise<boolean> {
+  override takeRecords = async (records: readonly ServerLogRecord[]): Promise<boolean> => {
     this.last = JSON.parse((records.at(-1) as ServerLogRecord).end).last
     this.did.push(`took ${this.last}`)
     return true
@@ -105,6 +109,7 @@ class Page implements RecordedReplica {
     expectOthers: () => {
       this.moves = true
     },
+    reached: () => undefined,
     lost: () => void this.did.push('lost'),
     refused: (why) => {
       if (why !== null) this.did.push(`refused: ${why}`)

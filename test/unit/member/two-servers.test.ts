@@ -4,10 +4,15 @@ import { LogReplicator, type LogReplicatorParts, type PageVoter } from '../../..
 
 test('a page votes at a second server only when it has ended its vote at the first one', async () => {
   // The worker's witness may have ended by itself, and then it would begin another one.
-  const vote = { mayMove: () => true, runWitness: async () => true, endWitness: async () => undefined }
+  const vote = {
+    mayMove: () => true,
+    reached: () => undefined,
+    runWitness: async () => true,
+    endWitness: async () => undefined,
+  }
   const voters: PageVoter[] = []
   const parts = {
-    servers: { keepers: ['wss://one/', 'wss://two/'], status: [] },
+    servers: { keepers: ['wss://one/', 'wss://two/'], status: [], roundTrip: 0 },
     ensemble: 'e'.repeat(32) as EnsembleId,
     replica: { vote },
     now: () => 0,
@@ -21,8 +26,8 @@ test('a page votes at a second server only when it has ended its vote at the fir
   replicator.ticked(() => true)
   await expect.poll(() => voters.length).toBe(2)
   const [one, two] = voters as [PageVoter, PageVoter]
-  expect(await Promise.all([one.runWitness('{}'), two.runWitness('{}')])).toEqual([true, false])
-  expect(await two.runWitness('{}')).toBe(false)
+  expect(await Promise.all([one.runWitness('{}', 0), two.runWitness('{}', 0)])).toEqual([true, false])
+  expect(await two.runWitness('{}', 0)).toBe(false)
   await one.endWitness('over')
-  expect(await two.runWitness('{}')).toBe(true)
+  expect(await two.runWitness('{}', 0)).toBe(true)
 })

@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { concat } from '../../../src/base/bytes.ts'
 import { LevelStore } from '../../../src/node/leveldb/store.ts'
-import { LogStore, type LogUser, type StoredBlock } from '../../../src/node/server-log/log-store.ts'
+import { LogStore, type LogUser } from '../../../src/node/server-log/log-store.ts'
+import type { StoredBlock } from '../../../src/node/server-log/stored-log.ts'
 
 const [topic, ensemble] = ['a'.repeat(32), 'b'.repeat(32)]
 const id = `${topic}/${ensemble}`
@@ -20,9 +21,12 @@ afterEach(async () => {
   await rm(folder, { recursive: true, force: true })
 })
 
-async function start(limits: { perEnsemble?: number; inAll?: number } = {}, firstStart = true): Promise<LogStore> {
-  const { perEnsemble = 10_000, inAll = 100_000 } = limits
-  const logs = await LogStore.open(folder, { perEnsemble, inAll }, { firstStart, notice: () => undefined })
+async function start(
+  limits: { perEnsemble?: number; inAll?: number; reserve?: number } = {},
+  firstStart = true,
+): Promise<LogStore> {
+  const { perEnsemble = 10_000, inAll = 100_000, reserve = 0 } = limits
+  const logs = await LogStore.open(folder, { perEnsemble, inAll, reserve }, { firstStart, notice: () => undefined })
   open.push(logs)
   await logs.use(id, ann)
   return logs
@@ -48,7 +52,11 @@ const append = async (logs: LogStore, one: StoredBlock, by = ann, to = id) => {
   await logs.use(to, by)
   return logs.append(to, one, by)
 }
-const numbers = async (logs: LogStore, from = 0) => (await logs.read(id, from, 1e9)).map(({ number }) => number)
+/** Returns the numbers of the blocks in one answer, or the refusal. */
+async function numbers(logs: LogStore, number = 0, backward = false) {
+  const blocks = await logs.read(id, { number, bytes: 1e9, backward }, { browser: null })
+  return typeof blocks === 'string' ? blocks : blocks.map((one) => one.number)
+}
 
 describe('the folder of a server that keeps logs', () => {
   it('has after a restart what it has confirmed', async () => {
@@ -191,6 +199,7 @@ describe('the folder of a server that keeps logs', () => {
     const interruptions: Record<string, (logs: LogStore) => Promise<LogStore>> = {
       'when its connection closes': async (logs) => {
         logs.release(id, ann)
+        await logs.use(id, bob)
         return logs
       },
       'when the server restarts': () => restart({ perEnsemble: 200 }),
@@ -237,6 +246,104 @@ describe('the folder of a server that keeps logs', () => {
         expect(await append(logs, block(1, ENDS, 150))).toBe('full')
         logs.release(id, ann)
         expect([logs.bytes, logs.size, await numbers(logs)]).toEqual([0, 0, []])
+      }
+    })
+  })
+
+  it('discards half a record whose connection closes', async () => {
+    const logs = await start()
+    await append(logs, block(0, WHOLE))
+    await append(logs, { ...block(1), continues: true })
+    await append(logs, block(2))
+    await append(logs, { ...block(3), continues: true })
+    logs.release(id, ann)
+    expect([logs.bytes, await append(logs, block(3))]).toEqual([96, null])
+  })
+
+  it('lets only the voter exceed the quota by a reserve, also if the quota was lowered', async () => {
+    const before = await start()
+    await append(before, block(0, WHOLE, 968))
+    const logs = await restart({ perEnsemble: 100, reserve: 100 })
+    expect(await append(logs, block(1))).toBe('full')
+    await logs.hold(id, 1, tag(1), ann)
+    for (const n of [1, 2, 3]) expect(await append(logs, block(n))).toBeNull()
+    expect(await append(logs, block(4))).toBe('full')
+  })
+
+  describe('with a snapshot that is uploaded beside the log', () => {
+    const piece = (number: number, size = 1000): Uint8Array => block(number, null, size, number + 100).bytes
+    /** The blocks of an upload follow each other, and not those of the log. */
+    const upload = (logs: LogStore, number: number, size?: number) =>
+      logs.uploadBlock(id, number, concat([piece(number, size).subarray(0, -16), tag(number + 101)]), ann)
+
+    /** The log has the blocks 0 to 10, and an upload that replaces all but the last has begun. */
+    async function marked(limits?: Parameters<typeof start>[0]): Promise<LogStore> {
+      const logs = await start(limits)
+      for (let n = 0; n < 10; n++) await append(logs, block(n, n === 0 ? WHOLE : null, 100))
+      expect(await logs.upload(id, 10, tag(10), 'a', ann)).toEqual({})
+      await append(logs, block(10))
+      return logs
+    }
+
+    it('takes writes meanwhile, resumes after a restart, and switches with the last block', async () => {
+      const before = await marked()
+      expect(await upload(before, 8)).toBeNull()
+      expect(await append(before, block(11))).toBeNull()
+      const logs = await restart()
+      expect(await numbers(logs)).toHaveLength(12)
+      expect(await logs.upload(id, 10, tag(0), 'another', ann)).toEqual({ refused: 'moved' })
+      expect(await logs.upload(id, 10, tag(0), 'a', ann)).toMatchObject({ next: 9 })
+      expect([await upload(logs, 8), await upload(logs, 9)]).toEqual(['moved', null])
+      expect(await append(logs, block(12))).toBeNull()
+      const again = await restart()
+      // An answer never has blocks of both chains. The last replaced blocks can be read backwards.
+      expect([await numbers(again, 8), await numbers(again, 10)]).toEqual([
+        [8, 9],
+        [10, 11, 12],
+      ])
+      expect(await numbers(again, 11, true)).toEqual([8, 9, 10])
+      expect(again.summary(id)).toMatchObject({ first: 8, boundary: 10, oldest: 8, snapshot: 2064, bytes: 2064 + 96 })
+      expect(again.bytes).toBe(2064 + 96 + 2 * 132)
+    })
+
+    it('does not count it against the quota, and gives it up when it exceeds the quota itself', async () => {
+      const logs = await marked({ perEnsemble: 1500 })
+      expect([await upload(logs, 7), await append(logs, block(11))]).toEqual([null, null])
+      expect([await upload(logs, 8), logs.bytes]).toEqual(['full', 1320 + 64])
+    })
+
+    it('needs a whole record after it, where pages find the tag to append to', async () => {
+      const logs = await start()
+      await append(logs, block(0, WHOLE))
+      await logs.upload(id, 1, tag(1), 'a', ann)
+      expect(await upload(logs, 0)).toBe('moved')
+      await append(logs, { ...block(1), continues: true })
+      expect(await upload(logs, 0)).toBe('moved')
+      await append(logs, block(2))
+      expect(await upload(logs, 0)).toBeNull()
+    })
+
+    it('refuses the reads of a page that was told of the log before, and takes no damage from it', async () => {
+      const logs = await marked()
+      const bob: LogUser = { browser: null }
+      await logs.use(id, bob)
+      await upload(logs, 9)
+      expect(await logs.read(id, { number: 0, bytes: 1e9, backward: false }, bob)).toBe('moved')
+      logs.reportDamage(id, 10, bob)
+      expect(logs.get(id)?.damaged).toBeUndefined()
+    })
+
+    it('deletes it on the next day if no page is there to resume it', async () => {
+      vi.useFakeTimers({ toFake: ['Date'] })
+      try {
+        const logs = await marked()
+        await upload(logs, 8)
+        logs.release(id, ann)
+        vi.setSystemTime(Date.now() + 86_400_000)
+        await logs.deleteUnvisited(null)
+        expect([logs.size, logs.bytes]).toEqual([1, 1320 + 32])
+      } finally {
+        vi.useRealTimers()
       }
     })
   })

@@ -65,7 +65,7 @@ export class WitnessPage {
 
   /** Runs the witness until it ends. Returns false if it is of no use. */
   run(room?: 'long'): boolean {
-    if (!this.witness.start(this.#keeper.end)) return false
+    if (!this.witness.start(this.#keeper.end, this.latency)) return false
     void this.#serve(room)
     return true
   }

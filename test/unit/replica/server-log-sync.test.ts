@@ -51,7 +51,8 @@ class Device {
   /** Reads what is kept, as a page does that finds no leader. */
   async take(kept: Kept): Promise<boolean> {
     const end = kept.records.at(-1)?.end
-    if (end === undefined || !this.log.lacks(end) || !(await this.log.take(kept.records))) return false
+    if (end === undefined || !(await this.log.api.lacksRecords(end)) || !(await this.log.api.takeRecords(kept.records)))
+      return false
     this.tab.reopen()
     return true
   }
@@ -69,12 +70,12 @@ class Kept {
   /** Gets all that the leader has committed. Returns whether that replaced another history. */
   async from({ log }: Device): Promise<boolean> {
     for (let replaced = false; ; ) {
-      const next = log.next(this.records.at(-1)?.end ?? null, false)
+      const next = log.api.nextRecord(this.records.at(-1)?.end ?? null, false)
       const record = await Promise.race([next, new Promise<null>((resolve) => setImmediate(() => resolve(null)))])
       if (record === null) return replaced
       if (record.replaces === true) {
         replaced = true
-        await log.setAside(this.records)
+        await log.api.setRecordsAside(this.records)
       }
       this.records = record.snapshot ? [record] : [...this.records, record]
     }
@@ -138,10 +139,10 @@ describe('a log that a server keeps', () => {
     await time.advance(500)
     const digest = await b.digest()
     const { records } = kept
-    expect(await b.log.take(records)).toBe(false)
+    expect(await b.log.api.takeRecords(records)).toBe(false)
     await a.off()
     await time.advance(3000)
-    expect(await b.log.take(records)).toBe(false)
+    expect(await b.log.api.takeRecords(records)).toBe(false)
     expect(await b.digest()).toBe(digest)
   })
 
@@ -164,7 +165,7 @@ describe('a log that a server keeps', () => {
     await a.off()
     b.tab.reopen()
     await time.advance(3000)
-    expect(b.log.lacks(kept.records.at(-1)?.end ?? '')).toBe(true)
+    expect(await b.log.api.lacksRecords(kept.records.at(-1)?.end ?? '')).toBe(true)
     expect(await b.take(kept)).toBe(false)
     expect(await b.digest()).toBe(digest)
   })

@@ -72,8 +72,9 @@ async function joined(time: VirtualTime, keeper: LogServer) {
       server,
       () => new Server(),
     )
-    if (!log.lacks(keeper.end as string)) return { tab, page: new WitnessPage(tab.replica, server, keeper, time) }
-    await log.take(keeper.records)
+    if (!(await log.api.lacksRecords(keeper.end as string)))
+      return { tab, page: new WitnessPage(tab.replica, server, keeper, time) }
+    await log.api.takeRecords(keeper.records)
     tab.reopen()
   }
 }
@@ -211,6 +212,18 @@ test('a page that takes over the log of a leader shows nothing that a sync at th
   await during(time, written)
 })
 
+test('a leader whose server is two seconds away does not take it for silent', async () => {
+  const { time, tab: ann, page } = await begun()
+  expect(page.run()).toBe(true)
+  await time.advance(3000)
+  page.witness.end()
+  await time.advance(5000)
+  page.latency = 2000
+  expect(page.run()).toBe(true)
+  await time.advance(20_000)
+  expect([ann.replica.peer.role.kind, page.witness.peer?.role.kind]).toEqual(['leading', 'following'])
+})
+
 test('a page leaves the witness to the one that can win with it', async () => {
   const { time, keeper, tab: ann, page } = await begun()
   expect(page.run()).toBe(true)
@@ -226,6 +239,8 @@ test('a page leaves the witness to the one that can win with it', async () => {
   page.late = true
   await time.until(() => isJoint(configAt(keeper)))
   keeper.silent = true
+  // Today's leader would hold this write back. One of the previous release proposes it.
+  for (const one of ann.replica.peer.links.values()) one.closing = false
   const written = client.create('/after')
   written.catch(() => undefined)
   await time.advance(3000)

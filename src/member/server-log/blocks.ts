@@ -1,0 +1,125 @@
+/** How records are cut into sealed blocks. See docs/protocol.md, "A log at the signaling server". */
+import { concat, EMPTY, fromUtf8, utf8 } from '../../base/bytes.ts'
+import { TAG_BYTES } from '../../base/server-log-protocol.ts'
+import type { ServerLogRecord } from '../../replica/server-log/records.ts'
+
+type Bytes = Uint8Array<ArrayBuffer>
+
+/** Authenticated encryption. What `seal` returns ends with a tag of TAG_BYTES. */
+export interface Cipher {
+  nonce(): Bytes
+  seal(nonce: Bytes, bound: Bytes, plain: Bytes): Promise<Uint8Array>
+  /** Rejects if this was sealed with another key, or anything has changed since. */
+  open(nonce: Bytes, bound: Bytes, sealed: Bytes): Promise<Uint8Array>
+}
+
+export const NONCE_BYTES = 12
+
+/** AES-256-GCM with this key (see SecretKeys.log), and a random nonce for each block. */
+export const aesCipher = (key: CryptoKey): Cipher => ({
+  nonce: () => crypto.getRandomValues(new Uint8Array(NONCE_BYTES)),
+  seal: async (iv, additionalData, plain) =>
+    new Uint8Array(await crypto.subtle.encrypt({ name: 'AES-GCM', iv, additionalData }, key, plain)),
+  open: async (iv, additionalData, sealed) =>
+    new Uint8Array(await crypto.subtle.decrypt({ name: 'AES-GCM', iv, additionalData }, key, sealed)),
+})
+
+/** A part of a record, which one block holds. */
+export interface Part {
+  readonly begins: boolean
+  readonly ends: boolean
+  readonly snapshot: boolean
+  /** The end of the record. It is empty in all parts but the last. */
+  readonly end: string
+  readonly content: Uint8Array
+}
+
+export interface OpenedBlock extends Part {
+  /** The tag of the block before, and the block's own. */
+  readonly after: Uint8Array
+  readonly tag: Uint8Array
+}
+
+/** The first byte of a block's plain text. */
+const BEGINS = 1
+const ENDS = 2
+const SNAPSHOT = 4
+
+export const sizeOf = ({ content }: ServerLogRecord): number => content.reduce((sum, { length }) => sum + length, 0)
+
+export const countParts = (record: ServerLogRecord, partBytes: number): number =>
+  Math.max(1, Math.ceil(sizeOf(record) / partBytes))
+
+/** Cuts a record into parts, without copying all of it. */
+export function* partsOf(record: ServerLogRecord, partBytes: number): Generator<Part> {
+  const { snapshot, end, content } = record
+  const count = countParts(record, partBytes)
+  let rest: Uint8Array = EMPTY
+  for (let index = 0, next = 0; index < count; index++) {
+    while (rest.length < partBytes && next < content.length) {
+      const piece = content[next++] as Uint8Array
+      rest = rest.length === 0 ? piece : concat([rest, piece])
+    }
+    const ends = index === count - 1
+    yield { begins: index === 0, ends, snapshot, end: ends ? end : '', content: rest.subarray(0, partBytes) }
+    rest = rest.subarray(partBytes)
+  }
+}
+
+/** Returns the whole records among these consecutive parts. */
+export function recordsOf(parts: readonly Part[]): ServerLogRecord[] {
+  const records: ServerLogRecord[] = []
+  let pieces: Uint8Array[] | null = null
+  for (const { begins, ends, snapshot, end, content } of parts) {
+    // The page that wrote the record before may have closed before it was whole.
+    if (begins) pieces = []
+    pieces?.push(content)
+    if (!ends || pieces === null) continue
+    records.push({ snapshot, end, content: [concat(pieces)] })
+    pieces = null
+  }
+  return records
+}
+
+/** Seals and opens the blocks of one log. A seal covers the block's number and the tag before it. */
+export class BlockSealer {
+  readonly #cipher: Cipher
+  readonly #name: string
+
+  constructor(cipher: Cipher, topic: string, ensemble: string | null) {
+    this.#cipher = cipher
+    this.#name = `tabkeeper log 1\n${topic}\n${ensemble}\n`
+  }
+
+  async seal(number: number, after: Uint8Array, { begins, ends, snapshot, end, content }: Part): Promise<Uint8Array> {
+    const flags = (begins ? BEGINS : 0) | (ends ? ENDS : 0) | (snapshot ? SNAPSHOT : 0)
+    const text = utf8(end)
+    const plain = concat([Uint8Array.of(flags, text.length >> 8, text.length & 255), text, content])
+    const nonce = this.#cipher.nonce()
+    return concat([after, nonce, await this.#cipher.seal(nonce, this.#bound(number, after), plain)])
+  }
+
+  /** Resolves with null if the seal is broken. */
+  async open(number: number, block: Uint8Array): Promise<OpenedBlock | null> {
+    const after = block.slice(0, TAG_BYTES)
+    const nonce = block.slice(TAG_BYTES, TAG_BYTES + NONCE_BYTES)
+    const sealed = block.slice(TAG_BYTES + NONCE_BYTES)
+    const plain = await this.#cipher.open(nonce, this.#bound(number, after), sealed).catch(() => null)
+    if (plain === null) return null
+    const [flags = 0, high = 0, low = 0] = plain
+    const contentAt = 3 + high * 256 + low
+    return {
+      after,
+      tag: block.slice(-TAG_BYTES),
+      begins: (flags & BEGINS) !== 0,
+      ends: (flags & ENDS) !== 0,
+      snapshot: (flags & SNAPSHOT) !== 0,
+      end: fromUtf8(plain.subarray(3, contentAt)),
+      content: plain.subarray(contentAt),
+    }
+  }
+
+  #bound(number: number, after: Uint8Array): Bytes {
+    return concat([utf8(`${this.#name}${number}\n`), after])
+  }
+}

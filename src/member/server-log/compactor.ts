@@ -1,0 +1,154 @@
+import type { ServerLogRecord } from '../../replica/server-log/records.ts'
+import type { SnapshotSource } from '../../replica/server-log/snapshot-source.ts'
+import { sizeOf } from './blocks.ts'
+import type { SealedLog, SnapshotMark } from './sealed-log.ts'
+
+// This file belongs to the lazy chunk that is loaded if a signaling server keeps logs.
+
+/** A snapshot that waits for its upload. It outlives the connection, so that the next one resumes. */
+export interface UploadSlot {
+  pending: { readonly mark: SnapshotMark; readonly snapshot: Promise<ServerLogRecord> } | null
+}
+
+export interface CompactorParts {
+  readonly snapshots: SnapshotSource
+  readonly slot: UploadSlot
+  readonly now: () => number
+  /** A snapshot that frees fewer bytes is worth its cost only near the quota. Default: 1 MiB. */
+  readonly gainBytes?: number | undefined
+}
+
+const GAIN_BYTES = 1024 * 1024
+/** Beyond this share of the quota, a snapshot is worth its cost if it frees `PRESSED_GAIN` of it. */
+const PRESSED = 0.75
+const PRESSED_GAIN = 0.1
+/** The tree's size is estimated this often, in milliseconds, and whenever the log has grown much. */
+const CHECK_EVERY_MS = 1000
+/** The pause after an upload that the server has refused, in milliseconds. */
+const REFUSED_PAUSE_MS = 15_000
+
+/**
+ * Replaces a long or damaged server log with a snapshot. The snapshot is uploaded beside the log
+ * while writes continue. Only where that is not possible it must be appended, and writes wait for it.
+ */
+export class Compactor {
+  readonly #log: SealedLog
+  readonly #parts: CompactorParts
+  readonly #gainBytes: number
+  #state: 'idle' | 'uploading' | 'mustAppend' = 'idle'
+  /** The next check is due at this time, or when the log has this size. */
+  #due = { at: 0, bytes: 0 }
+
+  /** Resumes the upload that an earlier connection has begun. */
+  constructor(log: SealedLog, parts: CompactorParts) {
+    this.#log = log
+    this.#parts = parts
+    this.#gainBytes = parts.gainBytes ?? GAIN_BYTES
+    if (parts.slot.pending !== null && log.summary.version !== undefined) this.#run(Promise.resolve())
+  }
+
+  /** Must the vote leave this server? A running upload may still make room, up to the quota itself. */
+  get isFull(): boolean {
+    const { status, bytes, summary } = this.#log
+    const willShrink = this.#state !== 'idle' && bytes < (summary.quota ?? 0)
+    return status.full === 'all' || (status.full === 'one' && !willShrink)
+  }
+
+  /** Returns true, once, if the caller must append a snapshot. */
+  takeAppendRequest(): boolean {
+    if (this.#state !== 'mustAppend') return false
+    this.#state = 'idle'
+    this.#pause(CHECK_EVERY_MS)
+    return true
+  }
+
+  /**
+   * Begins a compaction if one is due. The caller appends nothing until this resolves, with the new
+   * end of the log. `end`: that of the last record that was given to the log. `mayExtend`: committed
+   * entries may be appended first, which they may not while a witness writes the log.
+   */
+  async check(end: string, mayExtend: boolean): Promise<string> {
+    const log = this.#log
+    const { snapshots, slot, now } = this.#parts
+    if (this.#state !== 'idle' || (now() < this.#due.at && log.bytes < this.#due.bytes)) return end
+    if (!this.#isWorth(0)) return end
+    this.#due = { at: now() + CHECK_EVERY_MS, bytes: log.bytes + Math.min(this.#gainBytes, this.#quota / 32) }
+    if (!this.#isWorth(await snapshots.snapshotBytes())) return end
+    if (log.summary.version === undefined) {
+      this.#state = 'mustAppend'
+      return end
+    }
+    const begun = await snapshots.beginSnapshot(end, mayExtend)
+    if (begun === null) return end
+    const snapshot = this.#collect(begun.id, begun.follower.end)
+    // It rejects if the worker has ended, and then no one may await it any more.
+    snapshot.catch(() => undefined)
+    const appended = begun.before.map((record) => log.append(record))
+    this.#run(
+      Promise.all([log.markSnapshot(begun.follower), ...appended]).then(([mark]) => {
+        slot.pending = mark && { mark, snapshot }
+      }),
+    )
+    return begun.follower.end
+  }
+
+  get #quota(): number {
+    return this.#log.summary.quota ?? Number.POSITIVE_INFINITY
+  }
+
+  /** Is a snapshot of this size worth its cost? */
+  #isWorth(snapshot: number): boolean {
+    const { bytes, status, summary } = this.#log
+    const gain = bytes - snapshot
+    if (this.#log.sealedSize(snapshot) > this.#quota) return false
+    if (status.damaged || gain > Math.max(this.#gainBytes, 2 * snapshot)) return true
+    if (summary.quota === undefined) return status.full === 'one' && gain > snapshot
+    return bytes > summary.quota * PRESSED && gain > summary.quota * PRESSED_GAIN
+  }
+
+  /** Fetches the snapshot piece by piece, so that the replica can work in between. */
+  async #collect(id: number, end: string): Promise<ServerLogRecord> {
+    const content: Uint8Array[] = []
+    for (;;) {
+      const { chunks, frame } = await this.#parts.snapshots.nextSnapshotPiece(id)
+      content.push(...chunks)
+      if (frame !== null) return { snapshot: true, end, content: [frame.head, ...content, frame.entries] }
+    }
+  }
+
+  /** Uploads the pending snapshot in the background, once `marked` has resolved. */
+  #run(marked: Promise<void>): void {
+    this.#state = 'uploading'
+    marked
+      .then(() => this.#upload())
+      .then(
+        (state) => {
+          this.#state = state
+        },
+        // The writer learns of the failure when the log closes. The next connection resumes.
+        () => this.#log.close(),
+      )
+  }
+
+  async #upload(): Promise<'idle' | 'mustAppend'> {
+    const log = this.#log
+    const { slot } = this.#parts
+    const { pending } = slot
+    if (pending === null) return 'idle'
+    const forget = (): void => {
+      if (slot.pending === pending) slot.pending = null
+    }
+    pending.snapshot.catch(forget)
+    const snapshot = await log.life.within(pending.snapshot)
+    // The size was only an estimate so far.
+    const isWorth = this.#isWorth(sizeOf(snapshot))
+    const fits = log.fitsBefore(pending.mark, snapshot)
+    if (isWorth && fits && !(await log.upload(pending.mark, snapshot))) this.#pause(REFUSED_PAUSE_MS)
+    forget()
+    return isWorth && !fits ? 'mustAppend' : 'idle'
+  }
+
+  #pause(ms: number): void {
+    this.#due = { at: this.#parts.now() + ms, bytes: Number.POSITIVE_INFINITY }
+  }
+}

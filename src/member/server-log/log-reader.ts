@@ -1,0 +1,147 @@
+import { EMPTY, equalBytes } from '../../base/bytes.ts'
+import { ANSWER_BYTES, DAMAGED, type LogSummary, READ, READ_BACK } from '../../base/server-log-protocol.ts'
+import type { ServerLogRecord } from '../../replica/server-log/records.ts'
+import { type BlockSealer, type OpenedBlock, recordsOf } from './blocks.ts'
+import { type LogChannel, NotKept } from './log-channel.ts'
+
+/** The size of the first step backwards, in bytes. Each further one doubles, up to ANSWER_BYTES. */
+const FIRST_STEP_BYTES = 64 * 1024
+/** A server of version 1 only reads forwards. One of its answers has this many full blocks. */
+const BLOCKS_PER_READ = 64
+
+/** Returns the index of the last of these record ends that the replica has in its own log, or -1. */
+export type FindKnown = (ends: readonly string[]) => Promise<number>
+
+/**
+ * Reads a server log as it was when the connection opened. It reads backwards from the end, and keeps
+ * what it has read, so that a device downloads only what it lacks, and that only once. All methods
+ * reject with NotKept.
+ */
+export class LogReader {
+  readonly #channel: LogChannel
+  readonly #sealer: BlockSealer
+  readonly #log: LogSummary
+  readonly #boundary: number
+  /** The last blocks of the log, the newest first. */
+  readonly #tail: OpenedBlock[] = []
+  #stepBytes = FIRST_STEP_BYTES
+
+  constructor(channel: LogChannel, sealer: BlockSealer, log: LogSummary) {
+    this.#channel = channel
+    this.#sealer = sealer
+    this.#log = log
+    this.#boundary = log.boundary ?? log.first
+  }
+
+  /** Returns the last block, if there is one. `browser`: the fingerprint to show the server. */
+  async lastBlock(browser: Uint8Array): Promise<OpenedBlock | undefined> {
+    const { next } = this.#log
+    const { blocks } = await this.#channel.ask('read', READ, Math.max(0, next - 1), browser)
+    if (next > 0) await this.#prepend(blocks.slice(0, 1))
+    return this.#tail[0]
+  }
+
+  /** Returns the end of the last whole record, or null if there is none. */
+  async wholeEnd(): Promise<string | null> {
+    // A page of the previous release may have died in the middle of a record.
+    for (let at = 0; this.#log.next - at > this.#boundary; at++) {
+      if (at === this.#tail.length) await this.#stepBack()
+      const { ends, end } = this.#tail[at] as OpenedBlock
+      if (ends) return end
+    }
+    return this.#boundary === this.#log.first ? null : ((await this.all()).at(-1)?.end ?? null)
+  }
+
+  /**
+   * Returns the records after the last one that the replica has. They begin with that one, without
+   * its content. Null: the replica has none of them, or the server cannot tell at a low cost.
+   */
+  async missing(findKnown: FindKnown): Promise<ServerLogRecord[] | null> {
+    const { next, oldest = next } = this.#log
+    for (let seen = 0; next - seen > oldest; seen = this.#tail.length) {
+      if (seen === this.#tail.length) await this.#stepBack()
+      const ends = this.#tail
+        .slice(seen)
+        .filter(({ ends }) => ends)
+        .reverse()
+      const known = ends[await findKnown(ends.map(({ end }) => end))]
+      if (known === undefined) continue
+      const after = this.#tail.slice(0, this.#tail.indexOf(known)).reverse()
+      return [{ snapshot: false, end: known.end, content: [] }, ...recordsOf(after)]
+    }
+    return null
+  }
+
+  /** Returns all whole records, beginning with a snapshot. */
+  async all(): Promise<ServerLogRecord[]> {
+    const { first, next } = this.#log
+    const boundary = this.#boundary
+    const known = this.#tail.slice(0, next - boundary).reverse()
+    const snapshot = await this.#range(first, boundary)
+    const appended = [...(await this.#range(boundary, next - known.length)), ...known]
+    // An uploaded snapshot begins with the tag of the last block that it replaces.
+    const [uploaded, follower] = [snapshot[0], appended[0]]
+    if (uploaded !== undefined && follower !== undefined) demandEqual(uploaded.after, follower.after)
+    demandChain(snapshot)
+    demandChain(appended)
+    return recordsOf([...snapshot, ...appended])
+  }
+
+  /** Adds at least one block to the tail. */
+  async #stepBack(): Promise<void> {
+    const until = this.#log.next - this.#tail.length
+    if (this.#log.version === undefined) {
+      const from = Math.max(this.#log.first, until - BLOCKS_PER_READ)
+      const { blocks } = await this.#channel.ask('read', READ, from, EMPTY)
+      return this.#prepend(blocks.length < until - from ? [] : blocks.slice(0, until - from))
+    }
+    const size = new Uint8Array(4)
+    new DataView(size.buffer).setUint32(0, this.#stepBytes)
+    this.#stepBytes = Math.min(ANSWER_BYTES, 2 * this.#stepBytes)
+    await this.#prepend((await this.#channel.ask('read', READ_BACK, until, size)).blocks)
+  }
+
+  /**
+   * Adds the blocks just before the tail, from the last one back to the first that is damaged. That
+   * one fails the read only if it is needed, in the next step.
+   */
+  async #prepend(messages: readonly Uint8Array[]): Promise<void> {
+    const until = this.#log.next - this.#tail.length
+    const opened = await this.#open(until - messages.length, messages)
+    const intact = opened.slice(opened.lastIndexOf(null) + 1) as OpenedBlock[]
+    if (intact.length === 0) throw new NotKept(messages.length === 0 ? 'moved' : 'damaged')
+    demandChain([...intact, ...this.#tail.slice(-1)])
+    for (const block of intact.reverse()) this.#tail.push(block)
+  }
+
+  /** Reads the blocks from `from` to just before `until`. */
+  async #range(from: number, until: number): Promise<OpenedBlock[]> {
+    const all: OpenedBlock[] = []
+    while (from + all.length < until) {
+      const at = from + all.length
+      const { blocks } = await this.#channel.ask('read', READ, at, EMPTY)
+      if (blocks.length === 0) throw new NotKept('moved')
+      for (const block of await this.#open(at, blocks.slice(0, until - at))) {
+        if (block === null) throw new NotKept('damaged')
+        all.push(block)
+      }
+    }
+    return all
+  }
+
+  /** Opens consecutive blocks, and reports damage to the server. Null stands for a damaged block. */
+  async #open(from: number, messages: readonly Uint8Array[]): Promise<(OpenedBlock | null)[]> {
+    const opened = await Promise.all(messages.map((message, at) => this.#sealer.open(from + at, message.subarray(8))))
+    const damaged = opened.lastIndexOf(null)
+    if (damaged >= 0 && this.#log.version !== undefined) this.#channel.send(DAMAGED, from + damaged, EMPTY)
+    return opened
+  }
+}
+
+function demandEqual(tag: Uint8Array, other: Uint8Array): void {
+  if (!equalBytes(tag, other)) throw new NotKept('a block that does not follow')
+}
+
+function demandChain(blocks: readonly OpenedBlock[]): void {
+  for (const [at, { after }] of blocks.entries()) if (at > 0) demandEqual((blocks[at - 1] as OpenedBlock).tag, after)
+}
