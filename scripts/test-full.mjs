@@ -15,6 +15,11 @@ process.exitCode = await runStages('npm run test:full', [
   { name: 'the rest', command: npm('test:rest') },
   browserTests('slow browser tests, and those that need a whole browser', '--grep', '@slow|@whole-browser'),
   { name: 'the package in every set-up', command: npm('test:package', '--', '--all') },
+  { name: 'nemesis', command: npm('test:nemesis', '--', '--seeds', '1-10', '--seconds', '300') },
+  {
+    name: 'simulation with a vote at a server',
+    command: npm('sim', '--', '--profile', 'witness', '--seeds', '1-5000', '--jobs', '2'),
+  },
   { name: 'zookeeper', command: npm('test:zookeeper') },
   { name: 'devices', command: npm('test:devices', '--', '--long') },
   {
