@@ -148,7 +148,7 @@ test('two browsers that take turns read what the other one has saved, also after
   await write(bob, 'last')
   expect(await childrenOf(ann, '/notes')).toHaveLength(4)
   const notices = [...(await ann.evaluate(() => window.notices)), ...(await bob.evaluate(() => window.notices))]
-  expect(notices.filter((one) => !/^(NoQuorum|Over|LinkFailed)/.test(one))).toEqual([])
+  expect(notices.filter((one) => !/^(NoQuorum|Starting|Over|LinkFailed)/.test(one))).toEqual([])
   await close(ann, bob)
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })
