@@ -107,7 +107,7 @@ export class WitnessRun {
     scene.calm = true
     // A full server has given its vote to pages, which then need each other, or is about to.
     if (scene.wasFull) await this.#demandServedWhenFull(rounds)
-    if (this.#damaged.size > 0) await this.#demandRepair()
+    if (this.#damaged.size > 0) await this.#demandRepair(rounds)
     scene.wasFull = false
     await scene.demandAlone(rounds.pick(scene.nodes), rounds)
   }
@@ -135,16 +135,25 @@ export class WitnessRun {
   }
 
   /** W12. A new device reads each log, and so finds the damage. */
-  async #demandRepair(): Promise<void> {
+  async #demandRepair(random: Random): Promise<void> {
     const scene = this.#scene
     const isDamaged = ({ state }: LogServer): boolean =>
       state.records.some((record) => blocksOf.get(record)?.some((block) => this.#damaged.has(block)))
     const servers = () => [...scene.servers.values()]
     await this.#demandTogether()
-    for (let attempt = 0; attempt < 10 && servers().some(isDamaged); attempt++) {
+    // Writes pause, because the snapshots that they cause would remove the damage anyway.
+    const { asks } = scene
+    scene.asks = () => undefined
+    await scene.pass(2000)
+    this.#damage(random.pick(scene.nodes), random)
+    for (let attempt = 0; attempt < 4 && servers().some(isDamaged); attempt++) {
       for (const { url } of servers().filter(isDamaged)) scene.readAsNewDevice(url)
+      await scene.pass(5000)
+      // A server without the vote reports the damage with its answer to the next write.
+      scene.request(random.pick(scene.nodes))
       await scene.until(10_000, () => !servers().some(isDamaged))
     }
+    scene.asks = asks
     if (servers().some(isDamaged)) throw new Violation('W12', `a damaged log is not repaired:${scene.states()}`)
     this.#damaged.clear()
     scene.count('repaired')
