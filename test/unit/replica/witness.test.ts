@@ -218,10 +218,11 @@ test('a leader whose server is two seconds away does not take it for silent', as
   await time.advance(3000)
   page.witness.end()
   await time.advance(5000)
+  const { acceptedEpoch } = ann.replica.peer
   page.latency = 2000
   expect(page.run()).toBe(true)
   await time.advance(20_000)
-  expect([ann.replica.peer.role.kind, page.witness.peer?.role.kind]).toEqual(['leading', 'following'])
+  expect([ann.replica.peer.role.kind, ann.replica.peer.acceptedEpoch]).toEqual(['leading', acceptedEpoch + 1])
 })
 
 test('a page leaves the witness to the one that can win with it', async () => {
