@@ -224,7 +224,9 @@ export class SimulatedLog implements DatabaseLog {
   write(changes: readonly StoredChange[], options: Parameters<TxnLog['write']>[1]): Promise<void> {
     return this.#issue(() => {
       this.#disk.flushed = options.relaxed ? (this.#disk.flushed ?? copyOf(this.#disk)) : null
-      land(this.#disk, { changes, committed: options.committed })
+      // A write of the journal's own does not know what is committed, and IndexedDB keeps that.
+      const isJournals = changes.length > 0 && changes.every(({ kind }) => kind === 'journal')
+      land(this.#disk, { changes, committed: isJournals ? this.#disk.committed : options.committed })
     })
   }
 

@@ -164,8 +164,6 @@ export class ServerLogSync {
     if (!isWhole && !isPart(peer, readEnd(records[0]?.end ?? ''))) return false
     const kept = isWhole ? readRecords(records, all) : readLastRecords(peer.lineage, records, all)
     if (!isWhole && !canExtend(peer, kept)) return 'needsAll'
-    // What stays of the replica's own log must be on its disk.
-    if (!isWhole && peer.durable.zxid < commonWith(peer, kept)) return false
     demandReadable({ baseConfig: kept.config, entries: kept.entries })
     // A log that begins with an unreadable snapshot could never be opened again.
     if (kept.chunks !== null) this.#newServer().decodeSnapshot(kept.base, kept.chunks)
@@ -365,8 +363,9 @@ function replacement(peer: Readonly<Peer>, kept: ServerLogHistory): readonly Dur
   const { base, config, chunks } = kept
   const from = chunks === null ? commonWith(peer, kept) : base
   const entries = kept.entries.filter(({ zxid }) => zxid > from)
+  const cut = from < lastZxid(peer.history) ? [{ kind: 'truncate', zxid: from } as const] : []
   return [
-    chunks === null ? { kind: 'truncate', zxid: from } : { kind: 'install', zxid: base, config, chunks },
+    ...(chunks === null ? cut : [{ kind: 'install', zxid: base, config, chunks } as const]),
     ...(entries.length === 0 ? [] : [{ kind: 'append', entries } as const]),
     ...entering(peer, kept.end.epoch, kept.lineage),
   ]

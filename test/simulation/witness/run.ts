@@ -93,7 +93,8 @@ export class WitnessRun {
       if (random.is(0.5)) {
         await scene.pass(random.int(0, 5000))
         scene.calm = true
-        await scene.demandAlone(random.pick(scene.nodes), random)
+        // A page that lacks the data of a damaged block waits for one that has it.
+        if (this.#damaged.size === 0) await scene.demandAlone(random.pick(scene.nodes), random)
       }
       for (let round = 0; round < ROUNDS; round++) await this.#live(scene.world.random('rounds'))
     })

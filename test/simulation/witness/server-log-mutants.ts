@@ -121,11 +121,7 @@ export const SERVER_LOG_MUTANTS: readonly Mutant[] = [
     'last-records-after-own-entries',
     200,
     'a page appends the end of a server log to entries of its own that a later leader has given up',
-    replica(
-      'server-log-sync',
-      "{ kind: 'truncate', zxid: from }",
-      "{ kind: 'truncate', zxid: lastZxid(peer.history) }",
-    ),
+    replica('server-log-sync', 'chunks === null ? cut :', 'chunks === null ? [] :'),
   ),
   byRuns(
     'last-records-of-another-history',
