@@ -62,6 +62,13 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   'suspend the tab': { strike: async ({ device: { tab }, ms }) => tab && suspend(tab.puppet.pid, ms) },
   'cut the way to the server': network('refuse'),
   'hold the way to the server': network('hold'),
+  // No new link comes about either, because that needs signals.
+  'go offline': {
+    async strike(strike) {
+      const { tab } = strike.device
+      await Promise.all([network('hold').strike(strike), tab && within(1000, strike.cluster.call(tab, 'disconnect'))])
+    },
+  },
   'forget the connections': { strike: async ({ device }) => device.relay.forget() },
   'delay the way to the server': {
     async strike({ device: { relay }, ms, chance }) {

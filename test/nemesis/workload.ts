@@ -33,6 +33,13 @@ declare global {
 /** Opens the keeper, starts a task worker, and defines the operations. */
 export async function install(options: KeeperOpenOptions) {
   const { Keeper, textOf } = window.tabkeeper
+  const connections: RTCPeerConnection[] = []
+  window.RTCPeerConnection = class extends RTCPeerConnection {
+    constructor(configuration?: RTCConfiguration) {
+      super(configuration)
+      connections.push(this)
+    }
+  }
   const keeper = await Keeper.open({ ...options, onNotice: ({ code, message }) => console.log(`${code}: ${message}`) })
   const queue = keeper.queue('work')
   const sequential = { mode: 'persistentSequential' } as const
@@ -89,6 +96,9 @@ export async function install(options: KeeperOpenOptions) {
       }),
     task: async (id: string) => void (await queue.add('work', Math.random() * 300, { id, maxCrashes: 1000 })),
     large: async (bytes: number) => void (await keeper.setData('/large', new Uint8Array(bytes))),
+    disconnect: async () => {
+      for (const connection of connections.splice(0)) connection.close()
+    },
     probe: async () => void (await repeating(() => keeper.setData('/large', ''))),
     /** Resolves with whether this page leads, and whether the server has the only vote. */
     state: async () => {
