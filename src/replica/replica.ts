@@ -185,7 +185,13 @@ export class Replica implements RunningReplica {
    * applied. If it rejects, or the disk refuses the changes, the log stays as it was.
    */
   async endWith(changes: readonly DurableChange[], committed: Zxid, first = async () => {}): Promise<void> {
-    await this.#end(null, () => first().then(() => this.#options.log.write(changes, { relaxed: false, committed })))
+    const write = (some: readonly DurableChange[]) => this.#options.log.write(some, { relaxed: false, committed })
+    await this.#end(null, async () => {
+      await first()
+      await write(changes)
+      // A truncation lowers what the log knows to be committed, also within the same write.
+      if (changes.some(({ kind }) => kind === 'truncate')) await write([])
+    })
   }
 
   #enqueue(item: InboxItem): void {

@@ -117,9 +117,9 @@ export const SERVER_LOG_MUTANTS: readonly Mutant[] = [
     'a device that lacks a few writes downloads the whole log',
     member('server-log-chunk', '(ends) => replica.findKnownRecord(ends)', 'async () => -1'),
   ),
-  byRuns(
+  byTest(
     'last-records-after-own-entries',
-    200,
+    'replica/server-log-sync',
     'a page appends the end of a server log to entries of its own that a later leader has given up',
     replica('server-log-sync', 'chunks === null ? cut :', 'chunks === null ? [] :'),
   ),

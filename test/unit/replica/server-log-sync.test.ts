@@ -3,6 +3,7 @@ import type { Zxid } from '../../../src/base/zxid.ts'
 import { readRecords, type ServerLogRecord } from '../../../src/replica/server-log/records.ts'
 import { ServerLogSync } from '../../../src/replica/server-log/server-log-sync.ts'
 import { Server } from '../../../src/sessions/server.ts'
+import type { Entry } from '../../../src/zab/entry.ts'
 import { ENSEMBLE, link, Tab } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
 
@@ -103,6 +104,34 @@ async function two() {
 }
 
 describe('a log that a server keeps', () => {
+  it('continues the log of a device from its last records, without an entry that was given up', async () => {
+    const { time, a, b, kept } = await two()
+    await a.write('/first')
+    await kept.from(a)
+    await b.take(kept)
+    await a.write('/second')
+    await kept.from(a)
+    await time.advance(100)
+    await b.take(kept)
+    await Promise.all([a.off(), b.off()])
+    // Only this device has got the last proposal of that epoch.
+    const last = b.tab.disk.entries.at(-1) as Entry
+    b.tab.disk.entries.push({ ...last, zxid: (last.zxid + 1) as Zxid })
+    for (const { tab } of [a, b]) tab.reopen()
+    await time.advance(3000)
+    await a.write('/third')
+    await kept.from(a)
+
+    const known = await b.log.api.findKnownRecord(kept.records.map(({ end }) => end))
+    expect(known).toBe(1)
+    expect(await b.log.api.takeRecords(kept.records.slice(known))).toBe(true)
+    const newer = ({ tab }: Device): Zxid[] => tab.disk.entries.map(({ zxid }) => zxid).filter((one) => one > last.zxid)
+    expect(newer(b)).toEqual(newer(a))
+    b.tab.reopen()
+    await time.advance(3000)
+    expect(await b.digest()).toBe(await a.digest())
+  })
+
   it('brings a device that was never there with the others all that they have saved', async () => {
     const { time, a, b, kept } = await two()
     await kept.from(a)
