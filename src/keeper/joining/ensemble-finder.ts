@@ -198,7 +198,7 @@ export class EnsembleFinder {
   #reportWaiting(why: string, advice = ''): number {
     if (this.#reported !== why) {
       this.#reported = why
-      const message = `No member of "${this.#options.ensemble}" answers, and this page goes on asking: ${why}.${advice}`
+      const message = `No member of "${this.#options.ensemble}" answers, and this page keeps trying: ${why}.${advice}`
       this.#notice({ code: 'FounderNeeded', message })
     }
     return TIMES.foundWait

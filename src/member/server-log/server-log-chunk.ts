@@ -10,7 +10,7 @@ import { voterOf, voteWith } from './server-vote.ts'
 
 // This is the entry of the lazy chunk that is loaded if a signaling server keeps logs.
 
-/** For so many milliseconds a leader may go on that has lost its followers. */
+/** How long a leader that has lost its followers may keep leading, in milliseconds. */
 const CUT_OFF_MS = 10_000
 /**
  * How often a leader asks its replica whether it wants the server's vote, in milliseconds. While a

@@ -11,7 +11,7 @@ import {
 import { reasonOf, storageFailed } from '../leveldb/store.ts'
 import { LogFolder } from './folder.ts'
 import type { LogDisk } from './log-disk.ts'
-import { type BlocksRead, type NumberedBlock, readBackward, readForward } from './read-blocks.ts'
+import { type NumberedBlock, readBackward, readForward } from './read-blocks.ts'
 import {
   addBlock,
   addUploadBlock,
@@ -395,7 +395,7 @@ export class LogStore {
   #markDamaged(id: string, log: StoredLog, number: number): void {
     const wasKnown = log.damaged !== undefined
     this.#edit(id, log, (edit) => markDamaged(edit, number))
-    // The topic is left out, because whoever knows it can overwrite the log.
+    // The notice omits the topic, because any client that knows it can overwrite the log.
     if (!wasKnown && log.damaged !== undefined)
       this.#notice(
         `StorageFailed: block ${number} of the log of the ensemble ${id.slice(id.indexOf('/') + 1)} is damaged. The next page that has its data repairs it.`,
@@ -466,7 +466,7 @@ export class LogStore {
 
   async #findHoles(id: string, log: StoredLog): Promise<void> {
     for (let from = log.first; from < log.next; ) {
-      const { blocks, damaged }: BlocksRead = await readForward(this.#disk, id, log, from, ANSWER_BYTES)
+      const { blocks, damaged } = await readForward(this.#disk, id, log, from, ANSWER_BYTES)
       if (damaged !== null) return this.#markDamaged(id, log, damaged)
       from += blocks.length
     }
