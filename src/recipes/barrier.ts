@@ -1,3 +1,4 @@
+import { fromUtf8 } from '../base/bytes.ts'
 import { hasCode } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -80,8 +81,8 @@ export interface Attendance {
 
 /**
  * Lets pages begin and end something together. A round begins for all when `members` pages have
- * entered, and ends for all when they have left. A page that comes after the beginning waits for
- * the next round. Curator: DistributedDoubleBarrier.
+ * entered, and ends for all when they have left. Any further page waits for the next round.
+ * Curator: DistributedDoubleBarrier.
  */
 export class DoubleBarrier extends Opaque {
   readonly #context: RecipeContext
@@ -112,17 +113,25 @@ export class DoubleBarrier extends Opaque {
     const { client, clock } = this.#context
     using wait = waitSignal(clock, options)
     wait.signal.throwIfAborted()
-    const { round, own } = await this.#join(wait.signal)
-    // The version of the round's node says whether it has begun: `#begin` writes into that node.
-    const hasBegun = async (watch: Watch): Promise<boolean> => (await client.getData(round, { watch })).stat.version > 0
-    try {
-      await this.#begin(round, wait.signal)
-      await untilTrue(client, hasBegun, wait.signal)
-    } catch (error) {
-      deleteEphemeral(client, own).catch(() => {})
-      throw error
+    for (;;) {
+      const { round, own } = await this.#join(wait.signal)
+      let isAdmitted = false
+      // `#begin` writes into the round's node, so its version shows whether the round has begun.
+      const hasBegun = async (watch: Watch): Promise<boolean> => {
+        const { data, stat } = await client.getData(round, { watch })
+        isAdmitted = admits(data, own)
+        return stat.version > 0
+      }
+      try {
+        await this.#begin(round, wait.signal)
+        await untilTrue(client, hasBegun, wait.signal)
+        if (isAdmitted) return { round: numberOf(round), leave: (leaving = {}) => this.#leave(round, own, leaving) }
+        await deleteEphemeral(client, own, wait.signal)
+      } catch (error) {
+        deleteEphemeral(client, own).catch(() => {})
+        throw error
+      }
     }
-    return { round: numberOf(round), leave: (leaving = {}) => this.#leave(round, own, leaving) }
   }
 
   /**
@@ -185,17 +194,18 @@ export class DoubleBarrier extends Opaque {
   }
 
   /**
-   * Begins the round if enough pages have entered. The transaction checks that they are still
-   * there, because one of them may be giving up.
+   * Begins the round if enough pages have entered, and writes the names of those that it admits.
+   * The transaction checks that they are still there, because one of them may be giving up.
    */
   async #begin(round: string, signal: AbortSignal): Promise<void> {
     const { client } = this.#context
     for (;;) {
       const entered = await childrenOf(client, round, signal)
       if (entered.length < this.#members) return
+      const admitted = entered.slice(0, this.#members)
       const begin: readonly Op[] = [
-        ...entered.slice(0, this.#members).map((name): Op => ({ op: 'check', path: `${round}/${name}` })),
-        { op: 'setData', path: round, data: 'begun', version: 0 },
+        ...admitted.map((name): Op => ({ op: 'check', path: `${round}/${name}` })),
+        { op: 'setData', path: round, data: admitted.join(), version: 0 },
       ]
       try {
         await untilAnswered(client, (call) => client.multi(begin, call), signal)
@@ -231,6 +241,12 @@ export class DoubleBarrier extends Opaque {
       throw error
     }
   }
+}
+
+/** True if the round's data admits this node. Earlier releases write `begun`, and admit all. */
+function admits(data: Uint8Array | null, own: string): boolean {
+  const names = data === null ? '' : fromUtf8(data)
+  return names === 'begun' || names.split(',').some((name) => own.endsWith(`/${name}`))
 }
 
 const numberOf = (round: string): number => Number(round.slice(round.lastIndexOf('-') + 1))

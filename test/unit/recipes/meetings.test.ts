@@ -83,6 +83,15 @@ describe('a double barrier', () => {
     expect(left).toBe(2)
   })
 
+  test('admits exactly its number of members to each round if more enter together', async () => {
+    const all = await pages(6)
+    const entering = all.map((page) => new DoubleBarrier(page, 'game', 2).enter())
+    const attendances = await tabs.until(Promise.all(entering))
+    const rounds = attendances.map(({ round }) => round)
+    expect(rounds.map((round) => rounds.filter((other) => other === round).length)).toEqual([2, 2, 2, 2, 2, 2])
+    await tabs.until(Promise.all(attendances.map((one) => one.leave())))
+  })
+
   test('does not begin by a reconnect, nor count a member that gave up', async () => {
     const [a, b, c] = (await pages(3)) as [Tab, Tab, Tab]
     const first = new DoubleBarrier(a, 'game', 2).enter({ timeout: 500 })
