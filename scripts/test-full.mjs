@@ -26,6 +26,7 @@ process.exitCode = await runStages('npm run test:full', [
     name: 'simulation with tasks',
     command: npm('sim', '--', '--profile', 'tasks', '--seeds', '1-2000', '--jobs', '2'),
   },
+  { name: 'simulation of a pool', command: npm('sim', '--', '--profile', 'pool', '--seeds', '1-5000', '--jobs', '2') },
   // Simulates fresh seeds for twenty minutes. Every rare branch must have been taken.
   { name: 'nightly', command: npm('sim', '--', '--nightly', '--jobs', '2') },
   { name: 'all mutants', command: npm('sim', '--', '--mutations') },

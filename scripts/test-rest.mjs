@@ -31,6 +31,7 @@ process.exitCode = await runStages(
     sim('more simulation', '--seeds', '7-150'),
     sim('more simulation with clients', '--profile', 'tree', '--seeds', '1-100'),
     sim('more simulation with tasks', '--profile', 'tasks', '--seeds', '3-60'),
+    sim('simulation of a pool', '--profile', 'pool', '--seeds', '1-100'),
     sim('more walks', '--walk', '--seeds', '201-10000'),
     half('browser, first half', 1),
     { ...browserTests('browser, on idle cores', '--grep', '@alone'), alone: true },

@@ -17,6 +17,7 @@ import { withOwnWorker } from './own-worker.ts'
 import { pageClock } from './page/clock.ts'
 import { whileShown } from './page/leaving.ts'
 import { isPhone, pageLifecycle } from './page/lifecycle.ts'
+import { nextTurn } from './page/next-turn.ts'
 import { checkPlatform, checkWebSocket } from './page/platform.ts'
 import { attendSessions, connectorOf, endRenewed, LATE_MS } from './session-renewal.ts'
 import { ReopeningTab } from './tab/reopening-tab.ts'
@@ -146,6 +147,7 @@ function partsOf(options: CheckedOptions, backend: Backend): Omit<KeeperParts, '
     clock,
     random: crypto.getRandomValues.bind(crypto),
     wallTime: () => Date.now(),
+    nextTurn,
     isOnZooKeeper: options.server !== undefined,
     ...('document' in globalThis ? { page: pageLifecycle() } : {}),
     ...(files === undefined ? {} : { files }),

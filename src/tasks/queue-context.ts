@@ -28,6 +28,11 @@ export interface QueueContext extends RecipeContext {
   readonly isOnZooKeeper?: boolean
   /** Missing where there is no page. */
   readonly page?: PageLifecycle
+  /**
+   * Calls `act` in a later task of the event loop, without a timer, because hidden pages throttle
+   * timers. Where it is missing, a microtask is used.
+   */
+  readonly nextTurn?: (act: () => void) => void
 }
 
 /** A node as `getData` and `getChildren` read it. */

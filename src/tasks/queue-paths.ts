@@ -19,10 +19,23 @@ export interface TaskLease {
   readonly attempt: number
 }
 
+export const sameLease = (a: TaskLease, b: TaskLease): boolean =>
+  a.id === b.id && a.wid === b.wid && a.attempt === b.attempt
+
+/**
+ * Asks the worker `wid` to run the task of another worker's lease, too. It is the node
+ * `a/<wid>/+<the lease's wid>+<id>.<attempt>`, which the previous release ignores.
+ */
+export interface Speculation {
+  readonly wid: string
+  readonly lease: TaskLease
+}
+
 /** What the node at a path of a queue is for. */
 export type QueuePlace =
   | { readonly kind: 'record'; readonly id: string }
   | ({ readonly kind: 'lease' } & TaskLease)
+  | ({ readonly kind: 'speculation' } & Speculation)
   | { readonly kind: 'worker'; readonly wid: string }
   | { readonly kind: 'mailbox'; readonly wid: string }
   | { readonly kind: 'schedule'; readonly sid: string }
@@ -74,8 +87,8 @@ export function recordOfLease(path: string): string | null {
  * - `lead`: ephemeral, of the dispatcher that is in charge. `ctl`: its version is that dispatcher's
  *   term.
  * - `t`: the records of the tasks, in buckets. `x`: one node for each failed task.
- * - `w`: the workers, ephemeral. `a`: their mailboxes. A mailbox has the worker's leases and, as
- *   `own`, its right to run tasks of its own page.
+ * - `w`: the workers, ephemeral. `a`: their mailboxes. A mailbox has the worker's leases, its
+ *   speculative runs and, as `own`, its RunRight.
  * - `d`: deduplication keys, in buckets. `s`: schedules. `r`: how much of the rates is used.
  * - `stat`: statistics. `poke`: written by a client that wants them brought up to date.
  */
@@ -148,7 +161,11 @@ export class QueuePaths {
     return `${this.mailboxes}/${wid}/${leaseName(id, attempt)}`
   }
 
-  /** Exists while the worker's page may run tasks without asking: see RunRight. */
+  speculation({ wid, lease }: Speculation): string {
+    return `${this.mailboxes}/${wid}/+${lease.wid}+${leaseName(lease.id, lease.attempt)}`
+  }
+
+  /** Exists while the worker may start prefetched and speculative runs: see RunRight. */
   right(wid: string): string {
     return `${this.mailboxes}/${wid}/own`
   }
@@ -166,7 +183,10 @@ export class QueuePaths {
     if (part === 's' && second === undefined && isWord(first)) return { kind: 'schedule', sid: first }
     if (part !== 'a') return { kind: 'other' }
     if (second === undefined) return { kind: 'mailbox', wid: first }
-    const lease = parseLease(second)
-    return lease === null ? { kind: 'other' } : { kind: 'lease', wid: first, ...lease }
+    const [, owner, name = second] = second.startsWith('+') ? second.split('+') : []
+    const lease = parseLease(name)
+    if (lease === null) return { kind: 'other' }
+    if (owner === undefined) return { kind: 'lease', wid: first, ...lease }
+    return { kind: 'speculation', wid: first, lease: { wid: owner, ...lease } }
   }
 }

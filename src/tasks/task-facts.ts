@@ -31,6 +31,8 @@ export interface TaskFacts {
   readonly fails: number
   /** The worker whose attempt has failed last, if it waits for the next one; else ''. */
   readonly failedAt: string
+  /** A worker may get its lease before it has a free slot: see `mayPrefetch`. */
+  readonly mayPrefetch: boolean
   /** The workers that cannot do it. */
   readonly unfit: readonly UnfitWorker[]
   readonly due: number
@@ -66,6 +68,14 @@ export function dueAt(record: TaskRecord, stat: Pick<Stat, 'ctime' | 'mtime'>): 
 export const awaited = ({ state, attempt, waitsAt = 0, after, waitsFor = after }: TaskRecord): readonly string[] =>
   state === 'wait' && attempt === waitsAt ? waitsFor : []
 
+/**
+ * Deduplication, affinity and the choice of another worker after a failure depend on the moment of
+ * the start. A handler that kills its page immediately may do so before its start is known, so a
+ * task is prefetched at most `maxCrashes` times, and never after a crash.
+ */
+const mayPrefetch = ({ dedup, affinity, fails, crashes, unstarted = 0, maxCrashes }: TaskRecord): boolean =>
+  dedup === '' && affinity === '' && fails === 0 && crashes === 0 && unstarted < maxCrashes
+
 const NONE: readonly UnfitWorker[] = []
 
 export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskFacts {
@@ -87,6 +97,7 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     attempt: record.attempt,
     fails: record.fails,
     failedAt: record.state === 'wait' && record.fails > 0 ? (record.by?.split('/', 1)[0] ?? '') : '',
+    mayPrefetch: mayPrefetch(record),
     unfit: record.unfit ?? NONE,
     due: dueAt(record, stat),
     expiresAt: record.expires === 0 ? 0 : stat.ctime + record.expires,

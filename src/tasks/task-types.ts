@@ -282,8 +282,18 @@ export type Handler<In, Out> = (input: In, context: TaskContext) => Out | Promis
 export type Handlers<M extends TaskMap<M>> = { readonly [K in keyof M]?: Handler<M[K]['in'], M[K]['out']> }
 
 export interface WorkerOptions {
-  /** How many tasks the worker runs at a time, 1 to 1024. Default 1. */
-  readonly slots?: number
+  /**
+   * How many tasks the worker runs at a time, 1 to 1024. Default 1. With `'cores'`, the machine's
+   * cores are divided evenly among all such workers of this browser and origin that take tasks, and
+   * each gets at least one slot. Without Web Locks it gets all cores; in Node 20 it gets one slot.
+   */
+  readonly slots?: number | 'cores'
+  /**
+   * True: the handlers are idempotent, so a task that is late at one such worker may run at an idle
+   * one concurrently, although nothing has failed. The first result counts, and the other run's
+   * signal aborts. Both runs have the same `attempt`, `token` and `guard()`. Default false.
+   */
+  readonly speculative?: boolean
   /** What tasks can ask for by `requires`. */
   readonly labels?: Labels
   /**

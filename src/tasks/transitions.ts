@@ -7,7 +7,7 @@
  * - A cancellation just writes the record (queue/task-handle.ts). So does a newer task that
  *   replaces an older one (queue/deduplication.ts, dispatcher/schedule-runner.ts).
  * - A retry by hand may take away the lease of a cancelled run (queue/task-handle.ts).
- * - A page may create a lease together with a task of its own (worker/own-runs.ts).
+ * - A page of the previous release may create a lease together with a task of its own.
  *
  * That no task is lost, and that none completes twice, rests on these rules:
  *
@@ -21,16 +21,19 @@
  * 3. Each write of a record names the version that it was made from. So no step undoes one that it
  *    does not know of, such as a cancellation.
  * 4. Only one dispatcher grants leases. Each election raises the version of `ctl`, and each step of
- *    a dispatcher begins with a check of that version: the fence. So does the transaction in which
- *    a page adds a task with a lease for itself: see worker/run-right.ts.
+ *    a dispatcher begins with a check of that version: the fence.
  * 5. A lease is given to a worker whose node is as the dispatcher knows it, so that none reaches a
  *    worker that closes. A lease is taken away only if the worker's node is gone, if the
- *    dispatcher ends the attempt, or if a cancelled task is retried before its worker has stopped.
+ *    dispatcher ends the attempt, if it was prefetched and has not started, or if a cancelled task
+ *    is retried before its worker has stopped.
+ * 6. A speculative run has no lease of its own. It competes for that of the first run, so by rule 1
+ *    only one of the two completes the task.
  */
+import { fromUtf8 } from '../base/bytes.ts'
 import { type ErrorCode, KeeperError } from '../base/errors.ts'
 import type { Op } from '../client/api.ts'
 import type { Assign } from './dispatcher/assignment.ts'
-import type { QueuePaths, TaskLease } from './queue-paths.ts'
+import type { QueuePaths, Speculation, TaskLease } from './queue-paths.ts'
 import { replacedBy } from './records/replaced.ts'
 import { retryDelay } from './records/retry-policy.ts'
 import { encodeSchedule, type Schedule } from './records/schedule.ts'
@@ -88,15 +91,31 @@ export const fire = (
   ...tasks.map((id) => submit(paths, id, encodeRecord(after.template))),
 ]
 
-/** Assigns tasks to workers. */
+/** The data of a lease is empty while its task runs, or one of these. */
+const PREFETCHED = 'prefetched'
+const STOP = 'stop'
+
+type LeaseData = Uint8Array | null | undefined
+
+/** True if the lease was given before a slot was free, and its worker has not started it. */
+export const isPrefetched = (data: LeaseData): boolean => data != null && fromUtf8(data) === PREFETCHED
+
+/** True if the lease's worker must stop the run. */
+export const isStopped = (data: LeaseData): boolean => data != null && data.length > 0 && !isPrefetched(data)
+
+/**
+ * Assigns tasks to workers. Either all leases are prefetched or none. The event of a new lease does
+ * not bring its data, so a write of the mailbox announces prefetched ones to their worker.
+ */
 export const assign = (paths: QueuePaths, term: number, assigns: readonly Assign[]): readonly Op[] => [
   fence(paths, term),
-  ...oncePerWorker(assigns).map(
-    ({ wid, workerVersion }): Op => ({ op: 'check', path: paths.worker(wid), version: workerVersion }),
-  ),
-  ...assigns.flatMap(({ id, wid, attempt, taskVersion }): readonly Op[] => [
+  ...oncePerWorker(assigns).flatMap(({ wid, workerVersion, isPrefetched }): readonly Op[] => [
+    { op: 'check', path: paths.worker(wid), version: workerVersion },
+    ...(isPrefetched ? [{ op: 'setData', path: paths.mailbox(wid), data: null } as const] : []),
+  ]),
+  ...assigns.flatMap(({ id, wid, attempt, taskVersion, isPrefetched }): readonly Op[] => [
     { op: 'check', path: paths.record(id), version: taskVersion },
-    { op: 'create', path: paths.lease(wid, id, attempt) },
+    { op: 'create', path: paths.lease(wid, id, attempt), ...(isPrefetched ? { data: PREFETCHED } : {}) },
   ]),
 ]
 
@@ -116,8 +135,11 @@ export function refusedAssign(
   index: number,
 ): { readonly at: Assign | undefined; readonly isLeaseRefused: boolean } {
   const workers = oncePerWorker(assigns)
-  if (index <= workers.length) return { at: workers[index - 1], isLeaseRefused: false }
-  const rest = index - 1 - workers.length
+  const opsPerWorker = assigns[0]?.isPrefetched ? 2 : 1
+  const rest = index - 1 - workers.length * opsPerWorker
+  if (rest < 0) {
+    return { at: workers[Math.floor((index - 1) / opsPerWorker)], isLeaseRefused: (index - 1) % opsPerWorker === 1 }
+  }
   return { at: assigns[rest >> 1], isLeaseRefused: rest % 2 === 1 }
 }
 
@@ -144,6 +166,34 @@ export const settleRun = (
   record: TaskRecord,
   also: readonly Op[],
 ): readonly Op[] => [consume(paths, lease), ...rewrite(paths, lease.id, version, record), ...also]
+
+/** Records that a prefetched lease starts. Refused if it was stopped or recalled. */
+export const start = (paths: QueuePaths, lease: TaskLease): readonly Op[] => [
+  { op: 'setData', path: paths.lease(lease.wid, lease.id, lease.attempt), data: null, version: 0 },
+]
+
+/** Takes a prefetched lease back. Refused if it has started, because that raises its version. */
+export const recall = (
+  paths: QueuePaths,
+  term: number,
+  lease: TaskLease,
+  version: number,
+  record: TaskRecord,
+): readonly Op[] => [
+  fence(paths, term),
+  { op: 'delete', path: paths.lease(lease.wid, lease.id, lease.attempt), version: 0 },
+  ...rewrite(paths, lease.id, version, unstartedRecord(record)),
+]
+
+/**
+ * Asks for a speculative run. The node is ephemeral, because the next dispatcher may be of the
+ * previous release, which would never delete it.
+ */
+export const speculate = (paths: QueuePaths, term: number, speculation: Speculation): readonly Op[] => [
+  fence(paths, term),
+  { op: 'check', path: paths.worker(speculation.wid), version: -1 },
+  { op: 'create', path: paths.speculation(speculation), mode: 'ephemeral' },
+]
 
 /** Deletes the lease of a run whose task has ended otherwise. */
 export const dropLease = (paths: QueuePaths, lease: TaskLease): readonly Op[] => [consume(paths, lease)]
@@ -215,10 +265,10 @@ export const revokeEnded = (paths: QueuePaths, term: number, lease: TaskLease): 
   consume(paths, lease),
 ]
 
-/** Makes a worker stop a run: any data in its lease means that. */
+/** Makes a worker stop a run. */
 export const stop = (paths: QueuePaths, term: number, lease: TaskLease): readonly Op[] => [
   fence(paths, term),
-  { op: 'setData', path: paths.lease(lease.wid, lease.id, lease.attempt), data: 'stop' },
+  { op: 'setData', path: paths.lease(lease.wid, lease.id, lease.attempt), data: STOP },
 ]
 
 /** Makes a worker known, with an empty mailbox. */
@@ -316,6 +366,10 @@ export function crashedRecord(record: TaskRecord): TaskRecord {
 /** After a worker has given the task back. This counts towards nothing. */
 export const givenBackRecord = (record: TaskRecord, delay = 0): TaskRecord =>
   unlessReplaced(record, { ...record, attempt: record.attempt + 1, delay, by: null })
+
+/** After a lease has ended before its handler started. This does not count as an attempt. */
+export const unstartedRecord = (record: TaskRecord): TaskRecord =>
+  givenBackRecord({ ...record, unstarted: (record.unstarted ?? 0) + 1 })
 
 /**
  * After a worker has given the task back because its page cannot do it. This counts towards

@@ -68,7 +68,10 @@ test('tabs of the previous release and of this one do each other’s tasks, whic
   for (const page of [second, today]) expect(await results(page, names)).toEqual(expected)
 })
 
-test('a page runs quick tasks itself beside a tab of the previous release', async ({ openPage, tabs }) => {
+test('a pause by a tab of the previous release ends the right to start prefetched tasks', async ({
+  openPage,
+  tabs,
+}) => {
   test.setTimeout(120_000)
   const [today] = (await tabs(1)) as [Page]
   await open(today, 'mixed')
@@ -85,7 +88,7 @@ test('a page runs quick tasks itself beside a tab of the previous release', asyn
       for (let i = 0; i < tasks; i++) sum += Number(await (await queue.add('double', 1)).result({ timeout: 20_000 }))
       return sum
     }, count)
-  /** How many pages have the right to run tasks without the dispatcher. */
+  /** How many workers have a RunRight. */
   const rights = () =>
     today.evaluate(async () => {
       const { children } = await window.keeper.getChildren('/tk/q/q/a')
@@ -93,8 +96,7 @@ test('a page runs quick tasks itself beside a tab of the previous release', asyn
       return found.filter((stat) => stat !== null).length
     })
 
-  // The page gets it once its handler has shown to be quick, and keeps it when the other tab
-  // comes.
+  // The worker gets it once it has measured its pace, and keeps it when the other tab comes.
   await expect.poll(async () => ((await add(today, 20)) === 40 ? rights() : -1), { timeout: 20_000 }).toBe(1)
   const before = await previousPage(openPage(path))
   await work(before, 'before')

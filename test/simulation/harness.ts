@@ -16,6 +16,7 @@ export const HARNESSES = [
   'tree',
   'hostile',
   'tasks',
+  'pool',
   'files',
   'restored',
   'visits',

@@ -14,6 +14,7 @@ export interface Mutant {
     | 'journal'
     | 'tree'
     | 'tasks'
+    | 'pool'
     | 'restored'
     | 'visits'
     | 'witness'

@@ -11,6 +11,7 @@ import { RESTORED_MUTANTS } from './restored/restored-mutants.ts'
 import { SAFETY_MUTANTS } from './safety-mutants.ts'
 import { SCALE_MUTANTS } from './scale-mutants.ts'
 import { SERVICE_MUTANTS } from './service-mutants.ts'
+import { POOL_MUTANTS } from './tasks/pool-mutants.ts'
 import { TASK_MUTANTS } from './tasks/task-mutants.ts'
 import { SERVER_LOG_MUTANTS } from './witness/server-log-mutants.ts'
 import { WITNESS_MUTANTS } from './witness/witness-mutants.ts'
@@ -33,6 +34,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   ...SERVICE_MUTANTS,
   ...TASK_MUTANTS,
+  ...POOL_MUTANTS,
   ...FILES_MUTANTS,
   ...SAFETY_MUTANTS,
   ...QUIET_MUTANTS,

@@ -154,6 +154,7 @@ async function tryMutant(mutant: Mutant, exhaustive: boolean): Promise<Verdict> 
     journal: 'seeds',
     tree: 'seeds',
     tasks: 'seeds',
+    pool: 'seeds',
     restored: 'seeds',
     visits: 'seeds',
     witness: 'seeds',

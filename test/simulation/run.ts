@@ -24,6 +24,7 @@ import { RandomFaults } from './random-faults.ts'
 import { RareMoments } from './rare-moments.ts'
 import { randomShape, type Shape } from './shape.ts'
 import { Applications } from './tasks/applications.ts'
+import { PoolPages, poolShape } from './tasks/pool-pages.ts'
 import { TriggeredFaults } from './triggered-faults.ts'
 import { Violation } from './violation.ts'
 import { World } from './world.ts'
@@ -49,10 +50,10 @@ export interface RunOptions {
   readonly makeLog?: boolean
   /**
    * `zab`: the smallest state machine, for volume. `journal`: the same, with journals. `tree`: the
-   * product's server with real clients. `tasks`: a task queue on top of it. `hostile`: the link of
-   * one member lies.
+   * product's server with real clients. `tasks`: a task queue on top of it. `pool`: bursts of short
+   * tasks, for prefetch and speculation. `hostile`: the link of one member lies.
    */
-  readonly profile?: 'zab' | 'journal' | 'tree' | 'hostile' | 'tasks'
+  readonly profile?: 'zab' | 'journal' | 'tree' | 'hostile' | 'tasks' | 'pool'
   /** Lets only these faults happen. */
   readonly only?: readonly string[]
   /** Overrides parts of the shape that the seed gives. */
@@ -73,7 +74,7 @@ class SimulationRun {
   readonly #scene: Scene
   /** Whether the replicas run the product's server, with real clients. */
   readonly #tree: boolean
-  readonly #clients: Clients | Applications
+  readonly #clients: Clients | Applications | PoolPages
   readonly #forger: Forger | null
   readonly #backwards: Backwards
   readonly #injector: FaultInjector
@@ -98,6 +99,7 @@ class SimulationRun {
     const world = new World(seed, seed % 2 === 1)
     const shape: Shape = {
       ...randomShape(world.random('swarm'), world.random('pages'), world.random('leaving')),
+      ...(options.profile === 'pool' ? poolShape(world.random('pool shape')) : {}),
       ...options.shape,
     }
     const { size, latencyMean, sameBrowser } = shape
@@ -128,8 +130,9 @@ class SimulationRun {
     this.#world = world
     this.#scene = scene
     this.#forger = network.forger
-    this.#tree = options.profile === 'tree' || options.profile === 'tasks'
-    this.#clients = options.profile === 'tasks' ? new Applications(scene) : new Clients(scene, this.#truth)
+    const Pages = options.profile === 'tasks' ? Applications : options.profile === 'pool' ? PoolPages : null
+    this.#tree = options.profile === 'tree' || Pages !== null
+    this.#clients = Pages === null ? new Clients(scene, this.#truth) : new Pages(scene)
     this.#backwards = new Backwards(scene)
     this.#injector = new FaultInjector(scene)
     this.#triggered = new TriggeredFaults(this.#injector, scene)
@@ -320,7 +323,7 @@ class SimulationRun {
   #heal(): Node[] {
     const nodes = this.#nodes
     this.#healed = true
-    if (this.#clients instanceof Applications) this.#clients.calm()
+    if (!(this.#clients instanceof Clients)) this.#clients.calm()
     this.#triggered.disarm()
     this.#injector.over = true
     this.#scene.network.heal()

@@ -10,6 +10,7 @@ const PORTION: Record<Harness, number> = {
   tree: 5,
   hostile: 10,
   tasks: 5,
+  pool: 20,
   files: 5,
   restored: 20,
   visits: 20,

@@ -1,6 +1,9 @@
-import { canDo, chooseWorker } from './choose-worker.ts'
+import type { TaskFacts } from '../task-facts.ts'
+import { canDo, chooseWorker, type WorkerLoad } from './choose-worker.ts'
+import type { Forecast, Timeline } from './forecast.ts'
 import { Heap } from './heap.ts'
 import { type DemandQueue, isBefore, type QueueHead } from './ready-tasks.ts'
+import type { TailRule } from './tail.ts'
 import type { TaskIndex } from './task-index.ts'
 import type { WorkerIndex } from './worker-index.ts'
 
@@ -14,6 +17,28 @@ export interface Assign {
   readonly attempt: number
   readonly taskVersion: number
   readonly workerVersion: number
+  /** The worker has no free slot yet. */
+  readonly isPrefetched: boolean
+}
+
+/** What assignments depend on. `now`: milliseconds on the leader's clock. */
+export interface AssignParts {
+  readonly tasks: TaskIndex
+  readonly workers: WorkerIndex
+  readonly forecast: Forecast
+  readonly tail: TailRule
+  /** How many speculative runs each worker has. */
+  readonly speculating: ReadonlyMap<string, number>
+  readonly now: number
+  /** Called with each assignment, before the next one is chosen. */
+  readonly onAssign: (assign: Assign) => void
+}
+
+interface Strategy {
+  readonly isPrefetched: boolean
+  readonly hasRoom: () => boolean
+  /** The worker for the first task of a demand; null: the demand has to wait. */
+  readonly choose: (task: TaskFacts, demand: DemandQueue) => string | null
 }
 
 interface Candidate {
@@ -25,7 +50,7 @@ interface Candidate {
  * How many assignments one transaction has at most: enough to spread its cost, and few enough that
  * a refusal undoes little.
  */
-export const ASSIGN_BATCH = 32
+const ASSIGN_BATCH = 32
 
 /**
  * Milliseconds for which a task waits for another worker than the one where it has just failed. If
@@ -33,23 +58,60 @@ export const ASSIGN_BATCH = 32
  */
 const AVOID_FOR = 10_000
 
+/** Assigns waiting tasks while a suitable worker has a free slot. */
+export function assignToFree(parts: AssignParts): readonly Assign[] {
+  const { tasks, workers, tail, speculating, now } = parts
+  const choose: Strategy['choose'] = (task, demand) => {
+    const { affinity } = task
+    const avoid = now < task.due + AVOID_FOR ? task.failedAt : ''
+    const isSlow = (one: WorkerLoad): boolean => affinity === '' && avoid === '' && tail.isTooSlow(one, demand)
+    const isBusy = (one: WorkerLoad): boolean => one.used + (speculating.get(one.wid) ?? 0) >= one.slots || isSlow(one)
+    const chooseWithout = (skips: (one: WorkerLoad) => boolean): WorkerLoad | null =>
+      chooseWorker(workers.all(), demand, { affinity, avoid, now, skips }, workers.open())
+    // A speculative run loses its slot only if no other worker is free.
+    const worker = chooseWithout(isBusy) ?? (speculating.size > 0 ? chooseWithout(isSlow) : null)
+    if (worker !== null) return worker.wid
+    if (demand.unfit.length > 0 && !demand.isStranded && ![...workers.all()].some((one) => canDo(one, demand))) {
+      demand.isStranded = true
+      tasks.ready.stranded.push(task)
+    }
+    return null
+  }
+  return assignBatch(parts, { isPrefetched: false, hasRoom: () => workers.free > 0, choose })
+}
+
+/** Assigns waiting tasks to busy workers that will have a free slot soon. */
+export function prefetch(parts: AssignParts): readonly Assign[] {
+  const { workers, forecast, tail } = parts
+  const reserved = new Set<Timeline>()
+  const choose: Strategy['choose'] = (task, demand) => {
+    for (const line of forecast.due) {
+      const worker = workers.get(line.wid)
+      if (worker === undefined || reserved.has(line) || !canDo(worker, demand)) continue
+      // Such a task needs a free slot, which it would never get if later tasks were prefetched.
+      if (!task.mayPrefetch) reserved.add(line)
+      else if (!worker.failures.get(demand.name)?.row && !tail.isTooSlow(worker, demand)) return line.wid
+    }
+    return null
+  }
+  return assignBatch(parts, { isPrefetched: true, hasRoom: () => forecast.due.size > 0, choose })
+}
+
 /**
- * Takes waiting tasks while a suitable worker has a free slot: by the turns of the groups, then by
- * priority, then in the order in which they were added. A task for which no suitable worker is free
- * holds up the tasks with the same demand, and no others. `now`: milliseconds on the leader's
- * clock.
+ * Takes waiting tasks by the turns of the groups, then by priority, then in the order in which they
+ * were added. A task that gets no worker holds up the tasks with the same demand, and no others.
  */
-export function assignBatch(tasks: TaskIndex, workers: WorkerIndex, now: number): readonly Assign[] {
+function assignBatch({ tasks, workers, onAssign }: AssignParts, { isPrefetched, hasRoom, choose }: Strategy): Assign[] {
   const assigns: Assign[] = []
   const { ready } = tasks
-  if (workers.free === 0 || !ready.isOpen) return assigns
+  if (!hasRoom() || !ready.isOpen) return assigns
   const candidates = new Heap<Candidate>((a, b) => isBefore(a.first, b.first))
   const addCandidate = (demand: DemandQueue): void => {
     const first = demand.top()
     if (first !== null) candidates.push({ demand, first })
   }
   for (const demand of ready.demands()) addCandidate(demand)
-  while (assigns.length < ASSIGN_BATCH && workers.free > 0 && ready.isOpen) {
+  while (assigns.length < ASSIGN_BATCH && hasRoom() && ready.isOpen) {
     const candidate = candidates.pop()
     if (candidate === undefined) break
     const { demand, first } = candidate
@@ -61,25 +123,15 @@ export function assignBatch(tasks: TaskIndex, workers: WorkerIndex, now: number)
       addCandidate(demand)
       continue
     }
-    const avoid = now < task.due + AVOID_FOR ? task.failedAt : ''
-    const worker = chooseWorker(workers.all(), demand, { affinity: task.affinity, avoid, now }, workers.open())
-    if (worker === null) {
-      if (demand.unfit.length > 0 && !demand.isStranded && ![...workers.all()].some((one) => canDo(one, demand))) {
-        demand.isStranded = true
-        ready.stranded.push(task)
-      }
-      continue
-    }
+    const worker = workers.get(choose(task, demand) ?? '')
+    if (worker === undefined) continue
     workers.serve(worker)
     ready.take(demand)
     tasks.setLeased(task.id, true)
-    assigns.push({
-      id: task.id,
-      wid: worker.wid,
-      attempt: task.attempt,
-      taskVersion: task.version,
-      workerVersion: worker.version,
-    })
+    const { id, attempt, version: taskVersion } = task
+    const assign = { id, wid: worker.wid, attempt, taskVersion, workerVersion: worker.version, isPrefetched }
+    assigns.push(assign)
+    onAssign(assign)
     addCandidate(demand)
   }
   return assigns

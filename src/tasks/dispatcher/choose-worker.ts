@@ -50,6 +50,8 @@ interface Wishes {
   readonly avoid?: string
   /** Milliseconds on the leader's clock. */
   readonly now?: number
+  /** True for a worker that is not to get the task although it has a free slot. */
+  readonly skips?: (worker: WorkerLoad) => boolean
 }
 
 const NO_FAILURES = { row: 0, restsUntil: 0 }
@@ -71,7 +73,7 @@ const COMPARED_MAX = 64
 export function chooseWorker<W extends WorkerLoad>(
   workers: Iterable<W>,
   demand: Demand,
-  { affinity = '', avoid = '', now = 0 }: Wishes = {},
+  { affinity = '', avoid = '', now = 0, skips }: Wishes = {},
   open = workers,
 ): W | null {
   const failuresOf = ({ failures }: W) => failures.get(demand.name) ?? NO_FAILURES
@@ -105,7 +107,7 @@ export function chooseWorker<W extends WorkerLoad>(
         preferredHash = hash
       }
     }
-    if (free < 1) continue
+    if (free < 1 || skips?.(worker)) continue
     if (score > bestScore || (score === bestScore && worker.served <= (best?.served ?? 0))) {
       best = worker
       bestScore = score

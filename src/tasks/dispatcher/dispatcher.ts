@@ -159,7 +159,10 @@ export class Dispatcher {
     return hasAssigned
   }
 
-  /** Creates the node by which pages see that the leader's process dispatches (see RunRight). */
+  /**
+   * Creates the node by which pages see that the leader's process dispatches. Pages of the previous
+   * release run their own quick tasks only then.
+   */
   async #announce(): Promise<void> {
     const { client, clock } = this.#context
     while (!this.#stop.signal.aborted) {

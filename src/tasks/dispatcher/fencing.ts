@@ -144,13 +144,14 @@ export class TermClient {
 
   /**
    * For writes that the queue can do without. If there is no room or no permission, nothing is
-   * written, and this does not throw.
+   * written, and this does not throw. Resolves with true if the operations were committed.
    */
-  async commitOptional(ops: readonly Op[]): Promise<void> {
+  async commitOptional(ops: readonly Op[]): Promise<boolean> {
     try {
-      await this.commit(ops)
+      return (await this.commit(ops)) === null
     } catch (error) {
       if (!hasCode(error, 'QuotaExceeded', 'NoAuth')) throw error
+      return false
     }
   }
 }

@@ -38,6 +38,11 @@ export class LeaseIndex {
     if (!isWorkerAlive) this.#orphans.add(lease.id)
   }
 
+  /** A prefetched lease has started. Its time counts from now. */
+  started(id: string, now: number): void {
+    this.#since.set(id, now)
+  }
+
   remove(lease: TaskLease): void {
     this.#byTask.delete(lease.id)
     this.#since.delete(lease.id)

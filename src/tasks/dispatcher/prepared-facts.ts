@@ -1,9 +1,10 @@
 import { equalBytes, utf8 } from '../../base/bytes.ts'
 import type { PreparedChange } from '../../base/prepared-change.ts'
-import type { QueuePaths, QueuePlace } from '../queue-paths.ts'
+import type { QueuePaths, QueuePlace, Speculation } from '../queue-paths.ts'
 import { readRecord } from '../records/task-record.ts'
 import { readWorker } from '../records/worker-record.ts'
 import { doneFacts, factsOf } from '../task-facts.ts'
+import { isPrefetched } from '../transitions.ts'
 import type { DispatcherState } from './state.ts'
 
 /** Every record of a completed task begins so, after four bytes with the length of its header. */
@@ -22,6 +23,8 @@ export class PreparedFacts {
   /** How many reads are under way. `#changedAt` only gets entries while there are any. */
   #reading = 0
   #serial = 0
+  /** The latest deletion of a lease. */
+  #consumed: PreparedChange | null = null
   /** By path: the serial number of its latest change. */
   readonly #changedAt = new Map<string, number>()
 
@@ -60,8 +63,14 @@ export class PreparedFacts {
         this.#state.noRecord(place.id)
         return true
       case 'lease':
-        if (isGone) this.#state.leaseGone(place)
-        else if (change.kind === 'create') this.#state.lease(place)
+        if (isGone) {
+          this.#consumed = change
+          this.#state.leaseGone(place)
+        } else if (change.kind === 'create') this.#state.lease(place, isPrefetched(change.data))
+        else this.#state.leaseStarted(place)
+        return true
+      case 'speculation':
+        if (isGone) this.#speculationGone(place, change)
         return true
       case 'worker':
         if (isGone) this.#state.workerGone(place.wid)
@@ -73,6 +82,16 @@ export class PreparedFacts {
       default:
         return false
     }
+  }
+
+  /** A speculative run that wins deletes the lease and its own node in one transaction. */
+  #speculationGone(speculation: Speculation, { zxid }: PreparedChange): void {
+    const { wid, id, attempt } = speculation.lease
+    const hasWon =
+      zxid > 0 && this.#consumed?.zxid === zxid && this.#consumed.path === this.#paths.lease(wid, id, attempt)
+    this.#state.speculations.gone(speculation)
+    // The loser may have fallen silent, and would otherwise get the next task.
+    if (hasWon) this.#state.workerUnresponsive(wid)
   }
 
   /** False: the task is not known here, and this change does not say when it was created. */

@@ -6,7 +6,7 @@ import { WakeSignal } from '../../recipes/wake-signal.ts'
 import type { DispatcherContext, QueueContext } from '../queue-context.ts'
 import { QueuePaths } from '../queue-paths.ts'
 import { warnOnce } from '../warn-once.ts'
-import { ASSIGN_BATCH, type Assign } from './assignment.ts'
+import type { Assign } from './assignment.ts'
 import type { CheckedOptions } from './dispatcher.ts'
 import { resign, TermOverError, tryElect } from './fencing.ts'
 import type { Loads } from './loads.ts'
@@ -57,6 +57,8 @@ export class QueueDispatcher {
   #clockAhead = 0
   /** An error that ends the term, from a call that the main loop does not wait for. */
   #failure: { readonly error: unknown } | null = null
+  /** Fires when the loaded term has timed orders. `at`: milliseconds on the leader's clock. */
+  #timer: { readonly at: number; readonly stop: () => void } | null = null
   #depose: boolean
   readonly #stopped = new AbortController()
   #running: Promise<void> | null = null
@@ -107,6 +109,9 @@ export class QueueDispatcher {
   /** Takes the changes into the term's state, and assigns tasks at once. True if it has. */
   #dispatchPrepared(term: Term, changes: readonly PreparedChange[]): boolean {
     const { state } = term
+    const isClockSet = this.#isClockSet()
+    // The forecast needs the time at which the changes arrive.
+    if (!isClockSet) state.tick(term.now())
     for (const { path, version, zxid } of term.learn(changes)) {
       const place = this.#paths.parse(path).kind
       if (place === 'config') state.configChanged(version)
@@ -115,7 +120,7 @@ export class QueueDispatcher {
     }
     this.#wakeSignal.wake()
     // The main loop ends this term. The next one reads all times anew.
-    if (this.#isClockSet()) return false
+    if (isClockSet) return false
     state.tick(term.now())
     const batches = this.#assign(term, state.nextAssigns())
     for (const batch of batches) {
@@ -192,6 +197,8 @@ export class QueueDispatcher {
       if (!(error instanceof TermOverError)) throw error
     } finally {
       this.#loaded = null
+      this.#timer?.stop()
+      this.#timer = null
       this.#preparedWhileLoading = null
       this.#isInCharge = false
     }
@@ -213,7 +220,8 @@ export class QueueDispatcher {
     this.#depose = false
     this.#failure = null
     this.#clockAhead = clockOffset(this.#context)
-    const term = new Term(this.#context, this.#paths, number, new DispatcherState(this.#keep), this.#fail)
+    const state = new DispatcherState(this.#keep, this.#context.nodeAt !== undefined)
+    const term = new Term(this.#context, this.#paths, number, state, this.#fail)
     await term.load()
     return term
   }
@@ -317,12 +325,30 @@ export class QueueDispatcher {
    */
   #assign(term: Term, first: readonly Assign[]): Promise<boolean>[] {
     const batches: Promise<boolean>[] = []
-    for (let assigns = first; assigns.length > 0; assigns = term.state.nextAssigns()) {
-      batches.push(term.assign(assigns))
-      // If the batch is not full, there is nothing left to assign.
-      if (assigns.length < ASSIGN_BATCH) break
-    }
+    for (let assigns = first; assigns.length > 0; assigns = term.state.nextAssigns()) batches.push(term.assign(assigns))
+    this.#commitTimed(term)
     return batches
+  }
+
+  /**
+   * Commits the timed orders, and sets the timer for the next ones. The main loop cannot keep that
+   * time, because it waits for commits.
+   */
+  #commitTimed(term: Term): void {
+    const { recalls, speculations, aborts, nextAt } = term.state.timedOrders()
+    const fail = (error: unknown): void => {
+      if (this.#loaded === term) this.#fail(error)
+    }
+    for (const lease of recalls) term.recall(lease).catch(fail)
+    for (const speculation of aborts) term.abort(speculation).catch(fail)
+    for (const speculation of speculations) term.speculate(speculation).catch(fail)
+    if (nextAt >= (this.#timer?.at ?? Number.POSITIVE_INFINITY)) return
+    this.#timer?.stop()
+    const stop = this.#context.clock.after(Math.max(1, nextAt - term.now()), () => {
+      this.#timer = null
+      if (!this.#stopping) this.#dispatchPrepared(term, [])
+    })
+    this.#timer = { at: nextAt, stop }
   }
 
   /**

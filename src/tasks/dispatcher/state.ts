@@ -1,12 +1,15 @@
-import type { TaskLease } from '../queue-paths.ts'
-import type { QueueConfig } from '../records/queue-config.ts'
+import { type Speculation, sameLease, type TaskLease } from '../queue-paths.ts'
+import { limitsStarts, type QueueConfig } from '../records/queue-config.ts'
 import type { WorkerRecord } from '../records/worker-record.ts'
 import type { TaskFacts } from '../task-facts.ts'
-import { type Assign, assignBatch } from './assignment.ts'
+import { type Assign, assignToFree, prefetch } from './assignment.ts'
 import { Deadlines, type Ending } from './deadlines.ts'
+import { Forecast } from './forecast.ts'
 import { LeaseIndex } from './lease-index.ts'
 import type { RateBook } from './rate-book.ts'
 import { ScheduleIndex } from './schedule-index.ts'
+import { Speculations } from './speculation.ts'
+import { TailRule } from './tail.ts'
 import { TaskIndex } from './task-index.ts'
 import { WorkerIndex } from './worker-index.ts'
 
@@ -38,6 +41,17 @@ export interface Orders {
   readonly reads: readonly string[]
   /** When something will be due next, in milliseconds on the leader's clock; null: nothing. */
   readonly wakeAt: number | null
+}
+
+/** Orders that follow from the workers' pace. They are late if they wait for other commits. */
+interface TimedOrders {
+  /** Prefetched leases that have waited for too long. */
+  readonly recalls: readonly TaskLease[]
+  readonly speculations: readonly Speculation[]
+  /** Speculative runs that cannot complete their task any more. */
+  readonly aborts: readonly Speculation[]
+  /** When to ask for assignments and these orders again; infinite: only after a change. */
+  readonly nextAt: number
 }
 
 /**
@@ -90,6 +104,11 @@ export class DispatcherState {
   readonly #tasks = new TaskIndex()
   readonly #workers = new WorkerIndex()
   readonly #leases = new LeaseIndex()
+  readonly #forecast = new Forecast()
+  readonly speculations: Speculations = new Speculations(this.#tasks, this.#workers, this.#forecast)
+  readonly #plansAhead: boolean
+  /** When a slow worker that was passed over must be considered again. */
+  #tailAt = Number.POSITIVE_INFINITY
   readonly #deadlines = new Deadlines((ending) => this.#isOpen(ending))
   readonly #schedules = new ScheduleIndex()
   readonly #keep: number | null
@@ -110,16 +129,19 @@ export class DispatcherState {
 
   /**
    * `keep`: how many ended tasks are kept, unless the queue's configuration says it. Null: the
-   * latest 1000, and those of the last minutes.
+   * latest 1000, and those of the last minutes. `plansAhead`: it prefetches and speculates, which
+   * needs the timely changes that only the leader's process has.
    */
-  constructor(keep: number | null) {
+  constructor(keep: number | null, plansAhead = false) {
     this.#keep = keep
+    this.#plansAhead = plansAhead
   }
 
   /** `now`: milliseconds on the leader's clock. The facts that follow count as of this time. */
   tick(now: number): void {
     this.#now = Math.max(this.#now, now)
     this.#tasks.promote(this.#now)
+    this.#forecast.tick(this.#now)
   }
 
   /** What is known of a task; null: nothing. */
@@ -168,9 +190,11 @@ export class DispatcherState {
    * pass, and count as missed.
    */
   get roomForSchedules(): number {
-    const { paused, maxPending = Number.POSITIVE_INFINITY } = this.#config
-    const { waiting, delayed, blocked } = this.#tasks.counts()
-    return paused === true ? 0 : Math.max(0, maxPending - waiting - delayed - blocked - this.#reserved)
+    const { paused, maxPending } = this.#config
+    if (paused === true) return 0
+    if (maxPending === undefined) return Number.POSITIVE_INFINITY
+    const { waiting, delayed, blocked } = this.#counts()
+    return Math.max(0, maxPending - waiting - delayed - blocked - this.#reserved)
   }
 
   reserve(tasks: number): void {
@@ -190,7 +214,7 @@ export class DispatcherState {
     if (lease !== null && lease.attempt < facts.attempt) this.#dropLease(lease)
     this.#judgeRun(facts)
     this.#tasks.put(facts, this.#leases.ofTask(facts.id) !== null)
-    if (facts.state !== 'wait') this.#leases.ended(facts.id)
+    if (facts.state !== 'wait') this.#taskEnded(facts.id)
     else if (facts.expiresAt > 0) this.#deadlines.expires(facts.id, facts.expiresAt)
     this.#addTimeout(facts.id)
   }
@@ -212,23 +236,38 @@ export class DispatcherState {
     this.#toRead.delete(id)
     this.#overRuns.delete(id)
     this.#tasks.remove(id)
+    this.#taskEnded(id)
+  }
+
+  #taskEnded(id: string): void {
     this.#leases.ended(id)
+    this.speculations.abort(id)
   }
 
   /** The lease exists. */
-  lease(lease: TaskLease): void {
+  lease(lease: TaskLease, isPrefetched = false): void {
     const known = this.#leases.ofTask(lease.id)
     if (known !== null && known.attempt >= lease.attempt) return
     if (known !== null) this.#dropLease(known)
     const isWorkerAlive = this.#workers.changeUsed(lease.wid, 1)
     this.#leases.put(lease, isWorkerAlive, this.#now)
+    this.#forecast.leased(lease, isPrefetched)
     this.#tasks.setLeased(lease.id, true)
     if (this.#tasks.hasEnded(lease.id)) this.#leases.ended(lease.id)
     this.#addTimeout(lease.id)
   }
 
+  /** The lease was written: if it was prefetched, it has started or was stopped. */
+  leaseStarted(lease: TaskLease): void {
+    const known = this.#leases.ofTask(lease.id)
+    if (known === null || !sameLease(known, lease) || !this.#forecast.isPrefetched(lease.id)) return
+    this.#forecast.started(lease)
+    this.#leases.started(lease.id, this.#now)
+    this.#addTimeout(lease.id)
+  }
+
   #addTimeout(id: string): void {
-    const lease = this.#leases.ofTask(id)
+    const lease = this.#forecast.isPrefetched(id) ? null : this.#leases.ofTask(id)
     const timeout = this.#tasks.get(id)?.timeout ?? 0
     if (lease !== null && timeout > 0) this.#deadlines.timeout(lease, this.#leases.since(id) + timeout)
   }
@@ -260,6 +299,8 @@ export class DispatcherState {
   #dropLease(lease: TaskLease): void {
     this.#overRuns.set(lease.id, { wid: lease.wid, took: this.#now - this.#leases.since(lease.id) })
     this.#leases.remove(lease)
+    this.#forecast.leaseGone(lease, true)
+    this.speculations.abort(lease.id)
     this.#workers.changeUsed(lease.wid, -1)
     this.#tasks.setUnknown(lease.id)
   }
@@ -267,16 +308,19 @@ export class DispatcherState {
   worker(wid: string, record: WorkerRecord, version: number): void {
     this.#workers.put(wid, record, version, this.#leases.countOf(wid))
     this.#leases.workerAlive(wid)
+    this.#forecast.worker(wid, record)
   }
 
   workerGone(wid: string): void {
     this.#workers.remove(wid)
     this.#leases.workerGone(wid)
+    this.#forecast.workerGone(wid)
+    this.speculations.workerGone(wid)
   }
 
   /**
-   * The dispatcher ends a run of this worker, because the run has timed out or its task has
-   * expired. The worker gets no tasks until it writes its node.
+   * This worker loses a lease, because its run has timed out, its task has expired, or a
+   * speculative run has won. The worker gets no tasks until it writes its node.
    */
   workerUnresponsive(wid: string): void {
     this.#workers.setResponsive(wid, false)
@@ -298,6 +342,8 @@ export class DispatcherState {
     const known = this.#leases.ofTask(assign.id)
     if (known === null || known.attempt !== assign.attempt || known.wid !== assign.wid) return
     this.#leases.remove(known)
+    this.#forecast.leaseGone(known, false)
+    this.speculations.abort(known.id)
     this.#workers.changeUsed(assign.wid, -1)
     this.#tasks.ready.giveBack(this.#tasks.get(assign.id)?.group ?? '')
     this.#tasks.setLeased(assign.id, false)
@@ -392,20 +438,67 @@ export class DispatcherState {
     return kind !== 'Timeout' || (lease !== null && current !== null && sameLease(current, lease))
   }
 
-  /** The next batch of assignments, at most 32. After a full one there may be more. */
+  /** The next batch of assignments, at most 32. Free slots come before prefetched leases. */
   nextAssigns(): readonly Assign[] {
-    if (this.#configVersion.known < this.#configVersion.wanted) return []
-    const assigns = assignBatch(this.#tasks, this.#workers, this.#now)
-    for (const { wid, id, attempt } of assigns) {
-      this.#leases.put({ wid, id, attempt }, true, this.#now)
-      this.#addTimeout(id)
+    if (!this.#isConfigKnown) return []
+    const [tasks, workers, forecast, now] = [this.#tasks, this.#workers, this.#forecast, this.#now]
+    const tail = new TailRule(workers, forecast, tasks.waiting, now)
+    const parts = {
+      tasks,
+      workers,
+      forecast,
+      tail,
+      speculating: this.speculations.byWorker(),
+      now,
+      onAssign: this.#onAssign,
     }
+    const toFree = assignToFree(parts)
+    const assigns = toFree.length === 0 && this.#mayPlanAhead ? prefetch(parts) : toFree
+    this.#tailAt = tail.nextAt
     return assigns
+  }
+
+  readonly #onAssign = ({ wid, id, attempt, isPrefetched }: Assign): void => {
+    const lease = { wid, id, attempt }
+    this.#leases.put(lease, true, this.#now)
+    this.#forecast.leased(lease, isPrefetched)
+    this.#addTimeout(id)
+  }
+
+  get #isConfigKnown(): boolean {
+    return this.#configVersion.known >= this.#configVersion.wanted
+  }
+
+  get #mayPlanAhead(): boolean {
+    return this.#plansAhead && this.#isConfigKnown && !limitsStarts(this.#config)
+  }
+
+  /** To be called after `nextAssigns` has returned an empty batch. */
+  timedOrders(): TimedOrders {
+    const { leases, nextAt: recallAt } = this.#forecast.takeRecalls()
+    const search = this.#mayPlanAhead ? this.speculations.search(this.#now) : null
+    const prefetchAt = search !== null && this.#tasks.waiting > 0 ? this.#forecast.nextDue : null
+    return {
+      // A recall would also end the speculative run.
+      recalls: leases.filter(({ id }) => !this.speculations.has(id)),
+      speculations: search?.found ?? [],
+      aborts: this.speculations.takeObsolete(),
+      nextAt:
+        soonest(recallAt, search?.nextAt ?? null, prefetchAt, this.#tailAt > this.#now ? this.#tailAt : null) ?? 0,
+    }
+  }
+
+  /** A prefetched task counts as waiting until it starts. */
+  #counts(): ReturnType<TaskIndex['counts']> {
+    const counts = this.#tasks.counts()
+    let prefetched = 0
+    for (const id of this.#forecast.prefetched()) if (this.#tasks.get(id)?.state === 'wait') prefetched++
+    return { ...counts, waiting: counts.waiting + prefetched, running: counts.running - prefetched }
   }
 
   stats(): QueueStats {
     const { size: workers, slots, free } = this.#workers
-    return { ...this.#tasks.counts(), workers, slots, free }
+    return { ...this.#counts(), workers, slots, free }
   }
 }
 
@@ -417,8 +510,6 @@ interface Run {
 
 /** Was this worker the last one that has given the task back because it cannot do it? */
 const isUnfitFor = ({ unfit }: TaskFacts, wid: string): boolean => unfit.at(-1)?.worker.startsWith(wid) === true
-
-const sameLease = (a: TaskLease, b: TaskLease): boolean => a.id === b.id && a.wid === b.wid && a.attempt === b.attempt
 
 function soonest(...times: readonly (number | null)[]): number | null {
   const known = times.filter((time) => time !== null)

@@ -272,6 +272,11 @@ export class TaskIndex {
     return taken
   }
 
+  /** How many tasks wait only for a worker and for their turn. */
+  get waiting(): number {
+    return this.#count.waiting
+  }
+
   counts(): Record<Exclude<TaskStage, 'unknown'>, number> {
     const { unknown, ...known } = this.#count
     return { ...known, waiting: known.waiting + unknown }

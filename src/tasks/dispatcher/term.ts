@@ -6,7 +6,7 @@ import { randomFraction } from '../../recipes/context.ts'
 import { readNodes } from '../../recipes/nodes.ts'
 import { readNode } from '../nodes.ts'
 import type { DispatcherContext } from '../queue-context.ts'
-import { parseLease, type QueuePaths, type TaskLease } from '../queue-paths.ts'
+import type { QueuePaths, Speculation, TaskLease } from '../queue-paths.ts'
 import { hasRate, readConfig } from '../records/queue-config.ts'
 import { replacedBy } from '../records/replaced.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
@@ -139,7 +139,11 @@ export class Term {
     const config = readConfig(node?.data ?? null)
     if (hasRate(config) && !this.#rates.isOpen) {
       const fence = transitions.fence(this.#paths, this.#number)
-      await this.#rates.open(uncountedUntil, this.now(), (ops) => this.#termClient.commitOptional([fence, ...ops]))
+      await this.#rates.open(
+        uncountedUntil,
+        this.now(),
+        async (ops) => void (await this.#termClient.commitOptional([fence, ...ops])),
+      )
     }
     this.state.config(config, node?.stat.version)
   }
@@ -155,8 +159,11 @@ export class Term {
 
   async #readMailbox(wid: string): Promise<void> {
     for (const name of await this.#termClient.childrenOf(this.#paths.mailbox(wid))) {
-      const lease = parseLease(name)
-      if (lease !== null) this.state.lease({ wid, ...lease })
+      const path = `${this.#paths.mailbox(wid)}/${name}`
+      const place = this.#paths.parse(path)
+      if (place.kind === 'speculation') this.state.speculations.leftOver(place)
+      else if (place.kind === 'lease')
+        this.state.lease(place, transitions.isPrefetched(this.#context.nodeAt?.(path)?.data))
     }
   }
 
@@ -214,18 +221,42 @@ export class Term {
 
   /**
    * Deletes the lease of a dead worker. Its task waits again, or fails if it has lost too many
-   * workers.
+   * workers. A prefetched lease that has not started counts towards nothing.
    */
   async revoke(lease: TaskLease): Promise<void> {
     await this.#termClient.untilApplied()
     const node = await this.#termClient.get(this.#paths.record(lease.id))
     const record = node === null ? null : readRecord(node.data)
-    const crashed = record === null || isTerminal(record) ? null : transitions.crashedRecord(record)
+    const leaseNode = await this.#termClient.get(this.#paths.lease(lease.wid, lease.id, lease.attempt))
+    const next = transitions.isPrefetched(leaseNode?.data) ? transitions.unstartedRecord : transitions.crashedRecord
+    const crashed = record === null || isTerminal(record) ? null : next(record)
     const ops =
       node === null || crashed === null
         ? transitions.revokeEnded(this.#paths, this.#number, lease)
         : transitions.revoke(this.#paths, this.#number, lease, node.stat.version, crashed)
     await this.#writeLease(lease, ops)
+  }
+
+  /** Takes back a prefetched lease. If it still waits afterwards, it is ordered again. */
+  async recall(lease: TaskLease): Promise<void> {
+    const node = await this.#termClient.get(this.#paths.record(lease.id))
+    const record = readRecord(node?.data ?? null)
+    if (node === null || record === null || isTerminal(record)) return
+    await this.#termClient.commitOptional(
+      transitions.recall(this.#paths, this.#number, lease, node.stat.version, record),
+    )
+  }
+
+  async speculate(speculation: Speculation): Promise<void> {
+    const isCreated = await this.#termClient.commitOptional(
+      transitions.speculate(this.#paths, this.#number, speculation),
+    )
+    if (!isCreated) this.state.speculations.gone(speculation)
+  }
+
+  async abort(speculation: Speculation): Promise<void> {
+    const path = this.#paths.speculation(speculation)
+    await this.#termClient.commitOptional([transitions.fence(this.#paths, this.#number), { op: 'delete', path }])
   }
 
   stop(lease: TaskLease): Promise<void> {

@@ -61,6 +61,10 @@ export class WorkerIndex {
     return this.#workers.has(wid)
   }
 
+  get(wid: string): Readonly<Worker> | undefined {
+    return this.#workers.get(wid)
+  }
+
   all(): Iterable<Readonly<Worker>> {
     return this.#workers.values()
   }

@@ -24,8 +24,6 @@ export interface GuardedTask {
   readonly joinsSameId: boolean
   /** Operations that are committed with the task, or not at all. */
   readonly also?: readonly Op[]
-  /** Must hold, or the task is not added: then `submitGuarded` rejects with BadVersion. */
-  readonly fence?: Op
 }
 
 const FILES_LOST = 'the session ended while files were sent: nothing was added, so add the task again'
@@ -69,7 +67,6 @@ export async function submitGuarded(
   const { client } = context
   const { id, record, also = [] } = task
   const checks = record.after.map((dependency): Op => ({ op: 'check', path: paths.record(dependency), version: -1 }))
-  if (task.fence !== undefined) checks.push(task.fence)
   for (let repairs = 0, isAgain = false; ; isAgain = true) {
     const plan =
       task.dedup === null ? { ops: [], record } : await unlessAborted(planKey(context, paths, task, task.dedup), signal)
@@ -95,7 +92,6 @@ export async function submitGuarded(
     // What was refused follows from the order of the operations above.
     const { index, code } = failed
     if (index < checks.length && code === 'NoNode') throw noDependency(record.after[index] ?? '')
-    if (index < checks.length && code === 'BadVersion') throw new KeeperError(code)
     // The reservation of a file has ended with the session that made it.
     if (index > checks.length + plan.ops.length && code === 'NoNode')
       throw new KeeperError('SessionExpired', FILES_LOST)

@@ -5,7 +5,7 @@ import { untilAnswered } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
-import { readRecord } from '../records/task-record.ts'
+import { attemptOf, readRecord } from '../records/task-record.ts'
 import { displayPart } from '../values/value.ts'
 
 /**
@@ -75,7 +75,8 @@ async function* changes(
     // ZooKeeper servers before 3.9 do not say which change a notice is about.
     const isKnown = zxid > 0
     if (known !== undefined && (isKnown ? zxid : mzxid) <= known.upTo) continue
-    const { name, state, attempt, progress } = record
+    const { name, state, progress } = record
+    const attempt = attemptOf(record)
     if (isKnown && mzxid > zxid) {
       // The task has changed again, and the notice of that follows. All that is known of this
       // change is whether it has added the task.
@@ -85,14 +86,14 @@ async function* changes(
       continue
     }
     // Kept after the end of the task, too, because it may be retried.
-    emitted.set(id, { attempt, upTo: mzxid })
+    emitted.set(id, { attempt: record.attempt, upTo: mzxid })
     // The first change of a task that was added before this stream began counts as progress,
     // because it is not known which attempt it had.
     if (type === 'NodeCreated' && state !== 'wait') {
-      // The page that added it has run it at once.
+      // A page of the previous release has run the task before it added it.
       yield { kind: 'waiting', id, name, attempt, progress: undefined }
     }
-    const continues = type === 'NodeDataChanged' && (known === undefined || known.attempt === attempt)
+    const continues = type === 'NodeDataChanged' && (known === undefined || known.attempt === record.attempt)
     yield {
       kind: state === 'wait' ? (continues ? 'progress' : 'waiting') : state,
       id,

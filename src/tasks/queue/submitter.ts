@@ -1,6 +1,5 @@
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { ZnodeClient } from '../../client/api.ts'
-import { microtask } from '../../client/microtask.ts'
 import type { RecipeContext } from '../../recipes/context.ts'
 import { untilConnected } from '../../recipes/retry.ts'
 import { needBuckets, REPAIRS_MAX, readNode, repairQueue } from '../nodes.ts'
@@ -36,16 +35,17 @@ export class Submitter {
 
   /**
    * Resolves when a quorum has the task, or has one with this id and name already. Rejects with
-   * NodeExists if that has another name.
+   * NodeExists if that has another name. The task leaves with the next `flush`.
    */
   submit(id: string, record: TaskRecord): Promise<void> {
     return new Promise((resolve, reject) => {
-      if (this.#pending.length === 0) microtask(() => this.#flush())
       this.#pending.push({ id, record, bytes: encodeRecord(record), resolve, reject })
     })
   }
 
-  #flush(): void {
+  /** Sends the tasks that were submitted since the last call. */
+  flush(): void {
+    if (this.#pending.length === 0) return
     const pending = this.#pending
     this.#pending = []
     let batch: Submission[] = []

@@ -41,12 +41,9 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
   readonly #context: QueueContext
   readonly #paths: QueuePaths
   readonly #path: string
-  readonly #end: TaskRecord | null
 
-  /** `end`: the record of a task that is done. */
-  constructor(context: QueueContext, paths: QueuePaths, id: string, end: TaskRecord | null = null) {
+  constructor(context: QueueContext, paths: QueuePaths, id: string) {
     super()
-    this.#end = end
     this.#context = context
     this.#paths = paths
     this.#path = paths.record(id)
@@ -54,7 +51,7 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
   }
 
   async result(options: WaitOptions = {}): Promise<Out> {
-    return this.#resultOf(await waitForEnd(this.#context, this.#path, options, () => noTask(this.id), this.#end))
+    return this.#resultOf(await waitForEnd(this.#context, this.#path, options, () => noTask(this.id)))
   }
 
   /**
@@ -237,8 +234,8 @@ export class QueuedTask<Out> extends StoredTask<Out> {
   readonly #context: QueueContext
   readonly #path: string
 
-  constructor(context: QueueContext, paths: QueuePaths, id: string, end: TaskRecord | null = null) {
-    super(context, paths, id, end)
+  constructor(context: QueueContext, paths: QueuePaths, id: string) {
+    super(context, paths, id)
     this.#context = context
     this.#path = paths.record(id)
   }

@@ -2,15 +2,10 @@
  * What a page does with a queue: it adds tasks, waits for their results, offers to run tasks, and
  * administers the queue.
  *
- * Begin here. `add` makes a record from its options (new-task.ts), and writes it in one of four
- * ways:
- *
- * - Most tasks: submitter.ts writes many of them in one transaction.
- * - With `after`, `dedup` or `onDuplicate: 'reject'`: guarded-submit.ts writes it with its
- *   conditions.
- * - With files: these are stored first (guarded-submit.ts, too).
- * - A quick one, if a worker of this page may run it: it runs first, and is written with its result
- *   (done-tasks.ts, ../worker/own-runs.ts).
+ * Begin here. `add` makes a record from its options (new-task.ts), and writes it when its turn has
+ * come (write-order.ts). Most tasks share a transaction (submitter.ts). One with `after`, `dedup`
+ * or `onDuplicate: 'reject'` is written with its conditions, and one with files after these are
+ * stored (guarded-submit.ts).
  *
  * task-handle.ts waits for results. QueueAdmin has what concerns the queue as a whole. A page loads
  * this code when it first uses a queue; until then lazy-queue.ts takes its calls.
@@ -21,7 +16,6 @@ import { checkObject, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { nonce } from '../../recipes/context.ts'
-import { sessionIsOver } from '../../recipes/retry.ts'
 import { COLLECT_AFTER } from '../dispatcher/state.ts'
 import { checkInteger, checkLabels, checkTaskName, checkWord, type Labels } from '../names.ts'
 import type { QueueContext } from '../queue-context.ts'
@@ -34,27 +28,24 @@ import { SLOTS_MAX } from '../records/worker-record.ts'
 import type { AddOptions, Handler, Handlers, TaskHandle, TaskItem, TaskMap, WorkerOptions } from '../task-types.ts'
 import { type OutgoingValue, toOutgoing } from '../values/outgoing.ts'
 import { NO_VALUE } from '../values/value.ts'
+import { machineCores } from '../worker/core-share.ts'
 import { withFiles } from '../worker/file-handler.ts'
 import { handlersOf } from '../worker/handlers.ts'
-import type { OwnRuns } from '../worker/own-runs.ts'
-import { QuickTasks } from '../worker/quick-tasks.ts'
 import { openedUnlessAborted, TaskWorker } from '../worker/task-worker.ts'
 import { type HandlerModule, WorkerPool } from '../worker/worker-pool.ts'
 import { type Batch, batchOf, dependenciesOf, sortByDependencies } from './batch.ts'
 import { QueueCapacity } from './capacity.ts'
 import { copyOptions, copyTask } from './copy-options.ts'
 import { checkDedup } from './deduplication.ts'
-import { DoneTasks, isPlain } from './done-tasks.ts'
-import { type GuardedTask, submitGuarded, submitWithFiles } from './guarded-submit.ts'
+import { submitGuarded, submitWithFiles } from './guarded-submit.ts'
 import { checkAddOptions, checkTemplateOptions, idOf, newRecord, SCHEDULED_TASK } from './new-task.ts'
-import { type PageQueue, pageQueueOf } from './page-queue.ts'
 import { QueueAdmin } from './queue-admin.ts'
 import { checkQueueOptions, type Schemas } from './queue-options.ts'
 import { putSchedule } from './schedules.ts'
 import { checkInput, type TaskSchemas, withSchemas } from './schemas.ts'
 import { Submitter } from './submitter.ts'
 import { QueuedTask } from './task-handle.ts'
-import { type Turn, WriteOrder } from './write-order.ts'
+import { WriteOrder } from './write-order.ts'
 
 export interface TaskQueueOptions<M extends TaskMap<M>> {
   /** The names of the tasks that this page may add. Default: any. */
@@ -74,6 +65,7 @@ const WORKER: WrongNames<WorkerOptions> = {
   slots: 'concurrency parallel',
   labels: 'tags requires',
   whenHidden: 'hidden onHidden',
+  speculative: 'speculate speculation backups hedge',
 }
 
 /**
@@ -89,10 +81,8 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   readonly #schemas: Schemas
   readonly #submitter: Submitter
   readonly #capacity: QueueCapacity
-  readonly #turns = new WriteOrder()
+  readonly #turns = new WriteOrder(() => this.#submitter.flush())
   readonly #workers = new Set<TaskWorker>()
-  readonly #doneTasks: DoneTasks
-  readonly #inPage: PageQueue
   readonly #series: string
   #count = 0
   /** How many tasks and schedules were added. */
@@ -115,8 +105,6 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     this.#valueBytesMax = checked.valueBytesMax
     this.#schemas = checked.schemas
     this.#submitter = new Submitter(context, this.#paths)
-    this.#doneTasks = new DoneTasks(this.#submitter)
-    this.#inPage = pageQueueOf(context, name)
     this.#series = nonce(context.random)
   }
 
@@ -146,88 +134,24 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     }
     // What is read after this was copied by now, because the caller may change its objects.
     const { signal, id: givenId, onProgress } = options
-    const hasFiles = value.files.length > 0
     const isGuarded = record.after.length > 0 || dedup !== null || !joinsSameId
-    const mayRunHere = !hasFiles && !isGuarded && options.id === undefined && isPlain(record)
-    const ownRuns = mayRunHere ? this.#ownRunsFor(name) : null
-    // Files may take minutes, and nothing waits for that.
-    const mustWait = isGuarded || ownRuns !== null || this.#turns.areTaken
-    const turn = !hasFiles && mustWait ? this.#turns.take(!isGuarded) : null
+    // Files may take minutes, so later calls do not wait for them.
+    const turn = value.files.length > 0 ? null : this.#turns.take(!isGuarded)
     try {
       // The first call creates the queue.
       const admitted = checkInput(this.#schemas, name, input, value).then(() => this.#capacity.admitTask(givenId))
-      // In both ways it takes as many microtasks. Otherwise calls without a signal would continue
-      // first.
-      await (signal === undefined ? admitted.then(() => undefined) : unlessAborted(admitted, signal))
+      await unlessAborted(admitted, signal)
       const task = { id, record: this.#keptForRepeats(record), dedup, joinsSameId }
-      if (hasFiles) {
+      if (turn === null) {
         const transfer = { signal, onProgress }
         return this.handle(name, await submitWithFiles(this.#context, this.#paths, task, value, transfer))
       }
-      const submitWith = (more: Pick<GuardedTask, 'also' | 'fence'>): Promise<string> =>
-        this.#answered(submitGuarded(this.#context, this.#paths, { ...task, ...more }, { turn, signal }))
-      if (isGuarded) return this.handle(name, await submitWith({}))
-      if (ownRuns !== null && turn !== null) {
-        await unlessAborted(turn.reached(), signal)
-        const end = await this.#runHere(ownRuns, id, task.record, turn, submitWith)
-        if (end !== null) return new QueuedTask(this.#context, this.#paths, id, end.record)
-      }
-      // Most tasks.
-      const submit = (): Promise<void> => this.#submitter.submit(id, task.record)
-      await this.#answered(turn === null ? submit() : turn.write(submit, signal))
+      if (isGuarded) return this.handle(name, await submitGuarded(this.#context, this.#paths, task, { turn, signal }))
+      await turn.write(() => this.#submitter.submit(id, task.record), signal)
       return this.handle(name, id)
     } finally {
       turn?.end()
     }
-  }
-
-  /** Notes a write of a task that waits for a worker, until it is answered. */
-  #answered<T>(writing: Promise<T>): Promise<T> {
-    this.#inPage.unanswered.add(writing)
-    const answered = (): void => void this.#inPage.unanswered.delete(writing)
-    writing.then(answered, answered)
-    return writing
-  }
-
-  /**
-   * Runs a task in this page and adds it. Null: it was not run, or has to run again. `record`: the
-   * task's, if it is done.
-   */
-  async #runHere(
-    ownRuns: OwnRuns,
-    id: string,
-    record: TaskRecord,
-    turn: Turn,
-    addWith: (more: Pick<GuardedTask, 'also' | 'fence'>) => Promise<unknown>,
-  ): Promise<{ readonly record: TaskRecord | null } | null> {
-    // Tasks that were added before may need the worker's slot, and come first.
-    if (this.#inPage.unanswered.size > 0) {
-      await Promise.allSettled(this.#inPage.unanswered)
-      await ownRuns.right.obtain(true)
-    }
-    const ran = await ownRuns.run(id, record)
-    if (ran === null) return null
-    if ('lease' in ran) {
-      try {
-        await ownRuns.addWith(id, () => addWith({ fence: ran.fence, also: [ran.lease] }))
-        return { record: null }
-      } catch (error) {
-        if (sessionIsOver(error)) throw error
-        return null
-      }
-    }
-    turn.end()
-    await ownRuns.right.prove(() => this.#doneTasks.add(id, ran))
-    return { record: ran }
-  }
-
-  /** The runs of a worker of this page that may do such a task now. */
-  #ownRunsFor(name: string): OwnRuns | null {
-    for (const worker of this.#inPage.workers) {
-      const ownRuns = TaskWorker.ownRunsOf(worker)
-      if (ownRuns.may(name)) return ownRuns
-    }
-    return null
   }
 
   /**
@@ -360,12 +284,16 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     options: WorkerOptions,
     pool: WorkerPool | null = null,
   ): Promise<TaskWorker> {
+    const { slots = 1, speculative = false, whenHidden = 'keep' } = options
+    const sharesCores = slots === 'cores'
+    if (typeof slots === 'string' && !sharesCores) throw refuse('slots', "must be a number or 'cores'")
+    if (typeof speculative !== 'boolean') throw refuse('speculative', 'must be true or false')
     const record = {
-      slots: checkInteger('slots', options.slots ?? 1, 1, SLOTS_MAX),
+      slots: sharesCores ? machineCores() : checkInteger('slots', slots ?? 1, 1, SLOTS_MAX),
+      ...(speculative ? { speculative } : {}),
       labels: this.#labels(options),
       names: [...byName.keys()],
     }
-    const { whenHidden = 'keep' } = options
     if (whenHidden !== 'keep' && whenHidden !== 'pause' && whenHidden !== 'return') {
       throw refuse('whenHidden', 'must be keep, pause or return')
     }
@@ -376,26 +304,18 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     }
     const opening = TaskWorker.open(this.#context, this.#paths, record, {
       handlerOf,
-      // A handler with a second parameter uses its context, most of which needs a lease.
-      quickHandlerOf: (name) => {
-        const isPlainHandler = pool === null && (byName.get(name)?.length ?? 2) < 2
-        // A schema may take its time, and the handler would start when it must not any more.
-        return isPlainHandler && this.#schemas.get(name)?.in === undefined ? handlerOf(name) : null
-      },
-      quick: new QuickTasks(),
+      sharesCores,
       valueBytesMax: this.#valueBytesMax,
       whenHidden,
       pool,
     })
     const worker = await openedUnlessAborted(opening, options.signal)
     this.#workers.add(worker)
-    this.#inPage.workers.add(worker)
     const stop = (): void => {
       worker.close({ timeout: 0 }).catch(remove)
     }
     const remove = (): void => {
       this.#workers.delete(worker)
-      this.#inPage.workers.delete(worker)
       options.signal?.removeEventListener('abort', stop)
     }
     worker.ended.then(remove, remove)

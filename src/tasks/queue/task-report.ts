@@ -9,11 +9,12 @@ import { leaseName, parseLease, type QueuePaths, type TaskLease } from '../queue
 import { hasFilesLabel, hasValuesLabel, ownLabels } from '../records/capabilities.ts'
 import { limitsOf, type QueueConfig, readConfig } from '../records/queue-config.ts'
 import { replacedBy } from '../records/replaced.ts'
-import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
+import { attemptOf, isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { isUnfit } from '../records/unfit.ts'
 import { readWorker, type WorkerRecord } from '../records/worker-record.ts'
 import { awaited, dueAt, inTerm } from '../task-facts.ts'
 import type { TaskReport, TaskState } from '../task-types.ts'
+import { isPrefetched } from '../transitions.ts'
 import { partsOf } from '../values/files.ts'
 import { displayPart, hasFiles, type Value } from '../values/value.ts'
 import { lacksFiles } from '../worker/file-handler.ts'
@@ -36,7 +37,8 @@ export async function reportOf(
   const open = !isTerminal(record)
   const read = (path: string) => readNode(client, path)
   const wid = open ? (await facts.leases()).get(leaseName(id, record.attempt)) : undefined
-  const lease = wid === undefined ? null : { wid, id, attempt: record.attempt }
+  const isStarted = wid !== undefined && !isPrefetched((await read(paths.lease(wid, id, record.attempt)))?.data)
+  const lease = isStarted ? { wid, id, attempt: record.attempt } : null
   const waits = open && lease === null
   const dependencies = waits ? awaited(record) : []
   const states = await Promise.all(
@@ -59,7 +61,8 @@ export async function reportOf(
     now: time?.now ?? 0,
     awaitedBy: waits && isAwaited(client, paths.record(id)) ? await runsHere(client, facts) : [],
   })
-  const { name, attempt, fails, crashes, log, failure } = record
+  const attempt = attemptOf(record)
+  const { name, fails, crashes, log, failure } = record
   const worker = lease?.wid ?? record.by?.split('/', 1)[0] ?? null
   const progress = displayPart(record.progress)
   const labels = worker === null ? undefined : (await facts.workers()).find(({ wid }) => wid === worker)?.labels
@@ -127,7 +130,7 @@ export function stateOf(record: TaskRecord, about: TaskConditions): StateWithRea
   const newer = replacedBy(record)
   if (about.lease !== null) {
     const last = newer === null ? '' : `; no other follows, because ${newer} has replaced it`
-    return { state: 'running', reason: `attempt ${record.attempt} runs at ${about.lease.wid}${last}` }
+    return { state: 'running', reason: `attempt ${attemptOf(record)} runs at ${about.lease.wid}${last}` }
   }
   if (newer !== null) return { state: 'blocked', reason: `will be cancelled, because ${newer} has replaced it` }
   if (about.pending.length > 0) return { state: 'blocked', reason: `waits for ${listOf(about.pending)} to end` }
@@ -162,7 +165,7 @@ function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaited
   }
   const suitable = fitting.filter(({ names, labels }) => isSuitable({ names: new Set(names), labels }, record))
   if (suitable.every(({ slots }) => slots === 0))
-    return 'all suitable workers take no tasks now: their pages are hidden, they close, their Web Workers load, or handlers go on although they were told to stop'
+    return 'all suitable workers take no tasks now: they are paused, their pages are hidden, they close, their Web Workers load, or handlers go on although they were told to stop'
   const { unfit = [] } = record
   if (suitable.every((worker) => isUnfit(unfit, worker.wid, worker))) {
     return `no worker that is open can do it: ${unfit.at(-1)?.why}`

@@ -64,14 +64,13 @@ export const isAwaited = (client: ZnodeClient, path: string): boolean => watches
 /**
  * Resolves with the record of a task once it has ended. If the session is lost meanwhile, because
  * the page has slept for example, the wait goes on in the next one. `missing`: the error if there
- * is no such task. `known`: the record, if the caller knows the end already.
+ * is no such task.
  */
 export function waitForEnd(
   context: Pick<QueueContext, 'client' | 'clock' | 'renewed'>,
   path: string,
   options: WaitOptions,
   missing: () => KeeperError,
-  known: TaskRecord | null = null,
 ): Promise<TaskRecord> {
   return new Promise((resolve, reject) => {
     let isOver = false
@@ -89,10 +88,6 @@ export function waitForEnd(
     const stopWaiting = limitWait(context.clock, options, fail)
     // The signal had aborted before the call, and `fail` has been called.
     if (options.signal?.aborted) return stopWaiting()
-    if (known !== null) {
-      end()
-      return resolve(known)
-    }
     const begin = (): void => {
       if (isOver) return
       leave = waitInSession(

@@ -8,92 +8,74 @@ export interface Turn {
    * If the signal aborts before, rejects with Aborted.
    */
   write<T>(write: () => Promise<T>, signal?: AbortSignal): Promise<T>
-  /**
-   * Resolves when the writes of all earlier calls have left. Later calls still wait for this one.
-   */
-  reached(): Promise<void>
   /** To be called at the end of the call: perhaps there was nothing to write. Idempotent. */
   end(): void
 }
 
 interface Place {
-  /** Null: the call has to read before it can write. */
+  /** Null: the call is not ready to write. */
   go: (() => void) | null
-  /** Called when the writes of all earlier calls have left. */
-  reached: () => void
-  /** Its write leaves a microtask later, with others. */
-  readonly isGathered: boolean
+  /** Its write joins a batch, which leaves with `flush`. */
+  readonly isBatched: boolean
 }
 
 const NOTHING = (): void => {}
 
 /**
- * Lets the writes of calls leave in the order of the calls, although some have to read before. The
- * ensemble applies the writes of a page in that order. They do not wait for one another's answers.
+ * Sends the writes of calls in the order of the calls, although some have to read or validate
+ * first. The ensemble applies the writes of a page in that order. They do not wait for one
+ * another's replies.
  */
 export class WriteOrder {
+  readonly #flush: () => void
   readonly #places = new Set<Place>()
   #isPassing = false
 
-  /** Is there a call that has not written yet? Then a call that could write at once has to wait. */
-  get areTaken(): boolean {
-    return this.#places.size > 0
+  /** `flush` sends the batched writes. */
+  constructor(flush: () => void) {
+    this.#flush = flush
   }
 
-  take(isGathered: boolean): Turn {
-    const place: Place = { go: null, reached: NOTHING, isGathered }
+  take(isBatched: boolean): Turn {
+    const place: Place = { go: null, isBatched }
     this.#places.add(place)
+    const ready = (go: () => void): void => {
+      place.go = go
+      this.#passSoon()
+    }
     return {
       write: (write, signal) =>
         new Promise((resolve, reject) => {
-          // The call has written before, and tries again.
-          if (!this.#places.has(place)) {
-            write().then(resolve, reject)
-            return
-          }
           const abort = (): void => {
-            place.go = NOTHING
-            this.#passSoon()
+            ready(NOTHING)
             reject(abortError(signal as AbortSignal))
           }
+          if (signal?.aborted) return abort()
           signal?.addEventListener('abort', abort)
-          place.go = () => {
+          ready(() => {
             signal?.removeEventListener('abort', abort)
             write().then(resolve, reject)
-          }
-          this.#passSoon()
-        }),
-      reached: () =>
-        new Promise((resolve) => {
-          place.reached = resolve
-          this.#passSoon()
+          })
         }),
       end: () => {
-        if (!this.#places.has(place)) return
-        place.go = NOTHING
-        this.#passSoon()
+        if (this.#places.has(place)) ready(NOTHING)
       },
     }
   }
 
-  /** In a microtask, so that the writes that were gathered before have left. */
+  /** The pass waits for a microtask, so that calls that become ready together share a batch. */
   #passSoon(): void {
     if (this.#isPassing) return
     this.#isPassing = true
     microtask(() => {
       this.#isPassing = false
-      this.#pass()
+      for (const place of this.#places) {
+        if (place.go === null) break
+        if (!place.isBatched) this.#flush()
+        this.#places.delete(place)
+        place.go()
+      }
+      this.#flush()
     })
-  }
-
-  #pass(): void {
-    let hasGathered = false
-    for (const place of this.#places) {
-      if (place.go === null) return place.reached()
-      if (hasGathered && !place.isGathered) return this.#passSoon()
-      this.#places.delete(place)
-      place.go()
-      hasGathered ||= place.isGathered
-    }
   }
 }

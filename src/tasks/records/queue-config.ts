@@ -176,8 +176,11 @@ export const limitsOf = (config: QueueConfig, group: string): GroupLimits =>
   (Object.hasOwn(config.groups ?? {}, group) ? config.groups?.[group] : undefined) ?? config.eachGroup ?? {}
 
 /** Is the queue paused, or does it limit which tasks may start or be added? */
-export const hasLimits = ({ paused, concurrency, rate, eachGroup, groups, maxPending }: QueueConfig): boolean =>
-  paused === true || [concurrency, rate, eachGroup, groups, maxPending].some((limit) => limit !== undefined)
+export const hasLimits = (config: QueueConfig): boolean => limitsStarts(config) || config.maxPending !== undefined
+
+/** True if only the dispatcher can decide when a task starts. Then nothing is prefetched. */
+export const limitsStarts = ({ paused, concurrency, rate, eachGroup, groups }: QueueConfig): boolean =>
+  paused === true || [concurrency, rate, eachGroup, groups].some((limit) => limit !== undefined)
 
 /** Does the configuration limit how often tasks start? */
 export const hasRate = ({ rate, eachGroup, groups = {} }: QueueConfig): boolean =>

@@ -59,10 +59,15 @@ export interface TaskRecord {
    */
   readonly delay: number
   /**
-   * The number of the attempt that runs or comes next, from 0. It is part of the lease's name: see
-   * ../transitions.ts.
+   * The number of the lease that exists or comes next, from 0. It is part of the lease's name: see
+   * ../transitions.ts. Applications see `attemptOf`.
    */
   readonly attempt: number
+  /**
+   * How many of its leases have ended before their handler started. Left out: 0. The previous
+   * release drops this field when it writes the record.
+   */
+  readonly unstarted?: number | undefined
   /**
    * The attempt that waits for the tasks of `after`: the first one (0, if left out), or the first
    * one after a retry by hand.
@@ -118,6 +123,9 @@ export interface TaskRecord {
 
 export const isTerminal = (record: { readonly state: RecordState }): boolean => record.state !== 'wait'
 
+/** The number of the attempt that runs or comes next. Leases that never started do not count. */
+export const attemptOf = ({ attempt, unstarted = 0 }: TaskRecord): number => attempt - unstarted
+
 /** Four bytes with the length of the header, the header in JSON, and the bytes of the value. */
 export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
   const { value, after, log } = record
@@ -133,6 +141,7 @@ export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
     priority: record.priority,
     delay: record.delay,
     attempt: record.attempt,
+    unstarted: record.unstarted,
     waitsAt: record.waitsAt,
     fails: record.fails,
     crashes: record.crashes,
@@ -191,6 +200,7 @@ export function decodeRecord(bytes: Uint8Array | null): TaskRecord {
     priority: fields.integer('priority'),
     delay: fields.amount('delay'),
     attempt: fields.count('attempt'),
+    unstarted: fields.has('unstarted') ? fields.count('unstarted') : undefined,
     waitsAt: fields.has('waitsAt') ? fields.count('waitsAt') : undefined,
     fails: fields.count('fails'),
     crashes: fields.count('crashes'),

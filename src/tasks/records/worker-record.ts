@@ -15,6 +15,37 @@ export interface WorkerRecord {
    * could not load its code for example: see unfit.ts. Left out: 0.
    */
   readonly edition?: number
+  /** Left out: it gets leases only for free slots. The previous release leaves it out. */
+  readonly pace?: WorkerPace | undefined
+  /** Its handlers are idempotent, so two such workers may run one attempt concurrently. */
+  readonly speculative?: boolean
+}
+
+/** What a worker has measured lately, in milliseconds. */
+export interface WorkerPace {
+  /** How long a handler takes; at least 1. */
+  readonly duration: number
+  /** How long a write takes. So long a slot would be idle between two tasks without prefetch. */
+  readonly lag: number
+}
+
+/** Milliseconds for which a prefetched lease waits for a slot, at most. */
+export const PREFETCH_WAIT_MAX = 1000
+
+/** Milliseconds for which an answered write proves a RunRight, counted from when it was sent. */
+export const RIGHT_PROVEN_FOR = 1000
+
+/**
+ * True if prefetch gains 4 % or more at this pace, and the lag is short enough for the worker to
+ * keep its RunRight.
+ */
+export const gainsByPrefetch = ({ duration, lag }: WorkerPace): boolean =>
+  duration < 25 * lag && lag < 0.85 * RIGHT_PROVEN_FOR
+
+function readPace(pace: unknown): Pick<WorkerRecord, 'pace'> {
+  const { duration, lag } = Object(pace) as WorkerPace
+  const isValid = Number.isSafeInteger(duration) && Number.isSafeInteger(lag) && duration >= 1 && lag >= 0
+  return isValid ? { pace: { duration, lag } } : {}
 }
 
 export const SLOTS_MAX = 1024
@@ -34,11 +65,19 @@ export function readWorker(bytes: Uint8Array | null): WorkerRecord {
 /** Throws MarshallingError if another page wrote something else. */
 export function decodeWorker(bytes: Uint8Array | null): WorkerRecord {
   try {
-    const { slots, labels, names, edition } = JSON.parse(fromUtf8(bytes ?? new Uint8Array(0))) as Partial<WorkerRecord>
+    const read = JSON.parse(fromUtf8(bytes ?? new Uint8Array(0))) as Partial<WorkerRecord>
+    const { slots, labels, names, edition, pace, speculative } = read
     const areSlotsValid = Number.isSafeInteger(slots) && (slots as number) >= 0 && (slots as number) <= SLOTS_MAX
     const areNamesValid = Array.isArray(names) && names.every((name) => typeof name === 'string')
     if (areSlotsValid && areNamesValid && isLabels(labels)) {
-      return { slots: slots as number, labels, names, ...(Number.isSafeInteger(edition) ? { edition } : {}) }
+      return {
+        slots: slots as number,
+        labels,
+        names,
+        ...(Number.isSafeInteger(edition) ? { edition } : {}),
+        ...(speculative === true ? { speculative } : {}),
+        ...readPace(pace),
+      }
     }
   } catch (cause) {
     throw new KeeperError('MarshallingError', 'not a worker record', { cause })

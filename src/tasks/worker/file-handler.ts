@@ -10,9 +10,9 @@ import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.
 import type { Handler, TaskContext } from '../task-types.ts'
 import { failedOp, givenBackRecord, settleRun } from '../transitions.ts'
 import type { FilePart } from '../values/file-part.ts'
-import { fetchValue, missingFileMessage, storeFiles } from '../values/files.ts'
+import { fetchValue, missingFileMessage, partsOf, storeFiles } from '../values/files.ts'
 import { toOutgoing } from '../values/outgoing.ts'
-import { PreparedResult, UnfetchedValue } from '../values/value.ts'
+import { hasFiles, PreparedResult, UnfetchedValue, type Value } from '../values/value.ts'
 import { isPlainJson } from '../values/value-text.ts'
 import { UnfitError } from './unfit-error.ts'
 
@@ -43,6 +43,16 @@ export function withFiles(
     if (typeof output !== 'object' || output === null || isPlainJson(output)) return output
     return giveBackIfFull(queueContext, paths, context, keepResult(queueContext, paths, bytesMax, output, context))
   }
+}
+
+/**
+ * Begins to fetch the files of an input while its task waits for a slot. `signal` is called only if
+ * there are files. Never rejects, because the run fetches the files itself and reports a failure.
+ */
+export async function prefetchFiles({ files }: QueueContext, input: Value, signal: () => AbortSignal): Promise<void> {
+  const fetchAll = async (): Promise<unknown> =>
+    Promise.all(partsOf(input).map((part) => files?.open(part, { signal: signal() })))
+  if (hasFiles(input)) await fetchAll().catch(() => undefined)
 }
 
 /**
@@ -144,11 +154,14 @@ function waitingRecord(record: TaskRecord, message: string): TaskRecord {
 async function giveBackAfter(
   { client, clock }: QueueContext,
   paths: QueuePaths,
-  { id, attempt, worker: wid }: Pick<TaskContext, 'id' | 'attempt' | 'worker'>,
+  { id, worker, token }: Pick<TaskContext, 'id' | 'worker' | 'token'>,
   why: string,
   signal: AbortSignal,
   wait: number = WAIT_FOR_FILE,
 ): Promise<void> {
+  const lease = paths.parse(token.path)
+  // A speculative run has no lease of its own to give back.
+  if (lease.kind !== 'lease' || lease.wid !== worker) return
   for (let hasWaited = false; ; hasWaited = true) {
     const node = await readNode(client, paths.record(id))
     const record = readRecord(node?.data ?? null)
@@ -158,7 +171,7 @@ async function giveBackAfter(
       // Before the attempt times out, which would count as a failure.
       await sleep(clock, record.timeout > 0 ? Math.min(wait, record.timeout / 2) : wait, signal)
     }
-    const returned = settleRun(paths, { wid, id, attempt }, node.stat.version, waitingRecord(record, why), [])
+    const returned = settleRun(paths, lease, node.stat.version, waitingRecord(record, why), [])
     try {
       // Without a connection the transaction waits. The file may come meanwhile, and then the
       // signal aborts: the run has begun, and keeps its task.

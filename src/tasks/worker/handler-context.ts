@@ -1,5 +1,4 @@
 import type { Op, Stat } from '../../client/api.ts'
-import type { TaskLease } from '../queue-paths.ts'
 import type { TaskContext } from '../task-types.ts'
 import type { RunEnding } from './run-ending.ts'
 import type { RunJournal } from './run-journal.ts'
@@ -9,7 +8,7 @@ import type { RunJournal } from './run-journal.ts'
  * of its lease. What the handler wants committed with its result is added to `also`.
  */
 export function handlerContext(
-  { id, attempt, wid }: TaskLease,
+  { id, attempt, worker }: Pick<TaskContext, 'id' | 'attempt' | 'worker'>,
   path: string,
   { czxid, version }: Pick<Stat, 'czxid' | 'version'>,
   ending: RunEnding,
@@ -19,7 +18,7 @@ export function handlerContext(
   return {
     id,
     attempt,
-    worker: wid,
+    worker,
     get signal(): AbortSignal {
       return ending.signal
     },

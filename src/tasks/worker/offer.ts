@@ -22,7 +22,8 @@ const TRY_AGAIN_AFTER_MAX = 300_000
  */
 export class Offer {
   readonly #clock: Clock
-  readonly #slots: number
+  #slots: number
+  #isPaused = false
   readonly #pool: WorkerPool | null
   readonly #changes = new EventTarget()
   /**
@@ -64,6 +65,21 @@ export class Offer {
       this.#timers.delete(stop)
       stop()
     }
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused
+  }
+
+  set isPaused(isPaused: boolean) {
+    this.#isPaused = isPaused
+    this.#changed()
+  }
+
+  /** Sets the worker's share of the machine's cores. */
+  resize(slots: number): void {
+    this.#slots = slots
+    this.#changed()
   }
 
   get slots(): number {

@@ -1,7 +1,7 @@
 import type { Op } from '../../client/api.ts'
 import { parseLease, QueuePaths, queueOf } from '../queue-paths.ts'
 import { isTerminal, readRecord } from '../records/task-record.ts'
-import { dropLease, givenBackRecord, settleRun } from '../transitions.ts'
+import { dropLease, givenBackRecord, isPrefetched, settleRun, unstartedRecord } from '../transitions.ts'
 
 /** A znode as the replica has it. */
 interface ReplicaNode {
@@ -31,10 +31,13 @@ export function returnTasks(
       if (lease === null) continue
       const task = read(paths.record(lease.id))
       const record = readRecord(task?.data ?? null)
+      const next = isPrefetched(read(paths.lease(wid, lease.id, lease.attempt))?.data)
+        ? unstartedRecord
+        : givenBackRecord
       transactions.push(
         task === null || record === null || isTerminal(record)
           ? dropLease(paths, { wid, ...lease })
-          : settleRun(paths, { wid, ...lease }, task.version, givenBackRecord(record), []),
+          : settleRun(paths, { wid, ...lease }, task.version, next(record), []),
       )
     }
   }

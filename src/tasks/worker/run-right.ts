@@ -1,17 +1,14 @@
 import { hasCode } from '../../base/errors.ts'
-import type { Op, ZnodeClient } from '../../client/api.ts'
+import type { ZnodeClient } from '../../client/api.ts'
 import { sleep } from '../../recipes/deadline.ts'
 import { untilTrue } from '../../recipes/node-change.ts'
 import { childrenOf, dataOrNull, deleteNode, type NodeData, readNodes } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
-import { LEADERS_DISPATCHER } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
-import { hasLimits, readConfig } from '../records/queue-config.ts'
-import { fence } from '../transitions.ts'
+import { limitsStarts, readConfig } from '../records/queue-config.ts'
+import { RIGHT_PROVEN_FOR as PROVEN_FOR } from '../records/worker-record.ts'
 
-/** For how many milliseconds an answered write proves that the right continues. */
-const PROVEN_FOR = 1000
 /** For how many milliseconds a page does not ask again that could not get the right. */
 const ASK_AGAIN_AFTER = 250
 
@@ -24,15 +21,14 @@ interface Moment {
 }
 
 /**
- * The right of a worker's page to run tasks without asking the dispatcher. There is one while the
- * queue has no limits, is not paused, and has its dispatcher in the leader's process. Then no task
- * waits that this worker could do: the dispatcher would have assigned it, if the worker has a free
- * slot.
+ * A worker's right to start prefetched and speculative runs, whose start the dispatcher does not
+ * decide. A worker can get it while the queue is not paused and does not limit starts. Pages of the
+ * previous release use the same node to run their own quick tasks.
  *
- * That no handler starts after a `pause()` has resolved rests on three rules:
+ * That no such handler starts after a `pause()` has resolved rests on three rules:
  *
- * 1. The page watches the configuration and the dispatcher. The event of a change comes before the
- *    reply to any later write, and ends the right.
+ * 1. The page watches the configuration. The event of a change comes before the reply to any later
+ *    write, and ends the right.
  * 2. The right ends PROVEN_FOR after the page has sent the last write that was answered. So it also
  *    ends in a page that sleeps or hears nothing.
  * 3. While a page has the right, the node `a/<wid>/own` exists. `pause()` waits until the pages
@@ -45,12 +41,12 @@ export class RunRight {
   readonly #unsubscribe = new AbortController()
   /** Null: there is no right. */
   #proven: Moment | null = null
-  /** The dispatcher's term in which this page got the right: see `fence`. */
-  #term = 0
   /** How often the right was lost. */
   #losses = 0
   /** How many deletions of its node are in progress. */
   #deletions = 0
+  /** When the latest write was sent that proves the right once it is answered. */
+  #lastSentAt = Number.NEGATIVE_INFINITY
   #asking: Promise<void> | null = null
   #refusedAt = Number.NEGATIVE_INFINITY
 
@@ -76,13 +72,21 @@ export class RunRight {
 
   /**
    * Resolves immediately if the right is there, or cannot be had now. Otherwise this takes a write,
-   * with which the page gets the right or proves that it still has it. `refresh`: in any case. Then
-   * the page has seen all leases that it was given before the call.
+   * with which the page gets the right or proves that it still has it.
    */
-  async obtain(refresh = false): Promise<void> {
+  async obtain(): Promise<void> {
+    if (!this.isThere) await this.#renew()
+  }
+
+  /** Gets or renews the right in the background, unless more than half of its time is left. */
+  keepFresh(): void {
+    const sent = this.#proven === null ? Number.NEGATIVE_INFINITY : this.#lastSentAt
+    if (this.#context.clock.now() - sent > PROVEN_FOR / 2) void this.#renew()
+  }
+
+  async #renew(): Promise<void> {
     const { client, clock } = this.#context
-    if (refresh) await this.#asking
-    if ((this.isThere && !refresh) || client.state !== 'connected' || this.#unsubscribe.signal.aborted) return
+    if (client.state !== 'connected' || this.#unsubscribe.signal.aborted) return
     // A deletion that is repeated would take away the next right's node.
     if (this.#deletions > 0 || clock.now() - this.#refusedAt < ASK_AGAIN_AFTER) return
     this.#asking ??= this.#ask().finally(() => {
@@ -96,17 +100,10 @@ export class RunRight {
   async prove<T>(write: () => Promise<T>): Promise<T> {
     const sent = this.#now
     const losses = this.#losses
+    this.#lastSentAt = sent.at
     const result = await write()
     if (this.#losses === losses && this.#proven !== null && this.#proven.at < sent.at) this.#proven = sent
     return result
-  }
-
-  /**
-   * Is to be committed with a lease that this page creates: refused if another dispatcher is in
-   * charge by now, which may not expect that.
-   */
-  get fence(): Op {
-    return fence(this.#paths, this.#term)
   }
 
   readonly #lose = (): void => {
@@ -126,26 +123,15 @@ export class RunRight {
       if (this.#proven !== null) await this.prove(() => client.setData(this.#path, null))
       else await this.#acquire(client)
     } catch {
-      // The tasks go the usual way, and the next one asks again.
+      // Prefetched tasks are given back, and the next one asks again.
       this.#lose()
     }
   }
 
   async #acquire(client: ZnodeClient): Promise<void> {
-    // Before the reads: one of them may be answered, and what it has read may change, while the
-    // other one is still in progress.
     const losses = this.#losses
-    const watch = { watch: this.#lose }
-    const [config, lead, inLeader, ctl] = await Promise.all([
-      client.getData(this.#paths.root, watch),
-      dataOrNull(client, this.#paths.lead, watch),
-      dataOrNull(client, LEADERS_DISPATCHER),
-      dataOrNull(client, this.#paths.ctl),
-    ])
-    if (this.#losses !== losses || lead === null || ctl === null || hasLimits(readConfig(config.data))) return
-    // Any other dispatcher may see a task before it sees the lease that was created with it.
-    if (inLeader?.stat.ephemeralOwner !== lead.stat.ephemeralOwner) return
-    this.#term = ctl.stat.version
+    const config = await client.getData(this.#paths.root, { watch: this.#lose })
+    if (this.#losses !== losses || limitsStarts(readConfig(config.data))) return
     const sent = this.#now
     try {
       await client.create(this.#path, null, { mode: 'ephemeral' })

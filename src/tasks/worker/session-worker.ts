@@ -1,20 +1,25 @@
 import { hasCode } from '../../base/errors.ts'
-import { ZXID_NONE, type Zxid } from '../../base/zxid.ts'
-import type { WatchNotice, ZnodeClient } from '../../client/api.ts'
+import { ZXID_NONE } from '../../base/zxid.ts'
+import type { Op, OpResult, WatchNotice, ZnodeClient } from '../../client/api.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
+import { microtask } from '../../client/microtask.ts'
 import { broughtBy } from '../../client/watch-node.ts'
 import { nonce } from '../../recipes/context.ts'
 import { after } from '../../recipes/deadline.ts'
 import { childrenOf } from '../../recipes/nodes.ts'
 import { sessionIsOver, untilAnswered, untilConnected } from '../../recipes/retry.ts'
 import { checkNumber } from '../names.ts'
-import { ensureQueue, REPAIRS_MAX, readNode } from '../nodes.ts'
+import { ensureQueue, REPAIRS_MAX } from '../nodes.ts'
 import type { PageLifecycle, QueueContext } from '../queue-context.ts'
-import { leaseName, parseLease, type QueuePaths, type TaskLease } from '../queue-paths.ts'
-import { encodeWorker, type WorkerRecord } from '../records/worker-record.ts'
+import type { QueuePaths } from '../queue-paths.ts'
+import { encodeWorker, gainsByPrefetch, type WorkerPace, type WorkerRecord } from '../records/worker-record.ts'
 import * as transitions from '../transitions.ts'
-import { OwnRuns, type OwnRunsPlan } from './own-runs.ts'
-import { type RunPlan, TaskRun } from './task-run.ts'
+import { shareCores } from './core-share.ts'
+import { GroupCommit } from './group-commit.ts'
+import { PaceMeter } from './pace-meter.ts'
+import { RunRight } from './run-right.ts'
+import { Slots } from './slots.ts'
+import { type RunOrder, type RunPlan, TaskRun } from './task-run.ts'
 import type { CloseOptions } from './task-worker.ts'
 
 const CLOSE: WrongNames<CloseOptions> = { timeout: 'grace wait ms' }
@@ -30,9 +35,9 @@ interface LeavingPage {
 
 type WhenHidden = 'keep' | 'pause' | 'return'
 
-export interface WorkerPlan
-  extends Omit<RunPlan, 'lease' | 'leaseZxid' | 'task' | 'begun' | 'isClosing' | 'isOffered' | 'leaving'>,
-    Omit<OwnRunsPlan, 'isFree'> {
+export interface WorkerPlan extends Pick<RunPlan, 'handlerOf' | 'valueBytesMax' | 'pool' | 'offer'> {
+  /** Its slots are a share of the machine's cores. */
+  readonly sharesCores: boolean
   readonly whenHidden: WhenHidden
 }
 
@@ -54,8 +59,13 @@ export class SessionWorker implements AsyncDisposable {
   #offeredSlots: number
   #offeredEdition: number
   #writingOffer: Promise<void> = Promise.resolve()
-  /** Runs of tasks that this page adds. */
-  readonly own: OwnRuns
+  readonly #runPlan: RunPlan
+  readonly #meter: PaceMeter
+  /** The zxid of the latest transaction that has announced prefetched leases. */
+  #prefetchZxid = ZXID_NONE
+  /** Set while the worker takes a share of the machine's cores. */
+  #sharing: AbortController | null = null
+  /** By the path of the lease or the speculation. */
   readonly #runs = new Map<string, { readonly run: TaskRun; readonly finished: Promise<void> }>()
   readonly #stop = new AbortController()
   #resolve: () => void = () => {}
@@ -76,9 +86,27 @@ export class SessionWorker implements AsyncDisposable {
     this.#plan = plan
     this.#offeredSlots = record.slots
     this.#offeredEdition = record.edition ?? 0
-    const isFree = (): boolean =>
-      this.#offeredSlots > this.#runs.size + this.own.size && !this.#givesBack && this.#leaving?.() == null
-    this.own = new OwnRuns(context, paths, wid, { ...plan, isFree })
+    const { clock, nextTurn = microtask } = context
+    const right = new RunRight(context, paths, wid)
+    this.#meter = new PaceMeter(clock)
+    const multi = async (ops: readonly Op[]): Promise<readonly OpResult[]> => {
+      const sent = clock.now()
+      const results = await right.prove(() => context.client.multi(ops))
+      this.#meter.wrote(clock.now() - sent)
+      return results
+    }
+    this.#runPlan = {
+      ...plan,
+      wid,
+      right,
+      nextTurn,
+      slots: new Slots(clock, right),
+      commits: new GroupCommit({ clock, nextTurn, multi, isUrgent: () => this.#givesBack }),
+      onResult: (duration) => this.#onResult(duration),
+      isClosing: () => this.#closing !== null,
+      isOffered: () => this.#writingOffer,
+      leaving: () => this.#leaving?.() ?? null,
+    }
     this.ended = new Promise((resolve, reject) => {
       this.#resolve = resolve
       this.#reject = reject
@@ -94,10 +122,11 @@ export class SessionWorker implements AsyncDisposable {
     record: WorkerRecord,
     plan: WorkerPlan,
   ): Promise<SessionWorker> {
-    const { slots, edition } = plan.offer
-    const offered = { ...record, slots, edition }
-    const { wid, notices, stop } = await registerWorker(context, paths, offered)
+    const { slots, edition, isPaused } = plan.offer
+    const offered = { ...record, slots: isPaused ? 0 : slots, edition }
+    const { wid, notices, stop, lag } = await registerWorker(context, paths, offered)
     const worker = new SessionWorker(context, paths, wid, offered, plan)
+    worker.#meter.wrote(lag)
     worker.#stop.signal.addEventListener('abort', stop)
     void worker.#followMailbox(notices)
     await worker.#compareWithMailbox()
@@ -112,7 +141,8 @@ export class SessionWorker implements AsyncDisposable {
 
   /** How many tasks run now. */
   get running(): number {
-    return this.#runs.size
+    // A run that only waits for its commit has passed its slot on.
+    return Math.min(this.#runs.size - this.#runPlan.slots.waiting, this.#record.slots)
   }
 
   /** How many tasks it offers to run now: 0 once it closes, or if the page's state allows none. */
@@ -125,28 +155,64 @@ export class SessionWorker implements AsyncDisposable {
     const state = this.#context.page?.state ?? 'visible'
     const { whenHidden } = this.#plan
     const mustGiveBack = state === 'frozen' || (state === 'hidden' && whenHidden === 'return')
-    if (mustGiveBack) for (const { run } of this.#runs.values()) run.end('Closing')
-    if (this.#closing !== null) {
-      // The worker offers nothing any more, but may still get a lease that was given before.
-      this.#givesBack ||= mustGiveBack
-      return
-    }
-    const { slots: most, edition } = this.#plan.offer
-    const slots = state === 'visible' || (state === 'hidden' && whenHidden === 'keep') ? most : 0
+    if (mustGiveBack) this.#giveBackAll()
+    // A closing worker offers nothing any more, but may still get a lease that was given before.
+    if (this.#closing !== null) return
+    const { offer, sharesCores } = this.#plan
+    const takesTasks = !offer.isPaused && (state === 'visible' || (state === 'hidden' && whenHidden === 'keep'))
+    if (sharesCores) this.#shareCores(takesTasks)
+    const slots = takesTasks ? offer.slots : 0
     this.#givesBack = mustGiveBack
-    const isSame = this.#offeredSlots === slots && this.#offeredEdition === edition
+    const isSame = this.#offeredSlots === slots && this.#offeredEdition === offer.edition
     this.#offeredSlots = slots
-    this.#offeredEdition = edition
+    this.#offeredEdition = offer.edition
+    this.#runPlan.slots.resize(slots)
     if (!isSame) void this.#writeOffer()
+  }
+
+  #giveBackAll(): void {
+    this.#givesBack = true
+    this.#runPlan.commits.flush()
+    for (const { run } of this.#runs.values()) run.end('Closing')
+  }
+
+  #shareCores(takesTasks: boolean): void {
+    if (!takesTasks) {
+      this.#sharing?.abort()
+      this.#sharing = null
+    } else if (this.#sharing === null) {
+      this.#sharing = new AbortController()
+      shareCores(nonce(this.#context.random), this.#sharing.signal, (slots) => this.#plan.offer.resize(slots))
+    }
+  }
+
+  /** The worker closes or has failed. */
+  #withdrawOffer(): void {
+    this.#offeredSlots = 0
+    this.#runPlan.slots.resize(0)
+    this.#shareCores(false)
+  }
+
+  #onResult(duration: number): void {
+    const meter = this.#meter
+    if (this.#offeredSlots === 0 || !meter.ran(duration) || meter.pace === undefined) return
+    void this.#writeOffer()
+    if (gainsByPrefetch(meter.pace) || this.#record.speculative) this.#runPlan.right.keepFresh()
   }
 
   /** Writes what the worker offers. One write follows the other, so that the last one counts. */
   #writeOffer(): Promise<void> {
     this.#writingOffer = this.#writingOffer.then(async () => {
       const { client } = this.#context
-      const data = encodeWorker({ ...this.#record, slots: this.#offeredSlots, edition: this.#offeredEdition })
+      const write = (pace?: WorkerPace): Promise<unknown> => {
+        const data = encodeWorker({ ...this.#record, slots: this.#offeredSlots, edition: this.#offeredEdition, pace })
+        return untilAnswered(client, () => client.setData(this.#paths.worker(this.id), data))
+      }
       try {
-        await untilAnswered(client, () => client.setData(this.#paths.worker(this.id), data))
+        // The pace makes the node larger, and the worker can do without it.
+        await write(this.#meter.pace).catch((error) =>
+          hasCode(error, 'QuotaExceeded') ? write() : Promise.reject(error),
+        )
       } catch (error) {
         if (!sessionIsOver(error) && !hasCode(error, 'NoNode')) this.#fail(error)
       }
@@ -159,11 +225,7 @@ export class SessionWorker implements AsyncDisposable {
     const { timeout } = checkOptions(options, CLOSE)
     if (timeout !== undefined) checkNumber('timeout', timeout, 0, Number.POSITIVE_INFINITY)
     if (timeout !== undefined && timeout !== Number.POSITIVE_INFINITY && !this.#stop.signal.aborted) {
-      const endRuns = (): void => {
-        this.#givesBack = true
-        for (const { run } of this.#runs.values()) run.end('Closing')
-      }
-      const cancel = after(this.#context.clock, timeout, endRuns)
+      const cancel = after(this.#context.clock, timeout, () => this.#giveBackAll())
       this.#stop.signal.addEventListener('abort', cancel)
     }
     this.#closing ??= this.#close()
@@ -179,9 +241,10 @@ export class SessionWorker implements AsyncDisposable {
     try {
       // Once this is written, no assignment to this worker can commit: each checks the version of
       // its node.
-      this.#offeredSlots = 0
+      this.#withdrawOffer()
+      for (const { run } of this.#runs.values()) if (run.isSpeculative) run.end('Closing')
       await this.#writeOffer()
-      await this.own.end()
+      await this.#runPlan.right.end()
       await this.#compareWithMailbox()
       while (this.#runs.size > 0) await Promise.all([...this.#runs.values()].map(({ finished }) => finished))
       await unregisterWorker(client, this.#paths, this.id)
@@ -202,10 +265,10 @@ export class SessionWorker implements AsyncDisposable {
   #fail(error: unknown): void {
     for (const { run } of this.#runs.values()) run.end('LeaseLost')
     this.#stop.abort()
-    this.#offeredSlots = 0
+    this.#withdrawOffer()
     this.#reject(error)
     // `ended` has the reason. If this fails, the node goes with the session.
-    this.own
+    this.#runPlan.right
       .end()
       .then(() => unregisterWorker(this.#context.client, this.#paths, this.id))
       .catch(() => {})
@@ -228,13 +291,13 @@ export class SessionWorker implements AsyncDisposable {
 
   #onNotice(notice: WatchNotice): void {
     const { type, path, zxid } = notice
-    const place = this.#paths.parse(path)
-    if (place.kind !== 'lease' || place.wid !== this.id) return
-    const known = this.#runs.get(leaseName(place.id, place.attempt))
-    if (type === 'NodeCreated' && known === undefined) this.#startRun(place, zxid, broughtBy(notice))
-    else if (type === 'NodeDeleted') {
-      if (known?.run.isSettling === false) known.run.end('LeaseLost')
-    } else if (type === 'NodeDataChanged') known?.run.end('Cancelled')
+    const run = this.#runs.get(path)?.run
+    if (run === undefined) {
+      if (type === 'NodeCreated') this.#startRun(path, { leaseZxid: zxid, task: broughtBy(notice) })
+      else if (type === 'NodeDataChanged' && path === this.#paths.mailbox(this.id)) this.#prefetchZxid = zxid
+    } else if (type === 'NodeDeleted') {
+      if (!run.isSettling) run.end('LeaseLost')
+    } else if (type === 'NodeDataChanged') run.leaseChanged(zxid)
   }
 
   /**
@@ -245,46 +308,35 @@ export class SessionWorker implements AsyncDisposable {
     const { client } = this.#context
     // The list of leases says nothing about runs that begin after the request for it.
     const before = [...this.#runs]
-    const names = new Set(await childrenOf(client, this.#paths.mailbox(this.id)))
-    for (const [name, { run }] of before) if (!names.has(name)) run.end('LeaseLost')
-    for (const name of names) {
-      const lease = parseLease(name)
-      const known = this.#runs.get(name)
-      if (lease !== null && known === undefined) this.#startRun({ wid: this.id, ...lease }, ZXID_NONE)
-      const path = `${this.#paths.mailbox(this.id)}/${name}`
-      const node = await readNode(client, path)
-      if (node?.data?.length) this.#runs.get(name)?.run.end('Cancelled')
-    }
+    const mailbox = this.#paths.mailbox(this.id)
+    const paths = new Set((await childrenOf(client, mailbox)).map((name) => `${mailbox}/${name}`))
+    for (const [path, { run }] of before) if (!paths.has(path)) run.end('LeaseLost')
+    for (const path of paths) if (!this.#runs.has(path)) this.#startRun(path, { leaseZxid: ZXID_NONE })
+    await Promise.all([...paths].map((path) => this.#runs.get(path)?.run.endIfStopped()))
   }
 
-  #startRun(lease: TaskLease, leaseZxid: Zxid, task?: RunPlan['task']): void {
-    const { wid, id, attempt } = lease
-    const name = leaseName(id, attempt)
-    const isClosing = (): boolean => this.#closing !== null
-    const run = new TaskRun(this.#context, this.#paths, {
-      ...this.#plan,
-      lease: { wid, id, attempt },
-      leaseZxid,
-      task,
-      begun: this.own.take(id),
-      isClosing,
-      isOffered: () => this.#writingOffer,
-      leaving: () => this.#leaving?.() ?? null,
-    })
+  /** Starts a run if the node at this path of the mailbox asks for one. */
+  #startRun(path: string, event: Pick<RunOrder, 'leaseZxid' | 'task'>): void {
+    const place = this.#paths.parse(path)
+    if (place.kind !== 'lease' && place.kind !== 'speculation') return
+    const isPrefetched = event.leaseZxid > ZXID_NONE && event.leaseZxid === this.#prefetchZxid
+    const order: RunOrder =
+      place.kind === 'lease' ? { ...event, lease: place, isPrefetched } : { lease: place.lease, leaseZxid: ZXID_NONE }
+    const run = new TaskRun(this.#context, this.#paths, this.#runPlan, order)
     if (this.#givesBack) run.end('Closing')
     const finished = run.run().then(
       () => {
-        this.#runs.delete(name)
+        this.#runs.delete(path)
         // The dispatcher assigns no tasks to a worker whose run it has ended, until the worker
         // writes its node.
         if (run.wasLeaseTaken && !this.#stop.signal.aborted) void this.#writeOffer()
       },
       (error: unknown) => {
-        this.#runs.delete(name)
+        this.#runs.delete(path)
         if (!this.#stop.signal.aborted) this.#fail(error)
       },
     )
-    this.#runs.set(name, { run, finished })
+    this.#runs.set(path, { run, finished })
   }
 }
 
@@ -293,6 +345,8 @@ interface Registration {
   /** Every change in its mailbox, from before the first lease on. */
   readonly notices: AsyncIterable<WatchNotice>
   readonly stop: () => void
+  /** Milliseconds that the registration has taken. */
+  readonly lag: number
 }
 
 /**
@@ -308,7 +362,8 @@ async function registerWorker(context: QueueContext, paths: QueuePaths, record: 
       client.watch(paths.mailbox(wid), { recursive: true, signal: stop.signal }),
     )
     try {
-      if (await register(context, paths, wid, record)) return { wid, notices, stop: () => stop.abort() }
+      const lag = await register(context, paths, wid, record)
+      if (lag !== null) return { wid, notices, stop: () => stop.abort(), lag }
     } catch (error) {
       stop.abort()
       throw error
@@ -317,19 +372,28 @@ async function registerWorker(context: QueueContext, paths: QueuePaths, record: 
   }
 }
 
-/** False: the worker's node is not, or no longer, one of this session. */
-async function register(context: QueueContext, paths: QueuePaths, wid: string, record: WorkerRecord): Promise<boolean> {
-  const { client } = context
+/**
+ * Resolves with the milliseconds that the write has taken, or with null if the worker's node is
+ * not, or no longer, one of this session.
+ */
+async function register(
+  context: QueueContext,
+  paths: QueuePaths,
+  wid: string,
+  record: WorkerRecord,
+): Promise<number | null> {
+  const { client, clock } = context
   for (let repairs = 0; ; ) {
+    const sent = clock.now()
     try {
       await client.multi(transitions.register(paths, wid, record))
-      return true
+      return clock.now() - sent
     } catch (error) {
       if (hasCode(error, 'NoNode') && ++repairs <= REPAIRS_MAX) await ensureQueue(client, paths)
       else if (hasCode(error, 'ConnectionLoss')) await untilConnected(client)
       else if (hasCode(error, 'NodeExists')) {
         const stat = await untilAnswered(client, () => client.exists(paths.worker(wid)))
-        return stat?.ephemeralOwner === client.sessionId
+        return stat?.ephemeralOwner === client.sessionId ? clock.now() - sent : null
       } else throw error
     }
   }

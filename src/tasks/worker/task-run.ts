@@ -3,41 +3,54 @@ import { ZXID_NONE, type Zxid } from '../../base/zxid.ts'
 import type { Op, Stat } from '../../client/api.ts'
 import { randomFraction } from '../../recipes/context.ts'
 import { sleep } from '../../recipes/deadline.ts'
-import type { NodeData } from '../../recipes/nodes.ts'
+import { deleteNode, type NodeData } from '../../recipes/nodes.ts'
 import { sessionIsOver, untilAnswered, untilConnected } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, type QueuePaths, type TaskLease } from '../queue-paths.ts'
 import { failureOf, isInstance } from '../records/failure.ts'
-import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
+import { attemptOf, isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { thisEdition } from '../records/unfit.ts'
 import { NonRetryable, type RunEnd } from '../task-error.ts'
 import type { Handler, TaskContext } from '../task-types.ts'
 import * as transitions from '../transitions.ts'
 import { failedOp } from '../transitions.ts'
 import { fromJsonPart, fromValue, toValue } from '../values/value.ts'
+import { prefetchFiles } from './file-handler.ts'
+import type { GroupCommit } from './group-commit.ts'
 import { handlerContext } from './handler-context.ts'
 import type { Offer } from './offer.ts'
-import type { BegunRun } from './own-runs.ts'
-import type { QuickTasks } from './quick-tasks.ts'
 import { RunEnding, runEnded } from './run-ending.ts'
 import { RunJournal } from './run-journal.ts'
+import type { RunRight } from './run-right.ts'
+import type { Preempt, Slots } from './slots.ts'
 import { GivenBackError, isLoadFailure, UnfitError } from './unfit-error.ts'
 import type { WorkerPool } from './worker-pool.ts'
-import { GIVEN_BACK, type Outcome, writeOutcome } from './write-outcome.ts'
+import { GIVEN_BACK, type Outcome, UNSTARTED, writeOutcome } from './write-outcome.ts'
 
-/** What a run needs to know. */
-export interface RunPlan {
+/** What a run knows of its lease. */
+export interface RunOrder {
   readonly lease: TaskLease
   /**
    * The czxid of the lease, if the watch has reported its creation; else 0, and the run reads it.
    */
   readonly leaseZxid: Zxid
   /** The task's record, if that event has brought it. Else the run reads it. */
-  readonly task: NodeData | undefined
-  /** The run has begun already, before its task was added. */
-  readonly begun: BegunRun | undefined
-  readonly quick: QuickTasks
+  readonly task?: NodeData | undefined
+  /** The event has announced the lease as prefetched. */
+  readonly isPrefetched?: boolean
+}
+
+/** What all runs of a worker share. */
+export interface RunPlan {
+  /** The worker's id. If the lease has another one, the run is speculative. */
+  readonly wid: string
+  readonly slots: Slots
+  readonly right: RunRight
+  readonly commits: GroupCommit
+  readonly nextTurn: (act: () => void) => void
+  /** Called with the milliseconds that a handler has taken for its result. */
+  readonly onResult: (duration: number) => void
   /**
    * The handler of a task's name, wrapped so that schemas are checked, and files are fetched and
    * stored.
@@ -79,6 +92,9 @@ function readParts(record: TaskRecord): { readonly input: unknown; readonly chec
  */
 export class TaskRun {
   readonly lease: TaskLease
+  readonly #order: RunOrder
+  /** The node that asks for this run if it is speculative; else null. */
+  readonly #speculation: string | null
   readonly #context: QueueContext
   readonly #paths: QueuePaths
   readonly #plan: RunPlan
@@ -91,19 +107,62 @@ export class TaskRun {
   wasLeaseTaken = false
   /** The outcome is being committed, which deletes the lease. */
   isSettling = false
+  /**
+   * The zxid with which the run has written its start into a prefetched lease; 0 if that write was
+   * refused. Null: there is no such write.
+   */
+  #startZxid: Promise<Zxid> | null = null
+  /** Set while it is not known whether a change of the lease was a stop. */
+  #checkingStop: Promise<void> | null = null
+  /** The run is prefetched or speculative, and needs the worker's RunRight to start. */
+  #needsRight = false
+  /** Set while the run waits for a slot or for its turn. Ends that wait. */
+  #stopWaiting: (() => void) | null = null
+  /** Set while the run has a slot. */
+  #releaseSlot: (() => void) | null = null
 
-  constructor(context: QueueContext, paths: QueuePaths, plan: RunPlan) {
+  constructor(context: QueueContext, paths: QueuePaths, plan: RunPlan, order: RunOrder) {
+    const { lease } = order
     this.#context = context
     this.#paths = paths
     this.#plan = plan
-    this.lease = plan.lease
-    this.#path = paths.lease(plan.lease.wid, plan.lease.id, plan.lease.attempt)
+    this.#order = order
+    this.lease = lease
+    this.#speculation = lease.wid === plan.wid ? null : paths.speculation({ wid: plan.wid, lease })
+    this.#path = paths.lease(lease.wid, lease.id, lease.attempt)
     this.#ending = new RunEnding(context.clock, () => plan.offer.patience)
   }
 
   /** See RunEnding. */
   end(code: RunEnd): void {
     this.#ending.end(code)
+    this.#stopWaiting?.()
+  }
+
+  /** Ends the run, unless this change of its lease was its own write of the start. */
+  leaseChanged(zxid: Zxid): void {
+    if (this.#startZxid === null) return this.end('Cancelled')
+    const checking = this.#startZxid
+      .then(async (own) => {
+        if (own === ZXID_NONE || zxid <= ZXID_NONE) await this.endIfStopped()
+        else if (zxid !== own) this.end('Cancelled')
+      })
+      // If the read fails, the session is over, which ends the run, too.
+      .catch(() => {})
+      .then(() => {
+        if (this.#checkingStop === checking) this.#checkingStop = null
+      })
+    this.#checkingStop = checking
+  }
+
+  /** Reads the lease, and ends the run if the dispatcher has stopped it. */
+  async endIfStopped(): Promise<void> {
+    const lease = await readNode(this.#context.client, this.#path)
+    if (transitions.isStopped(lease?.data)) this.end('Cancelled')
+  }
+
+  get isSpeculative(): boolean {
+    return this.#speculation !== null
   }
 
   /**
@@ -113,43 +172,123 @@ export class TaskRun {
    */
   async run(): Promise<void> {
     try {
-      await this.#run()
+      const isWritten = await this.#run()
+      this.#releaseSlot?.()
+      // The signal aborts for whatever the handler has left running.
+      this.end('LeaseLost')
+      if (this.#speculation !== null && !isWritten) await deleteNode(this.#context.client, this.#speculation)
     } catch (error) {
+      this.#releaseSlot?.()
       if (!sessionIsOver(error)) throw error
       this.end('LeaseLost')
     }
   }
 
-  async #run(): Promise<void> {
-    const { client } = this.#context
-    const { leaseZxid, task: brought, isClosing } = this.#plan
+  /** Resolves with true if the run has written its outcome. */
+  async #run(): Promise<boolean> {
+    const { client, clock } = this.#context
+    const { leaseZxid, task: brought, isPrefetched: isAnnounced = false } = this.#order
     const [lease, task] = await Promise.all([
-      leaseZxid > ZXID_NONE ? { stat: { czxid: leaseZxid, version: 0 } } : readNode(client, this.#path),
+      leaseZxid > ZXID_NONE ? { stat: { czxid: leaseZxid, version: 0 }, data: null } : readNode(client, this.#path),
       brought ?? readNode(client, this.#paths.record(this.lease.id)),
     ])
     if (lease === null) return this.#loseLease()
     const record = readRecord(task?.data ?? null)
     if (task === null || record === null || isTerminal(record)) return this.#dropLease()
-    const journal = new RunJournal(this.#context.clock, record, () => this.#report(journal))
-    const outcome = await this.#handle(record, lease.stat, journal)
+    const { isSpeculative } = this
+    // Only the first run stores its progress and checkpoints, so that they never go backwards.
+    const journal = new RunJournal(clock, record, async () => (isSpeculative ? undefined : this.#report(journal)))
+    this.#needsRight = isSpeculative || isAnnounced || transitions.isPrefetched(lease.data)
+    const slot = this.#needsRight ? this.#waitForSlot(record) : this.#takeSlot()
+    if (slot !== null) await slot
+    const { czxid, version } = lease.stat
+    const outcome = await this.#handle(record, { czxid, version: this.#startZxid === null ? version : 1 }, journal)
     await journal.stop()
-    if (outcome === null) return
+    // A speculative run can only win. Whether the attempt has failed is up to the first run.
+    if (outcome === null || (isSpeculative && !outcome.isResult)) return false
     const left = await writeOutcome(this.#context, this.#paths, outcome, {
       lease: this.lease,
       record,
       version: task.stat.version,
       journal,
-      isClosing,
-      failure: (error) => this.#failure(error),
-      onSettling: (isSettling) => {
-        this.isSettling = isSettling
-      },
+      isClosing: this.#plan.isClosing,
+      failure: (error) => (isSpeculative ? null : this.#failure(error)),
+      commit: (ops) => this.#settle(ops),
       mustGiveBack: () => this.#ending.ended === 'Closing',
     })
-    if (left === 'lease lost') this.#loseLease()
-    else if (left === 'task ended') await this.#dropLease()
-    // The signal aborts for whatever the handler has left running.
-    else this.end('LeaseLost')
+    return left === 'written' || (left === 'lease lost' ? this.#loseLease() : this.#dropLease())
+  }
+
+  async #settle(ops: readonly Op[]): Promise<void> {
+    const path = this.#speculation
+    this.isSettling = true
+    const committed = this.#plan.commits.commit(path === null ? ops : [...ops, { op: 'delete', path }])
+    // The start of the next prefetched task joins the same group.
+    this.#releaseSlot?.()
+    try {
+      await committed
+    } catch (error) {
+      this.isSettling = false
+      throw error
+    }
+  }
+
+  #takeSlot(): Promise<void> | null {
+    const { slots } = this.#plan
+    this.#releaseSlot = () => {
+      this.#releaseSlot = null
+      slots.release()
+    }
+    return slots.take()
+  }
+
+  /** Resolves when the run has a slot and its start has left the page, or when it gets no slot. */
+  #waitForSlot(record: TaskRecord): Promise<void> | null {
+    const { slots, commits, nextTurn } = this.#plan
+    if (this.#ending.aborted !== null) return null
+    void prefetchFiles(this.#context, record.value, () => this.#ending.signal)
+    return new Promise((resolve) => {
+      const proceed = (): void => {
+        this.#stopWaiting = null
+        resolve()
+      }
+      const decide = (hasSlot: boolean): void => {
+        if (!hasSlot) return proceed()
+        // A page that freezes gets no further turn, and must give the task back before.
+        this.#stopWaiting = proceed
+        this.#occupySlot()
+        // The handler starts in a turn of its own, because one that computes in the page would keep
+        // the writes from leaving, and a pause or a cancellation from arriving.
+        commits.whenSent(() => nextTurn(proceed))
+      }
+      const request = { priority: this.isSpeculative ? Number.POSITIVE_INFINITY : record.priority, decide }
+      this.#stopWaiting = () => slots.withdraw(request)
+      slots.request(request)
+    })
+  }
+
+  /** A queued run has got its slot. A speculative one must leave it when a lease needs it. */
+  #occupySlot(): void {
+    const { slots, commits } = this.#plan
+    let onReleased = (): void => {}
+    const preempt: Preempt = () =>
+      new Promise((resolve) => {
+        onReleased = resolve
+        this.end('LeaseLost')
+      })
+    this.#releaseSlot = () => {
+      this.#releaseSlot = null
+      slots.preemptible.delete(preempt)
+      slots.release()
+      onReleased()
+    }
+    if (this.isSpeculative) return void slots.preemptible.add(preempt)
+    const write = () => commits.commit(transitions.start(this.#paths, this.lease))
+    this.#startZxid = untilAnswered(this.#context.client, write).then(
+      ([result]) => (result?.op === 'setData' ? result.stat.mzxid : ZXID_NONE),
+      // The lease was stopped or recalled, which the watch reports.
+      () => ZXID_NONE,
+    )
   }
 
   /**
@@ -182,9 +321,11 @@ export class TaskRun {
     journal: RunJournal,
   ): Promise<Outcome | null> {
     const ending = this.#ending
-    if (ending.ended !== null) return this.#outcomeOf(ending.ended)
+    if (ending.ended === 'LeaseLost') return this.#outcomeOf(ending.ended)
+    if (ending.aborted !== null || this.#releaseSlot === null) return UNSTARTED
     const also: Op[] = []
-    const context = handlerContext(this.lease, this.#path, lease, ending, journal, also)
+    const names = { id: this.lease.id, attempt: attemptOf(record), worker: this.#plan.wid }
+    const context = handlerContext(names, this.#path, lease, ending, journal, also)
     const handling = this.#call(record, context, also)
     const ended = await Promise.race([handling, ending.interrupted])
     ending.stopTimer()
@@ -222,25 +363,23 @@ export class TaskRun {
 
   /** Never rejects. */
   async #call(record: TaskRecord, context: Omit<TaskContext, 'checkpoint'>, also: readonly Op[]): Promise<Outcome> {
-    const { handlerOf, pool, valueBytesMax } = this.#plan
-    const { id, attempt } = this.lease
+    const { handlerOf, pool, valueBytesMax, right, offer, onResult } = this.#plan
     let release = (): void => {}
     try {
       const handler = handlerOf(record.name)
       if (handler === null) throw new UnfitError(`it has no handler for ${record.name}`)
       const { input, checkpoint } = readParts(record)
-      if (pool) {
-        release = await pool.take(id, attempt, record.timeout > 0)
-        if (this.#ending.aborted !== null) throw new GivenBackError()
-      }
+      if (pool) release = await pool.take(context, record.timeout > 0)
+      // The turn lets the worker take the events that have come with the reply.
+      if (this.#needsRight && !right.isThere) await right.obtain().then(() => new Promise<void>(this.#plan.nextTurn))
+      while (this.#checkingStop !== null) await this.#checkingStop
+      // Nothing may be awaited between this check and the handler.
+      if (this.#ending.aborted !== null || offer.isPaused || (this.#needsRight && !right.isThere)) return UNSTARTED
       if (record.timeout > 0) this.#ending.limit(record.timeout)
       this.#ending.isHandling = true
-      const { begun, quick } = this.#plan
-      const whole = Object.assign(context, { checkpoint })
       const since = this.#context.clock.now()
-      const running = (async () => (begun === undefined ? handler(input, whole) : begun.goOn(whole)))()
-      if (begun === undefined && !pool) void quick.began(record.name, this.#context.clock.now() - since, running)
-      const output = await running
+      const output = await handler(input, Object.assign(context, { checkpoint }))
+      onResult(this.#context.clock.now() - since)
       const value = toValue('result', output, valueBytesMax)
       return { record: (before) => transitions.doneRecord(before, this.#by, value), also: [...also], isResult: true }
     } catch (error) {
@@ -255,8 +394,7 @@ export class TaskRun {
   async #outcomeOfError(error: unknown, record: TaskRecord): Promise<Outcome> {
     this.#ending.isHandling = false
     this.#ending.stopTimer()
-    const { offer, isOffered } = this.#plan
-    const { wid } = this.lease
+    const { offer, isOffered, wid } = this.#plan
     let unfit = isInstance(error, UnfitError) ? error : null
     const failure = failureOf(error)
     if (unfit === null && isLoadFailure(failure, record.value)) {
@@ -288,7 +426,7 @@ export class TaskRun {
   }
 
   get #by(): string {
-    return `${this.lease.wid}/${leaseName(this.lease.id, this.lease.attempt)}`
+    return `${this.#plan.wid}/${leaseName(this.lease.id, this.lease.attempt)}`
   }
 
   #failure(error: unknown): Outcome {
@@ -302,15 +440,17 @@ export class TaskRun {
     }
   }
 
-  #loseLease(): void {
+  #loseLease(): false {
     this.wasLeaseTaken = true
     this.end('LeaseLost')
+    return false
   }
 
   /** The task has ended otherwise. Only the lease is left to delete. */
-  async #dropLease(): Promise<void> {
+  async #dropLease(): Promise<false> {
     const { client } = this.#context
     this.end('Cancelled')
+    if (this.isSpeculative) return false
     try {
       await untilAnswered(client, () => client.multi(transitions.dropLease(this.#paths, this.lease)))
     } catch (error) {
@@ -318,5 +458,6 @@ export class TaskRun {
       // The transaction that has ended the task has also deleted the lease.
       this.wasLeaseTaken = true
     }
+    return false
   }
 }

@@ -3,8 +3,8 @@
  *
  * Begin here. A TaskWorker lives until it is closed, and has a SessionWorker in each session
  * (session-worker.ts). That watches its mailbox, and starts a TaskRun for each lease that it gets
- * there (task-run.ts). Handlers run in the page, or in Web Workers: worker-pool.ts starts these,
- * and serve-tasks.ts offers the handlers there.
+ * there (task-run.ts). Prefetched leases wait in slots.ts. Handlers run in the page, or in Web
+ * Workers: worker-pool.ts starts these, and serve-tasks.ts offers the handlers there.
  */
 
 import { hasCode } from '../../base/errors.ts'
@@ -16,7 +16,6 @@ import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import type { WorkerRecord } from '../records/worker-record.ts'
 import { Offer } from './offer.ts'
-import type { OwnRuns } from './own-runs.ts'
 import { SessionWorker, type WorkerPlan } from './session-worker.ts'
 
 export interface CloseOptions {
@@ -39,16 +38,19 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
    */
   readonly ended: Promise<void>
   #worker: SessionWorker
+  readonly #offer: Offer
   readonly #stop = new AbortController()
 
   private constructor(
     context: QueueContext,
     opened: QueueContext,
     first: SessionWorker,
+    offer: Offer,
     open: (session: QueueContext) => Promise<SessionWorker>,
   ) {
     super()
     this.#worker = first
+    this.#offer = offer
     const runInSession = async (session: QueueContext): Promise<void> => {
       if (session.client !== opened.client) this.#worker = await open(session)
       if (this.#stop.signal.aborted) await this.#worker.close({ timeout: 0 })
@@ -71,22 +73,14 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
     record: WorkerRecord,
     plan: Omit<WorkerPlan, 'offer'>,
   ): Promise<TaskWorker> {
-    const offer = new Offer(context.clock, record.slots, plan.pool)
+    const offer = new Offer(context.clock, plan.sharesCores ? 1 : record.slots, plan.pool)
     const open = (session: QueueContext): Promise<SessionWorker> =>
       SessionWorker.open(session, paths, record, { ...plan, offer })
     const session = pinSession(context)
-    const worker = new TaskWorker(context, session, await open(session), open)
+    const worker = new TaskWorker(context, session, await open(session), offer, open)
     const close = (): void => offer.close()
     worker.ended.then(close, close)
     return worker
-  }
-
-  /**
-   * The runs of tasks that its page adds. Not a field, because applications get this object.
-   * @internal
-   */
-  static ownRunsOf(worker: TaskWorker): OwnRuns {
-    return worker.#worker.own
   }
 
   /** The worker's id. It has another one in each session. */
@@ -94,18 +88,36 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
     return this.#worker.id
   }
 
-  /** How many tasks run now. */
+  /** How many tasks run now. Prefetched tasks do not count until they start. */
   get running(): number {
     return this.#worker.running
   }
 
   /**
-   * How many tasks it runs at a time; 0 from `close` on, and while the page is frozen, or hidden
-   * and `whenHidden` does not allow more. A handler that ignores its signal keeps its slot for a
-   * while, and a Web Worker that cannot be loaded has none.
+   * How many tasks it runs at a time; 0 from `close` on, while it is paused, and while the page is
+   * frozen, or hidden and `whenHidden` does not allow more. A handler that ignores its signal keeps
+   * its slot for a while, and a Web Worker that cannot be loaded has none.
    */
   get slots(): number {
     return this.#worker.slots
+  }
+
+  /** True from `pause` until `resume`. */
+  get paused(): boolean {
+    return this.#offer.isPaused
+  }
+
+  /**
+   * Starts no further task until `resume`, also in later sessions. Running tasks continue, and
+   * prefetched ones go to other workers. Its share of the cores goes to other tabs. Idempotent.
+   */
+  pause(): void {
+    this.#offer.isPaused = true
+  }
+
+  /** Takes tasks again after `pause`. Idempotent. */
+  resume(): void {
+    this.#offer.isPaused = false
   }
 
   /**

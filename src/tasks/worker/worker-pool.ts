@@ -2,7 +2,6 @@ import { KeeperError } from '../../base/errors.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { Clock } from '../../client/clock.ts'
 import { sleep } from '../../recipes/deadline.ts'
-import { leaseName } from '../queue-paths.ts'
 import { errorOf, failureOf } from '../records/failure.ts'
 import { RunEndedError } from '../task-error.ts'
 import type { Handler, TaskContext } from '../task-types.ts'
@@ -270,10 +269,10 @@ export class WorkerPool {
    * part of the attempt, so the task is given back, and this worker offers fewer slots until it is
    * done.
    */
-  async take(id: string, attempt: number, hasTimeout: boolean): Promise<() => void> {
+  async take({ id, token }: Pick<TaskContext, 'id' | 'token'>, hasTimeout: boolean): Promise<() => void> {
     const poolWorker = this.#free(this.#suspects.has(id)) ?? this.#start()
     if (!poolWorker.isLoaded) await this.#untilLoaded(poolWorker, hasTimeout)
-    const lease = leaseName(id, attempt)
+    const lease = token.path
     this.#taken.set(lease, poolWorker)
     return () => {
       this.#taken.delete(lease)
@@ -284,8 +283,8 @@ export class WorkerPool {
   /** For attempts that `take` has made ready. */
   handler(name: string): Handler<unknown, unknown> {
     return async (input, context) => {
-      const { id, attempt } = context
-      const poolWorker = this.#taken.get(leaseName(id, attempt)) as PoolWorker
+      const { id, token } = context
+      const poolWorker = this.#taken.get(token.path) as PoolWorker
       // A module that is loaded after a deployment may have other handlers.
       if (!(await poolWorker.names).includes(name)) throw new UnfitError(`its Web Worker has no handler for ${name}`)
       this.#suspects.delete(id)

@@ -9,7 +9,6 @@ import { errorOf, failureOf, isInstance } from '../records/failure.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import * as transitions from '../transitions.ts'
 import { type FailedOp, failedOp } from '../transitions.ts'
-import { commitTogether } from './commit-together.ts'
 import type { RunJournal } from './run-journal.ts'
 
 /** What a run has to write: a function of the record, which may have to be read again. */
@@ -26,6 +25,9 @@ export interface Outcome {
 }
 
 export const GIVEN_BACK: Outcome = { record: transitions.givenBackRecord, also: [], isResult: false, isGivenBack: true }
+
+/** The handler has not started. */
+export const UNSTARTED: Outcome = { ...GIVEN_BACK, record: transitions.unstartedRecord }
 
 /**
  * Milliseconds after which an outcome is written again for which there was no room or no
@@ -46,10 +48,9 @@ interface EndedRun {
   readonly record: TaskRecord
   readonly version: number
   readonly journal: RunJournal
-  /** What to write if the result is refused. */
-  readonly failure: (error: unknown) => Outcome
-  /** The outcome is being committed, or no longer. */
-  readonly onSettling: (isSettling: boolean) => void
+  /** What to write if the result is refused. Null: nothing. */
+  readonly failure: (error: unknown) => Outcome | null
+  readonly commit: (ops: readonly Op[]) => Promise<void>
   readonly mustGiveBack: () => boolean
   /** Is the worker closing, so that it cannot wait for room? */
   readonly isClosing: () => boolean
@@ -75,11 +76,9 @@ export async function writeOutcome(
     let refused: FailedOp | null
     try {
       const next = outcome.record(isWithoutJournal ? record : journal.into(record))
-      run.onSettling(true)
-      await commitTogether(client, transitions.settleRun(paths, lease, version, next, outcome.also))
+      await run.commit(transitions.settleRun(paths, lease, version, next, outcome.also))
       return 'written'
     } catch (thrown) {
-      run.onSettling(false)
       // The handler's own operations may throw anything while they are read.
       const error = isInstance(thrown, Error) ? thrown : errorOf(failureOf(thrown))
       if (hasCode(error, 'ConnectionLoss')) {
@@ -90,15 +89,18 @@ export async function writeOutcome(
       if (refused === null || !hasChanged(refused)) {
         if (sessionIsOver(error)) throw error
         // The result is refused, or an operation of the handler: the attempt has failed.
-        if (outcome.isResult) outcome = run.failure(error)
-        else if (!hasCode(error, 'QuotaExceeded', 'NoAuth')) throw error
+        if (outcome.isResult) {
+          const failure = run.failure(error)
+          if (failure === null) return 'lease lost'
+          outcome = failure
+        } else if (!hasCode(error, 'QuotaExceeded', 'NoAuth')) throw error
         // There may be room without the latest progress, checkpoint and log.
         else if (!isWithoutJournal) isWithoutJournal = true
         // The worker must not wait for ever. Once it is gone, the dispatcher takes the lease.
         else if (outcome.isGivenBack && run.isClosing()) throw error
         else {
           await sleep(clock, WRITE_AGAIN_AFTER)
-          if (run.mustGiveBack()) outcome = GIVEN_BACK
+          if (run.mustGiveBack() && !outcome.isGivenBack) outcome = GIVEN_BACK
         }
       }
     }

@@ -29,6 +29,10 @@ export interface Audit {
   readonly leases: number
   /** When each task got its first lease, by `LogEntry.at`. */
   readonly firstLeases: ReadonlyMap<string, number>
+  /** The paths of the leases that were prefetched. */
+  readonly prefetched: ReadonlySet<string>
+  /** The zxids with which leases were first stopped, by their paths. */
+  readonly stops: ReadonlyMap<string, number>
 }
 
 type Change = Extract<LogBody, { readonly kind: 'create' | 'delete' | 'setData' | 'setACL' | 'check' }>
@@ -47,6 +51,8 @@ export const changesOf = (body: LogBody): readonly Change[] => {
 export function audit(log: readonly LogEntry[]): Audit {
   const leases = new Map<string, string>()
   const firstLeases = new Map<string, number>()
+  const prefetched = new Set<string>()
+  const stops = new Map<string, number>()
   const winners = new Map<string, number>()
   const records = new Map<string, TaskRecord>()
   const removed = new Map<string, TaskRecord>()
@@ -81,6 +87,7 @@ export function audit(log: readonly LogEntry[]): Audit {
             throw new Violation('T4', `${id} gets a lease at ${zxid} and is ${records.get(id)?.state ?? 'missing'}`)
           }
           leases.set(id, path)
+          if (change.data === 'prefetched') prefetched.add(path)
           if (!firstLeases.has(id)) firstLeases.set(id, at)
           const key = records.get(id)?.dedup ?? ''
           if (key !== '' && newest.get(key) !== id) {
@@ -92,7 +99,7 @@ export function audit(log: readonly LogEntry[]): Audit {
         } else if (change.kind === 'delete') {
           consumed.add(`${id}.${attempt}`)
           leases.delete(id)
-        }
+        } else if (change.data === 'stop' && !stops.has(path)) stops.set(path, zxid)
       } else if (place.kind === 'worker') {
         if (change.kind === 'delete') workers.delete(place.wid)
         else workers.set(place.wid, readWorker(Buffer.from(change.data ?? '', 'latin1')))
@@ -121,5 +128,5 @@ export function audit(log: readonly LogEntry[]): Audit {
       }
     }
   }
-  return { winners, records, removed, leases: count, firstLeases }
+  return { winners, records, removed, leases: count, firstLeases, prefetched, stops }
 }

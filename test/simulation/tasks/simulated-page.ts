@@ -6,6 +6,7 @@ import { connectTo } from '../client-pipe.ts'
 import type { Scene } from '../fault-injector.ts'
 import type { Node } from '../node.ts'
 import type { Random } from '../random.ts'
+import { Violation } from '../violation.ts'
 import type { World } from '../world.ts'
 import { type Release, TODAY } from './releases.ts'
 
@@ -95,6 +96,7 @@ export function openPage(
     clock,
     random: (into) => into.set(random.bytes(into.length)),
     wallTime: () => wallOf(world) + ahead(),
+    nextTurn: (then) => void clock.after(0, then),
     isOnZooKeeper: plain,
     drop,
     freeze: () => {
@@ -112,4 +114,13 @@ export function openPage(
       present?.close()
     },
   }
+}
+
+/** The classes of errors are others in another release. */
+export const codeOf = (error: unknown): string => String(Object(error).code)
+
+/** Null if a page may get this error when connections fail or sessions end. Any other is a bug. */
+export function violationOf(error: unknown): Violation | null {
+  if (['SessionExpired', 'Closed', 'NoNode', 'ConnectionLoss', 'Aborted'].includes(codeOf(error))) return null
+  return error instanceof Violation ? error : new Violation('T9', String((error as Error)?.stack ?? error))
 }

@@ -13,7 +13,7 @@ const tasks = (name: string, why: string, budget: number, ...edits: Mutant['edit
 })
 
 /** A fault that hundreds of simulations do not reach: a test causes it. */
-const tested = (name: string, why: string, file: string, ...edits: Mutant['edits']): Mutant => ({
+export const tested = (name: string, why: string, file: string, ...edits: Mutant['edits']): Mutant => ({
   name,
   why,
   harness: 'test',
@@ -110,50 +110,6 @@ export const TASK_MUTANTS: readonly Mutant[] = [
     edit('dispatcher/choose-worker', '&& !isUnfit(demand.unfit, worker.wid, worker)', ''),
   ),
   tested(
-    'pause-without-waiting',
-    'a pause does not wait until the pages know it that may run their own tasks',
-    'tasks/own-runs',
-    edit('queue/queue-admin', 'if (hasLimits(next)) await untilRightsEnd(this.#context, this.#paths, mzxid)', ''),
-  ),
-  tested(
-    'right-without-watch',
-    'a page that may run its own tasks does not notice that the queue is paused',
-    'tasks/own-runs',
-    edit('worker/run-right', 'client.getData(this.#paths.root, watch)', 'client.getData(this.#paths.root)'),
-  ),
-  tested(
-    'right-of-the-sleeping',
-    'a page that has heard nothing for long still runs its own tasks',
-    'tasks/own-runs',
-    edit(
-      'worker/run-right',
-      'at - proven.at < PROVEN_FOR && Math.abs(wall - proven.wall) < PROVEN_FOR',
-      'at >= wall - wall',
-    ),
-  ),
-  tested(
-    'own-task-without-a-slot',
-    'a page runs its own task although its worker has no free slot',
-    'tasks/own-runs',
-    edit('worker/own-runs', 'if (!isFree() || !this.right.isThere)', 'if (!this.right.isThere)'),
-  ),
-  tested(
-    'own-task-first',
-    'a page runs its own task while it waits for the answer to an earlier one',
-    'tasks/own-runs',
-    edit('queue/task-queue', 'if (this.#inPage.unanswered.size > 0) {', 'if (this.#inPage.unanswered.size < 0) {'),
-  ),
-  tested(
-    'begun-run-begins-again',
-    'a run that has begun before its task was added begins again with its lease',
-    'tasks/own-runs',
-    edit(
-      'worker/task-run',
-      '(begun === undefined ? handler(input, whole) : begun.goOn(whole))',
-      'handler(input, whole)',
-    ),
-  ),
-  tested(
     'prepared-while-loading',
     'a dispatcher in the leader’s process ignores what was prepared while it read the queue',
     'tasks/leaders-dispatcher',
@@ -237,8 +193,8 @@ export const TASK_MUTANTS: readonly Mutant[] = [
     'tasks/runs',
     edit(
       'worker/session-worker',
-      'for (const [name, { run }] of before) if',
-      'for (const [name, { run }] of this.#runs) if',
+      'for (const [path, { run }] of before) if',
+      'for (const [path, { run }] of this.#runs) if',
     ),
   ),
   tested(

@@ -1,5 +1,3 @@
-import type { PreparedListener } from '../../../src/base/prepared-change.ts'
-import type { Dispatcher } from '../../../src/tasks/dispatcher/dispatcher.ts'
 import type { AddOptions, TaskContext, TaskHandle, TaskType } from '../../../src/tasks/task-types.ts'
 import type { Scene } from '../fault-injector.ts'
 import type { Node } from '../node.ts'
@@ -7,10 +5,10 @@ import type { Random } from '../random.ts'
 import { Violation } from '../violation.ts'
 import type { World } from '../world.ts'
 import { audit, QUEUE, SCHEDULE, WON } from './audit.ts'
+import { Dispatchers } from './dispatchers.ts'
 import { Ledger } from './ledger.ts'
-import { OwnPages } from './own-pages.ts'
 import { PREVIOUS, type Release, TODAY } from './releases.ts'
-import { openPage, type SimulatedPage } from './simulated-page.ts'
+import { codeOf, openPage, type SimulatedPage, violationOf } from './simulated-page.ts'
 import { WrongClocks } from './wrong-clocks.ts'
 
 interface Jobs {
@@ -26,20 +24,6 @@ interface Added {
   end: number | string | null
 }
 
-interface Dispatching {
-  readonly boot: number
-  readonly page: SimulatedPage
-  readonly dispatcher: Dispatcher
-  hasEnded: boolean
-}
-
-/** Errors that a page may get when connections fail or sessions end. Any other one is a bug. */
-const isExpected = (error: unknown): boolean =>
-  ['SessionExpired', 'Closed', 'NoNode', 'ConnectionLoss', 'Aborted'].includes(codeOf(error))
-
-/** The classes of errors are others in another release. */
-const codeOf = (error: unknown): string => String(Object(error).code)
-
 /**
  * Pages that add tasks, run them and wait for their results, over the simulated replicas. There is
  * a dispatcher with each leader, as in the product.
@@ -54,12 +38,10 @@ export class TaskPages {
   readonly #isMixed: boolean
   readonly #addsWith: Release
   readonly #ledger = new Ledger()
-  /** In half of the lives. */
-  readonly #own: OwnPages | null
   readonly #added: Added[] = []
   readonly #waiting = new Set<Promise<void>>()
   readonly #pages = new Set<SimulatedPage>()
-  readonly #dispatchers = new Map<Node, Dispatching>()
+  readonly #dispatchers: Dispatchers
   #adding: Promise<void> = Promise.resolve()
   #isCalm = false
   /** Called when a task of the schedule runs after the faults have ended. */
@@ -73,7 +55,6 @@ export class TaskPages {
     added: 0,
     runs: 0,
     pages: 0,
-    terms: 0,
     frozen: 0,
     crashed: 0,
     unfit: 0,
@@ -81,7 +62,6 @@ export class TaskPages {
     failed: 0,
     cancelled: 0,
     refused: 0,
-    own: 0,
   }
 
   constructor(scene: Scene) {
@@ -91,13 +71,18 @@ export class TaskPages {
     this.#clocks = new WrongClocks(scene.world)
     this.#releases = scene.world.random('releases')
     const broken = (error: unknown): void => this.#broken(error)
-    this.#own = scene.world.random('has own').is(0.5) ? new OwnPages(scene, broken) : null
+    this.#dispatchers = new Dispatchers(
+      scene,
+      () => this.#release(0.5),
+      broken,
+      (id) => this.#clocks.ahead(id),
+    )
     this.#isMixed = this.#releases.is(0.4)
     this.#addsWith = this.#release(0.25)
   }
 
   get done(): Readonly<Record<string, number>> {
-    return { ...this.#seen, refused: this.#ledger.refused }
+    return { ...this.#seen, terms: this.#dispatchers.terms, refused: this.#ledger.refused }
   }
 
   start(pages: number): void {
@@ -105,15 +90,12 @@ export class TaskPages {
     this.#adding = this.#add()
     this.#adding.catch((error: unknown) => this.#broken(error))
     for (let i = 0; i < pages + 1; i++) this.#work()
-    this.#dispatch()
+    this.#dispatchers.start()
     this.#causeFaults()
-    this.#own?.start()
   }
 
   #broken(error: unknown): void {
-    if (isExpected(error)) return
-    this.violation ??=
-      error instanceof Violation ? error : new Violation('T9', String((error as Error)?.stack ?? error))
+    this.violation ??= violationOf(error)
   }
 
   #open(
@@ -235,7 +217,9 @@ export class TaskPages {
       this.#seen.runs++
       if (isOld && input % 2 === 0) this.#unfit(release, 'its schema is another one', false)
       if (page.clock.now() < loadsAt) this.#unfit(release, 'its code does not load', true)
-      const { id, attempt, token } = context
+      const { id, token } = context
+      // The number of the lease also counts prefetched ones that never started.
+      const attempt = Number(token.path.slice(token.path.lastIndexOf('.') + 1))
       if (this.#isCalm && id.startsWith(`${SCHEDULE}@`)) this.#onScheduledRun()
       context.alsoCommit([{ op: 'create', path: `${WON}/${id}-`, data: String(attempt), mode: 'persistentSequential' }])
       const writes = this.#random.real()
@@ -245,7 +229,11 @@ export class TaskPages {
       this.#ledger.write(id, token.zxid, attempt)
       return attempt
     }
-    const opening = new release.TaskQueue<Jobs>(page, QUEUE).worker({ work: run }, { slots: this.#random.int(1, 4) })
+    const options = {
+      slots: this.#random.int(1, 4),
+      ...(release === TODAY ? { speculative: this.#random.is(0.5) } : {}),
+    }
+    const opening = new release.TaskQueue<Jobs>(page, QUEUE).worker({ work: run }, options)
     opening.then((worker) => worker.ended.then(next, over), over)
   }
 
@@ -271,61 +259,17 @@ export class TaskPages {
     this.#world.after(this.#random.exp(1200), null, () => this.#causeFaults())
   }
 
-  /**
-   * As in the process of a leader: a dispatcher that is a client of its own replica, and deposes
-   * the one before.
-   */
-  #dispatch(): void {
-    if (this.#over) return
-    for (const node of this.#scene.nodes) {
-      const role = node.replica?.peer.role
-      const leads = role?.kind === 'leading' && role.phase === 'broadcast' && !node.frozen
-      const known = this.#dispatchers.get(node)
-      const stale = known !== undefined && (known.boot !== node.boot || known.hasEnded)
-      if (known !== undefined && (stale || (!leads && !node.frozen))) {
-        this.#dispatchers.delete(node)
-        if (known.boot !== node.boot) known.page.crash()
-        // Otherwise it goes on for a while, as with a leader that does not know yet that it no
-        // longer leads.
-        else if (this.#random.is(0.5))
-          void known.dispatcher
-            .stop()
-            .then(() => known.page.client.close())
-            .catch(() => undefined)
-      }
-      if (!leads || this.#dispatchers.has(node)) continue
-      this.#seen.terms++
-      const { boot } = node
-      const ahead = (): number => this.#clocks.ahead(node.id)
-      const release = this.#release(0.5)
-      const page = this.#open(() => (node.boot === boot ? [node] : []), 6000, ahead, release)
-      // Now and then as with a ZooKeeper server, which does not report what it prepares.
-      const replica = this.#random.is(0.8) ? node.replica : null
-      const followPrepared = (below: string, listener: PreparedListener): void =>
-        replica?.followPrepared(below, listener)
-      const place = replica === null ? release.watchQueues(page) : { ...page, followPrepared, nodeAt: replica.nodeAt }
-      const dispatcher = new release.Dispatcher(place, { depose: true, onProblem: (problem) => this.#broken(problem) })
-      dispatcher.start().catch((error: unknown) => this.#broken(error))
-      const dispatching: Dispatching = { boot, page, dispatcher, hasEnded: false }
-      void dispatcher.ended.then(() => {
-        dispatching.hasEnded = true
-      })
-      this.#dispatchers.set(node, dispatching)
-    }
-    this.#world.after(this.#random.int(50, 400), null, () => this.#dispatch())
-  }
-
   /** The faults end. Every wait must still end. */
   async stop(): Promise<void> {
     this.#isCalm = true
     for (const page of this.#pages) page.thaw()
     this.#work()
     await this.#adding
-    await this.#own?.stop()
     while (this.#waiting.size > 0) await Promise.all(this.#waiting)
     // No clock may have silenced the schedule.
     await this.#scheduledRun
     this.#over = true
+    this.#dispatchers.stop()
   }
 
   /** The ids of the tasks whose results are still awaited, for the message if not all waits end. */
@@ -338,9 +282,7 @@ export class TaskPages {
 
   async check(): Promise<void> {
     if (this.violation !== null) throw this.violation
-    const audited = audit(this.#scene.recordedLog.log)
-    const { winners, records } = audited
-    this.#seen.own = this.#own?.check(audited) ?? 0
+    const { winners, records } = audit(this.#scene.recordedLog.log)
     for (const { task, end } of this.#added) {
       const { id } = task
       const state = records.get(id)?.state

@@ -78,7 +78,7 @@ testOptions<QueueTab>(
       { 'queue.schedule': (task, { queue }) => queue.schedule('s', times, { ...job, ...(task as object) }) },
     ),
     WorkerOptions: about<WorkerOptions, QueueTab>(
-      { slots: 'number', labels: 'object', whenHidden: 'choice', signal: 'signal' },
+      { slots: 'number', speculative: 'flag', labels: 'object', whenHidden: 'choice', signal: 'signal' },
       { 'queue.worker': (options, { queue }) => queue.worker(handlers, options) },
     ),
     CloseOptions: about<CloseOptions, QueueTab>(

@@ -12,6 +12,8 @@ export interface Tab extends QueueContext {
   expire(): void
   /** Cuts the connection now; the client connects again by itself. */
   cut(): void
+  /** Frames reach the page only after so many milliseconds from now. Its timers continue. */
+  deafen(ms: number): void
   /** Nothing happens in the page any more. Its session lives until the server expires it. */
   freeze(): void
   /** The page goes on, with all that has happened meanwhile. */
@@ -25,6 +27,8 @@ interface Timer {
 
 /** Runs what happens in a page, or keeps it until the page thaws. */
 class Page {
+  /** Until this time no frame arrives. */
+  deafUntil = 0
   #frozen = false
   #postponed: (() => void)[] = []
 
@@ -133,6 +137,9 @@ export class Tabs {
       wallTime: () => this.server.wall,
       isOnZooKeeper: this.plain,
       cut: () => pipe?.close(),
+      deafen: (ms: number) => {
+        page.deafUntil = this.server.now + ms
+      },
       freeze: () => page.freeze(),
       thaw: () => page.thaw(),
     }
@@ -140,7 +147,7 @@ export class Tabs {
 
   #lossy(raw: FramePipe, page: Page): FramePipe {
     const there = this.#delay()
-    const back = this.#delay()
+    const back = this.#delay(() => page.deafUntil)
     const pipe: FramePipe = {
       onframe: null,
       onclose: null,
@@ -161,10 +168,10 @@ export class Tabs {
   }
 
   /** A function that runs what it is given after `lag` milliseconds, in order. */
-  #delay(): (arrive: () => void) => void {
+  #delay(notBefore = (): number => 0): (arrive: () => void) => void {
     let last = 0
     return (arrive) => {
-      const at = Math.max(this.server.now + this.lag(), last)
+      const at = Math.max(this.server.now + this.lag(), last, notBefore())
       last = at
       if (at <= this.server.now) arrive()
       else this.#timers.add({ at, fire: arrive })

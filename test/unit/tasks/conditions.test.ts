@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { sleep } from '../../../src/recipes/deadline.ts'
 import { bucketOf } from '../../../src/tasks/queue-paths.ts'
 import { QueueTabs } from './queue-tabs.ts'
 
@@ -225,13 +226,13 @@ describe('a deduplication key', () => {
     let running = 0
     let most = 0
     const done: string[] = []
-    for (const { queue } of pages) {
+    for (const { tab, queue } of pages) {
       await tabs.until(
         queue.worker({
           double: async (n: number, { id }) => {
             most = Math.max(most, ++running)
-            // It runs for longer than a page gathers its calls, so that others are added meanwhile.
-            for (let i = 0; i < 100; i++) await Promise.resolve()
+            // Other tasks are added meanwhile.
+            await sleep(tab.clock, 100)
             running--
             done.push(id)
             return n

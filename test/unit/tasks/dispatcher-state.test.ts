@@ -95,7 +95,9 @@ describe('when a lease goes', () => {
     const orders = state.orders(2)
     expect([orders.assigns, orders.reads]).toEqual([[], ['x']])
     state.record(task('x', 1, { attempt: 1, version: 1, mzxid: 5 as Zxid }))
-    expect(state.orders(3).assigns).toEqual([{ id: 'x', wid: 'w1', attempt: 1, taskVersion: 1, workerVersion: 0 }])
+    expect(state.orders(3).assigns).toEqual([
+      { id: 'x', wid: 'w1', attempt: 1, taskVersion: 1, workerVersion: 0, isPrefetched: false },
+    ])
   })
 
   test('the record with the next attempt shows it, too, and the late notice changes nothing', () => {

@@ -235,3 +235,28 @@ test('a schema sees files as the worker will', async () => {
   expect(await tabs.codeOf(queue.add('look', { photo: 1, bytes }))).toBe('BadArguments')
   expect(tabs.held).toBe(2)
 })
+
+test('a prefetched task fetches its files while the task before it runs', async () => {
+  tabs.isInLeadersProcess = true
+  tabs.step = 10
+  await tabs.dispatch({}, 10_000, true)
+  tabs.lag = () => 10
+  const { here, adding, meet } = await tabs.apart()
+  let unblock = (): void => {}
+  const blocker = new Promise<void>((resolve) => {
+    unblock = resolve
+  })
+  const work = (input: File | string) => (input === 'blocks' ? blocker : input instanceof File && input.text())
+  await tabs.until(here.queue.worker({ work }))
+  await tabs.until((await tabs.until(here.queue.add('work', 'measures the pace'))).result())
+  // The browsers are apart, so only the one that adds the task stores its file.
+  const task = await tabs.until(adding.queue.add('work', photo(), { delay: 500 }))
+  meet()
+  await tabs.until(here.queue.add('work', 'blocks'))
+  await tabs.pass(300)
+  expect(tabs.held).toBe(0)
+  await tabs.pass(700)
+  expect([tabs.held, await tabs.until(task.state())]).toEqual([1, 'waiting'])
+  unblock()
+  expect(await tabs.until(task.result())).toBe('pixels')
+})

@@ -31,8 +31,9 @@ export class QueueTabs extends Tabs {
   async dispatch(
     options: DispatcherOptions = {},
     sessionTimeout = 10_000,
+    spared = false,
   ): Promise<{ readonly tab: Tab; readonly dispatcher: Dispatcher }> {
-    const tab = await this.open(sessionTimeout)
+    const tab = await this.open(sessionTimeout, spared)
     const followPrepared = this.server.followPrepared.bind(this.server)
     const nodeAt = this.server.server.nodeAt.bind(this.server.server)
     const context = this.isInLeadersProcess ? { ...tab, followPrepared, nodeAt } : watchQueues(tab)

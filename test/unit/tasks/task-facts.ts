@@ -18,6 +18,7 @@ export const newFacts = (id: string, zxid: number, more: Partial<TaskFacts> = {}
   attempt: 0,
   fails: 0,
   failedAt: '',
+  mayPrefetch: true,
   unfit: [],
   due: 0,
   expiresAt: 0,

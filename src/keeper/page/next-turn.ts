@@ -1,0 +1,21 @@
+/** WebKit loses a message if the process that passes it on ends. Then a timer runs the turn. */
+const LOST_AFTER = 1000
+
+const turns: (() => void)[] = []
+let channel: MessageChannel | null = null
+
+/** Calls `act` in a later task of the event loop, after the messages that wait already. */
+export function nextTurn(act: () => void): void {
+  if (turns.push(act) > 1) return
+  channel ??= new MessageChannel()
+  const { port1, port2 } = channel
+  const run = (): void => {
+    clearTimeout(timer)
+    // In Node a port with a listener would keep the process alive.
+    port1.onmessage = null
+    for (const turn of turns.splice(0)) turn()
+  }
+  const timer = setTimeout(run, LOST_AFTER)
+  port1.onmessage = run
+  port2.postMessage(null)
+}

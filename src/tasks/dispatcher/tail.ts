@@ -1,0 +1,57 @@
+import { canDo, type Demand, type WorkerLoad } from './choose-worker.ts'
+import type { Forecast } from './forecast.ts'
+import type { WorkerIndex } from './worker-index.ts'
+
+/** A worker is slow if its tasks take more than so many times as long as those of others. */
+const SLOW_FACTOR = 2
+/** Differences of fewer milliseconds than this are noise. */
+const SLACK = 100
+
+/** Keeps the last tasks of a job from slow workers. One object serves one batch of assignments. */
+export class TailRule {
+  /** When a worker that was passed over must be considered again. */
+  nextAt = Number.POSITIVE_INFINITY
+  readonly #workers: WorkerIndex
+  readonly #forecast: Forecast
+  readonly #waiting: number
+  readonly #now: number
+
+  /** `waiting`: how many tasks wait for a worker. `now`: milliseconds on the leader's clock. */
+  constructor(workers: WorkerIndex, forecast: Forecast, waiting: number, now: number) {
+    this.#workers = workers
+    this.#forecast = forecast
+    this.#waiting = waiting
+    this.#now = now
+  }
+
+  /**
+   * True if faster workers will have done all waiting tasks before this worker has done one. A
+   * worker whose runs are overdue does not count, so a task never waits long for a faster worker.
+   */
+  isTooSlow(worker: WorkerLoad, demand: Demand): boolean {
+    const { meanRate } = this.#forecast
+    const duration = this.#forecast.lineOf(worker.wid)?.record.pace?.duration ?? 0
+    if (duration <= SLACK || duration * meanRate <= SLOW_FACTOR) return false
+    let rate = 0
+    let latency = 0
+    let until = Number.POSITIVE_INFINITY
+    for (const other of this.#workers.all()) {
+      const line = this.#forecast.lineOf(other.wid)
+      const pace = line?.record.pace
+      if (line === undefined || pace === undefined || pace.duration * SLOW_FACTOR > duration) continue
+      if (!canDo(other, demand) || (other.failures.get(demand.name)?.row ?? 0) > 0) continue
+      const [oldest] = line.runs.values()
+      const overdueAt = (oldest?.startsAt ?? this.#now) + SLOW_FACTOR * pace.duration + SLACK
+      if (overdueAt <= this.#now) continue
+      rate += other.slots / pace.duration
+      latency = Math.max(latency, pace.duration + pace.lag)
+      until = Math.min(until, overdueAt)
+      // A task waits for a run that has begun, and then runs itself.
+      if (this.#waiting / rate + 2 * latency + SLACK < duration) {
+        this.nextAt = Math.min(this.nextAt, until)
+        return true
+      }
+    }
+    return false
+  }
+}

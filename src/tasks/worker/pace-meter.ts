@@ -1,0 +1,47 @@
+import type { Clock } from '../../client/clock.ts'
+import type { WorkerPace } from '../records/worker-record.ts'
+
+/** The pace is published again once it has changed by this factor, and by so many milliseconds. */
+const CHANGE_FACTOR = 1.25
+const CHANGE_MIN = 2
+/** The least time between two publications, in milliseconds. */
+const PUBLISH_EVERY = 1000
+/** The lag is the median of so many of the latest writes. */
+const LAG_SAMPLES = 9
+
+const differs = (a: number, b: number): boolean => Math.max(a, b) > CHANGE_FACTOR * Math.min(a, b) + CHANGE_MIN
+
+/** Measures a worker's pace, by which the dispatcher plans its next leases. */
+export class PaceMeter {
+  /** The pace to publish in the worker's node. Undefined until a task has taken measurable time. */
+  pace: WorkerPace | undefined
+  readonly #clock: Clock
+  readonly #lags: number[] = []
+  #duration: number | null = null
+  #publishedAt = Number.NEGATIVE_INFINITY
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** A write was answered after so many milliseconds. */
+  wrote(ms: number): void {
+    if (this.#lags.push(ms) > LAG_SAMPLES) this.#lags.shift()
+  }
+
+  /** A handler has returned after so many milliseconds. Returns true if `pace` has changed. */
+  ran(ms: number): boolean {
+    const mean = this.#duration ?? ms
+    // The sample is capped, because one long task says little about the next ones.
+    this.#duration = mean + (Math.min(ms, 3 * mean + 1) - mean) / 4
+    const now = this.#clock.now()
+    if (now - this.#publishedAt < PUBLISH_EVERY) return false
+    const duration = Math.round(this.#duration)
+    const lag = Math.round(this.#lags.toSorted((a, b) => a - b)[(this.#lags.length - 1) >> 1] ?? 0)
+    const { pace = { duration: 0, lag: 0 } } = this
+    if (!differs(pace.duration, duration) && !differs(pace.lag, lag)) return false
+    this.#publishedAt = now
+    this.pace = { duration: Math.max(1, duration), lag }
+    return true
+  }
+}

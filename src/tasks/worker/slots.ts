@@ -1,0 +1,121 @@
+import type { Clock } from '../../client/clock.ts'
+import { PREFETCH_WAIT_MAX } from '../records/worker-record.ts'
+import type { RunRight } from './run-right.ts'
+
+/** A run that has come before a slot is free: a prefetched or a speculative one. */
+interface SlotRequest {
+  readonly priority: number
+  /** Called once. True: the run has a slot. False: it must give its task back. */
+  readonly decide: (hasSlot: boolean) => void
+}
+
+/** Ends a speculative run, and resolves when that has released its slot. */
+export type Preempt = () => Promise<void>
+
+interface Waiting {
+  readonly request: SlotRequest
+  readonly since: number
+}
+
+/**
+ * Counts a worker's busy slots, and queues runs until one is free. A slot is free as soon as its
+ * handler has ended, before the outcome is committed.
+ *
+ * A queued run gets a slot by priority, only while the worker has its RunRight, and only within
+ * PREFETCH_WAIT_MAX. After that its task goes back to the queue, so that a long task does not hold
+ * up others.
+ */
+export class Slots {
+  /** The speculative runs that have a slot. */
+  readonly preemptible = new Set<Preempt>()
+  readonly #clock: Clock
+  readonly #right: RunRight
+  #size = 0
+  #busy = 0
+  #waiting: Waiting[] = []
+  #stopTimer: (() => void) | null = null
+  #isAsking = false
+
+  constructor(clock: Clock, right: RunRight) {
+    this.#clock = clock
+    this.#right = right
+  }
+
+  /** How many runs are queued. */
+  get waiting(): number {
+    return this.#waiting.length
+  }
+
+  /** Sets the number of slots. With 0, all queued runs give their tasks back. */
+  resize(size: number): void {
+    this.#size = size
+    if (size > 0) return this.#next()
+    this.#refuse(() => true)
+    this.#stopTimer?.()
+    this.#stopTimer = null
+  }
+
+  /**
+   * Takes a slot for an ordinary lease, which the dispatcher has given to a free slot. If a
+   * speculative run uses that, the returned promise resolves when it has left.
+   */
+  take(): Promise<void> | null {
+    const [preempt] = this.#busy++ < this.#size ? [] : this.preemptible
+    if (preempt === undefined) return null
+    this.preemptible.delete(preempt)
+    return preempt()
+  }
+
+  request(request: SlotRequest): void {
+    if (this.#size === 0) return request.decide(false)
+    const at = this.#waiting.findLastIndex((one) => one.request.priority <= request.priority) + 1
+    this.#waiting.splice(at, 0, { request, since: this.#clock.now() })
+    this.#right.keepFresh()
+    this.#next()
+    if (this.#stopTimer === null) this.#expire()
+  }
+
+  /** Takes a run out of the queue. Idempotent. */
+  withdraw(request: SlotRequest): void {
+    this.#refuse((one) => one.request === request)
+  }
+
+  release(): void {
+    this.#busy--
+    this.#next()
+  }
+
+  #next(): void {
+    while (this.#waiting.length > 0 && this.#busy < this.#size) {
+      if (!this.#right.isThere) return void this.#askForRight()
+      const { request, since } = this.#waiting.shift() as Waiting
+      // The timer may be late, for example after a handler has blocked the page.
+      const isFresh = this.#clock.now() - since < PREFETCH_WAIT_MAX
+      if (isFresh) this.#busy++
+      request.decide(isFresh)
+    }
+  }
+
+  async #askForRight(): Promise<void> {
+    if (this.#isAsking) return
+    this.#isAsking = true
+    await this.#right.obtain()
+    this.#isAsking = false
+    if (this.#right.isThere) this.#next()
+    else this.#refuse(() => true)
+  }
+
+  /** Refuses the runs that have waited for too long, and sets the timer for the next one. */
+  readonly #expire = (): void => {
+    const deadline = this.#clock.now() - PREFETCH_WAIT_MAX
+    this.#refuse(({ since }) => since <= deadline)
+    const oldest = Math.min(...this.#waiting.map(({ since }) => since))
+    this.#stopTimer = this.#waiting.length === 0 ? null : this.#clock.after(oldest - deadline, this.#expire)
+  }
+
+  #refuse(isRefused: (waiting: Waiting) => boolean): void {
+    const refused = this.#waiting.filter(isRefused)
+    this.#waiting = this.#waiting.filter((one) => !isRefused(one))
+    for (const { request } of refused) request.decide(false)
+  }
+}
