@@ -10,6 +10,7 @@ import { benchLargeValues } from './large-values.ts'
 import { benchLeaderChange } from './leader-change.ts'
 import { benchMembers } from './members.ts'
 import { benchOpen } from './open.ts'
+import { benchPool } from './pool/pool.ts'
 import { benchProfile } from './profile.ts'
 import { openReplicas } from './replicas.ts'
 import { machine, ratiosOf, tableOf } from './report.ts'
@@ -62,6 +63,7 @@ const others: Readonly<Record<string, () => Promise<void> | void>> = {
   zab: benchZab,
   tree: benchTree,
   tasks: benchTasks,
+  pool: benchPool,
   open: benchOpen,
   files: benchFiles,
   profile: benchProfile,

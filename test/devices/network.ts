@@ -1,5 +1,6 @@
-import { execFileSync, spawnSync } from 'node:child_process'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
 
 const PREFIX = 'tabkeeper'
 const SWITCH = 'switch'
@@ -42,6 +43,25 @@ export class Network {
     return ['ip', ['netns', 'exec', this.space(device), ...command]]
   }
 
+  /**
+   * Replaces the bridge by a line that delays each packet by `ms` milliseconds. To be called before
+   * anything runs on the devices. Needs Python.
+   */
+  async delay(ms: number): Promise<void> {
+    const script = fileURLToPath(new URL('./delay-line.py', import.meta.url))
+    const [command, args] = this.on(SWITCH, 'python3', script, String(this.#devices.length), String(ms))
+    const line = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'] })
+    await new Promise((resolve, reject) => {
+      line.stdout.once('data', resolve)
+      line.once('exit', () => reject(new Error('The delay line could not start.')))
+    })
+    for (const [index, device] of this.#devices.entries()) {
+      inside(this.space(device), 'ip', 'link', 'del', 'e0')
+      inside(this.space(SWITCH), 'ip', 'link', 'set', `t${index + 1}`, 'netns', this.space(device), 'name', 'e0')
+      this.#configure(device)
+    }
+  }
+
   /** From now on `to` gets no packet of `from`. */
   cutOneWay(from: string, to: string): void {
     const deaf = this.#deaf.get(to) ?? new Set()
@@ -79,6 +99,11 @@ export class Network {
     const [here, port] = [this.space(device), `p-${device}`]
     inside(this.space(SWITCH), 'ip', 'link', 'add', port, 'type', 'veth', 'peer', 'name', 'e0', 'netns', here)
     inside(this.space(SWITCH), 'ip', 'link', 'set', port, 'master', 'br0', 'up')
+    this.#configure(device)
+  }
+
+  #configure(device: string): void {
+    const here = this.space(device)
     // There is no IPv6, because a cut names IPv4 addresses.
     inside(here, 'ip', 'link', 'set', 'e0', 'addrgenmode', 'none')
     inside(here, 'ip', 'addr', 'add', `${this.address(device)}/24`, 'dev', 'e0')

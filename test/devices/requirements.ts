@@ -5,6 +5,7 @@ import { findChromium } from '../browser/chromium.ts'
 const TOOLS = {
   ip: ['iproute2', '-V'],
   nft: ['nftables', '--version'],
+  python3: ['python3', '--version'],
   turnserver: ['coturn', '--version'],
   'firefox-esr': ['firefox-esr', '--version'],
 } as const
