@@ -110,7 +110,8 @@ export class Slots {
     const deadline = this.#clock.now() - PREFETCH_WAIT_MAX
     this.#refuse(({ since }) => since <= deadline)
     const oldest = Math.min(...this.#waiting.map(({ since }) => since))
-    this.#stopTimer = this.#waiting.length === 0 ? null : this.#clock.after(oldest - deadline, this.#expire)
+    // The delay is rounded up, because a remainder of rounding may not advance the clock.
+    this.#stopTimer = this.#waiting.length === 0 ? null : this.#clock.after(Math.ceil(oldest - deadline), this.#expire)
   }
 
   #refuse(isRefused: (waiting: Waiting) => boolean): void {
