@@ -56,7 +56,7 @@ const keepCreating = (page: Page, name: string): Promise<void> =>
           ({ code }) => window.refused.push(String(code)),
         )
     }
-    void create()
+    window.kept = create()
   }, name)
 
 test.beforeEach(({ context }) => context.addInitScript(IN_PAGE))
@@ -96,9 +96,11 @@ for (const [what, dead] of [
     const counts = await Promise.all(pages.map((page) => page.evaluate(() => window.done.length)))
     for (const [i, page] of pages.entries())
       await page.waitForFunction((had) => window.done.length > had + 20, counts[i] ?? 0, { polling: 50 })
+    // The last write of each page must be answered before the read that is to show it.
     for (const page of pages)
-      await page.evaluate(() => {
+      await page.evaluate(async () => {
         window.halt = true
+        await window.kept
       })
     const there = new Set(
       await pages[0].evaluate(async () => {

@@ -156,9 +156,9 @@ test('a link without signaling says in another browser that it is good only in t
   expect(await join(tab)).toBe('joined')
 })
 
-test('a link from page to page within the site holds up no write of the friend, nor of its own user', async ({
-  browsers,
-}) => {
+test('a link from page to page within the site holds up no write of the friend, nor of its own user', {
+  tag: '@alone',
+}, async ({ browsers }) => {
   test.setTimeout(120_000)
   const [ann, bob] = (await browsers(2)) as [Page, Page]
   await open(ann, 'shop', shared())
