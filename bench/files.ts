@@ -25,18 +25,17 @@ const show = (rates: readonly number[]): string =>
 const add = (page: Page, owner: string) =>
   page.evaluate(
     async ([size, path]) => {
-      const { files, keeper } = (window as unknown as Here).page
+      const { upload } = (window as unknown as Here).page
       const part = crypto.getRandomValues(new Uint8Array(65_536))
       const content = new Blob(Array.from({ length: Math.ceil(size / part.length) }, () => part)).slice(0, size)
       const began = performance.now()
       let half = began
-      const { ref, ops } = await files.keep(content, path, {
+      const ref = await upload(content, path, {
         onProgress: ({ done, total }) => {
           if (done <= total / 2) half = performance.now()
         },
       })
       const ended = performance.now()
-      await keeper.multi([...ops, { op: 'create', path }])
       return { ref, here: (size / (half - began)) * 1000, there: (size / (ended - half)) * 1000 }
     },
     [SIZE, owner] as const,

@@ -8,9 +8,12 @@ import { benchFiles } from './files.ts'
 import { benchGatewayPages } from './gateway-pages.ts'
 import { benchLargeValues } from './large-values.ts'
 import { benchLeaderChange } from './leader-change.ts'
+import { benchMap } from './map.ts'
 import { benchMembers } from './members.ts'
 import { benchOpen } from './open.ts'
+import { benchPhotos } from './photos.ts'
 import { benchPool } from './pool/pool.ts'
+import { benchPoolFiles } from './pool/pool-files.ts'
 import { benchProfile } from './profile.ts'
 import { openReplicas } from './replicas.ts'
 import { machine, ratiosOf, tableOf } from './report.ts'
@@ -64,6 +67,9 @@ const others: Readonly<Record<string, () => Promise<void> | void>> = {
   tree: benchTree,
   tasks: benchTasks,
   pool: benchPool,
+  'pool-files': benchPoolFiles,
+  photos: benchPhotos,
+  map: benchMap,
   open: benchOpen,
   files: benchFiles,
   profile: benchProfile,

@@ -13,7 +13,7 @@ export const settingOf = (name: string): string | null =>
 export const signalServer: string | null = addressOf(asked.get('signal') ?? settingOf('signaling'))
 
 /** Whether this page was opened by an invitation. */
-export const invited: boolean = location.hash.includes('tabkeeper=')
+export const invited: boolean = /tabkeeper(=|%3D)/i.test(location.hash)
 
 function addressOf(setting: string | null): string | null {
   if (setting === null) return null

@@ -33,7 +33,7 @@ export default defineConfig({
     ],
   },
   server: { fs: { allow: ['..'] } },
-  worker: { format: 'es' },
+  worker: { format: 'es', plugins: () => [workerTexts(), slimPeer()] },
   optimizeDeps: {
     include: ['yjs', 'react', 'react-dom/client', 'react/jsx-runtime', 'react/jsx-dev-runtime'],
     noDiscovery: true,

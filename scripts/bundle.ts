@@ -75,6 +75,18 @@ function licences(moduleIds: readonly string[], others: readonly string[]): stri
   return [...texts, ...others].join('\n----\n\n')
 }
 
+/** A file with less code than this is read without a source map, so the package has none for it. */
+const MAPPED_BYTES_MIN = 1500
+
+function dropSmallSourceMaps(): void {
+  for (const file of readdirSync(lib).filter((one) => one.endsWith('.js'))) {
+    const code = readFileSync(join(lib, file), 'utf8').replace(/\/\/# sourceMappingURL=.*\n?$/, '')
+    if (code.length >= MAPPED_BYTES_MIN) continue
+    writeFileSync(join(lib, file), code)
+    rmSync(join(lib, `${file}.map`), { force: true })
+  }
+}
+
 // The declarations of BESIDE are made from those that the compiler writes here.
 const compiler = join(top, 'node_modules/typescript/bin/tsc')
 const modules = Object.values(BESIDE).map(({ source }) => dirname(source))
@@ -187,6 +199,7 @@ const SHARED_WITH_PAGE: Readonly<Record<string, string>> = {
   '../index.ts': './index.js',
   '../tasks/queue/queue-chunk.ts': './queue-chunk.js',
   '../keeper/channels/channels-chunk.ts': './channels-chunk.js',
+  '../recipes/lease.ts': './lease.js',
 }
 const modulesOfPage: Plugin = {
   name: 'tabkeeper:modules-of-page',
@@ -200,6 +213,7 @@ const levelDb: Plugin = {
   resolveId: (id) => (id === 'classic-level' ? { id: LEVELDB, external: true } : null),
 }
 await bundle(sourcesOf(NODE), [errorsOfPage, levelDb], null)
+dropSmallSourceMaps()
 const levelDbParts = await bundleLevelDb(lib)
 inside.push(...levelDbParts.moduleIds)
 // A plugin supplies its source, so the bundler does not list it as a package.

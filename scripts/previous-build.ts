@@ -81,6 +81,8 @@ try {
   if (commit === PREVIOUS_RELEASE) {
     const parts = [
       'client/client',
+      'files/host',
+      'files/port',
       'tasks/dispatcher/dispatcher',
       'tasks/dispatcher/watch-queues',
       'tasks/queue/task-queue',

@@ -35,6 +35,7 @@ export type {
   PostOptions,
 } from './keeper/channels/channel.ts'
 export type { KeeperEvent } from './keeper/events.ts'
+export type { GroupOptions } from './keeper/joining/groups.ts'
 export type { InvitationOptions } from './keeper/joining/invitation.ts'
 export { Keeper, type KeeperBase } from './keeper/keeper.ts'
 export type { Attendance, Barrier, DoubleBarrier } from './recipes/barrier.ts'
@@ -73,6 +74,7 @@ export { BroadcastChannelSignaling } from './signaling/broadcast-channel.ts'
 export type { Candidate, Envelope, Knock, Negotiation, SealedSignal, Signal } from './signaling/signal.ts'
 export type { Signaling } from './signaling/signaling.ts'
 export type { QueueStats } from './tasks/dispatcher/state.ts'
+export type { ItemFailure, ItemResult, Job, JobProgress, MapOptions } from './tasks/jobs/job-types.ts'
 export type { Labels } from './tasks/names.ts'
 export type { Batch, BatchProgress } from './tasks/queue/batch.ts'
 export type { DeadLetter } from './tasks/queue/queue-admin.ts'
@@ -87,8 +89,11 @@ export type { BackoffOptions, RetryOptions } from './tasks/records/retry-policy.
 export type { MissedTimes, OverlapRule, ScheduleTimes } from './tasks/records/schedule.ts'
 export type { OnDepFail, TaskFailure } from './tasks/records/task-record.ts'
 export {
+  JobIncompleteError,
   NonRetryable,
+  NotOnThisDevice,
   QueueFullError,
+  RetryAfter,
   type RunEnd,
   RunEndedError,
   TaskCancelledError,
@@ -111,6 +116,6 @@ export type {
   TaskType,
   WorkerOptions,
 } from './tasks/task-types.ts'
+export type { HandlerModule } from './tasks/worker/pool-worker.ts'
 export { serveTasks } from './tasks/worker/serve-tasks.ts'
 export type { CloseOptions, TaskWorker } from './tasks/worker/task-worker.ts'
-export type { HandlerModule } from './tasks/worker/worker-pool.ts'

@@ -1,54 +1,21 @@
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { type Device, startChromium, type Tab } from '../../test/devices/device.ts'
-import { optionsOf } from '../../test/devices/ground.ts'
-import { openKeeper } from '../../test/devices/in-tab.ts'
-import { Network } from '../../test/devices/network.ts'
-import { buildPages } from '../../test/devices/pages.ts'
-import { servePages, serveSignal, signalUrl } from '../../test/devices/stations.ts'
-import { SETTLED_AFTER } from '../workload.ts'
+import type { Tab } from '../../test/devices/device.ts'
+import { withBrowserPool } from './browser-pool.ts'
 import type { Job, JobResult } from './virtual-job.ts'
 
 type BrowserJob = Pick<Job, 'devices' | 'roundTrip' | 'tasks' | 'ms'>
 type BrowserResult = Pick<JobResult, 'ideal' | 'took' | 'extraRuns'>
 
 /**
- * Runs a job several times in real time, with one Chromium and one slot on each device. Devices are
- * network namespaces, and the signaling server stores the log. Handlers sleep, because all
- * browsers share this machine's cores.
+ * Runs a job several times, with one slot on each device. Handlers sleep, because all browsers
+ * share this machine's cores.
  */
-export async function runBrowserJobs(job: BrowserJob, rounds: number): Promise<readonly BrowserResult[]> {
-  const names = Array.from({ length: job.devices }, (_, i) => `d${i + 1}`)
-  const pages = await buildPages()
-  const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-pool-'))
-  const network = new Network([...names, 'server'])
-  const devices: Device[] = []
-  try {
-    await network.delay(job.roundTrip / 2)
-    const origin = await servePages(network, 'server', pages.directory)
-    await serveSignal(network, 'server', 0, undefined, true, folder)
-    const tabs: Tab[] = []
-    for (const name of names) {
-      const device = await startChromium(network, name, origin)
-      devices.push(device)
-      const tab = await device.open()
-      await openKeeper(tab, { ...optionsOf('pool', signalUrl(network, 'server')), iceServers: [] })
-      tabs.push(tab)
-    }
-    await sleep(SETTLED_AFTER)
+export const runBrowserJobs = (job: BrowserJob, rounds: number): Promise<readonly BrowserResult[]> =>
+  withBrowserPool(job, async (tabs) => {
     const results: BrowserResult[] = []
     // Each round has a new queue, so that its workers have to measure their pace again.
     for (let round = 0; round < rounds; round++) results.push(await runJob(tabs, `job${round}`, job))
     return results
-  } finally {
-    await Promise.all(devices.map((device) => device.close()))
-    network.remove()
-    pages.remove()
-    rmSync(folder, { recursive: true, force: true })
-  }
-}
+  })
 
 type Here = Window & { finish(): Promise<number> }
 

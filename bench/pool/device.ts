@@ -13,6 +13,8 @@ export class Device implements Owner {
   readonly world: World
   /** The bytes that have left, with their headers. */
   sent = 0
+  /** The same for the channels of files, without headers. */
+  sentOfFiles = 0
   readonly #bytesPerMs: number
   #uplinkFreeAt = 0
   #speed = 1
@@ -81,6 +83,7 @@ class ChannelEnd {
   onmessage: ((event: { readonly data: unknown }) => void) | null = null
   onclose: (() => void) | null = null
   other: ChannelEnd = this
+  isForFiles = false
   readonly #device: Device
   readonly #delay: number
   #arrivesAt = 0
@@ -92,6 +95,7 @@ class ChannelEnd {
 
   send(frame: Uint8Array | string): void {
     const data = typeof frame === 'string' ? frame : frame.slice().buffer
+    if (this.isForFiles) this.#device.sentOfFiles += frame.length
     this.#deliver(this.#device.transmit(frame.length), () => this.other.onmessage?.({ data }))
   }
 
@@ -108,9 +112,16 @@ class ChannelEnd {
 }
 
 /** The two ends of a lossless data channel with this one-way delay in milliseconds. */
-export function dataChannel(a: Device, b: Device, delay: number): readonly [RTCDataChannel, RTCDataChannel] {
+export function dataChannel(
+  a: Device,
+  b: Device,
+  delay: number,
+  isForFiles = false,
+): readonly [RTCDataChannel, RTCDataChannel] {
   const [near, far] = [new ChannelEnd(a, delay), new ChannelEnd(b, delay)]
   near.other = far
   far.other = near
+  near.isForFiles = isForFiles
+  far.isForFiles = isForFiles
   return [near, far] as unknown as [RTCDataChannel, RTCDataChannel]
 }

@@ -7,6 +7,8 @@
 import type { EnsembleId, LinkId, ReplicaId } from '../../src/base/ids.ts'
 import { Client } from '../../src/client/client.ts'
 import { memoryPipe } from '../../src/client/memory-pipe.ts'
+import { FileHost } from '../../src/files/host.ts'
+import { FILES } from '../../src/files/records.ts'
 import { Dialing, type MeshOrder } from '../../src/mesh/dialing.ts'
 import { statusOf } from '../../src/mesh/partners.ts'
 import type { Platform, StateChange } from '../../src/replica/api.ts'
@@ -19,11 +21,14 @@ import { Server } from '../../src/sessions/server.ts'
 import { LeadersDispatcher } from '../../src/tasks/dispatcher/leaders-dispatcher.ts'
 import type { QueueContext } from '../../src/tasks/queue-context.ts'
 import { recordOfLease } from '../../src/tasks/queue-paths.ts'
+import type { ByteChannel } from '../../src/transport/byte-channel.ts'
 import { openPeerLink } from '../../src/transport/open-peer-link.ts'
 import { rtcByteChannel } from '../../src/transport/rtc-byte-channel.ts'
 import { MemoryDisk, MemoryTxnLog } from '../../test/memory-txn-log.ts'
 import { World } from '../../test/simulation/world.ts'
+import { MemoryLocks } from '../../test/unit/storage/locks.ts'
 import { Device, dataChannel } from './device.ts'
+import { hashOfZeros, storeOfZeros } from './zero-files.ts'
 
 const ENSEMBLE = '0123456789abcdef0123456789abcdef' as EnsembleId
 const DISK_MS = 1
@@ -35,6 +40,7 @@ export interface PoolShape {
   readonly voteAtServer?: boolean
   /** Of each uplink. Default 1000. */
   readonly mbit?: number
+  readonly hasFiles?: boolean
 }
 
 export class VirtualPool {
@@ -94,6 +100,7 @@ export class VirtualTab {
   readonly #platform: Platform
   readonly #replica: Replica
   readonly #dialing: Dialing
+  readonly #files: FileHost
   readonly #closers = new Map<string, (reason: string) => void>()
 
   /** Adds a device with this tab to the pool. */
@@ -146,6 +153,24 @@ export class VirtualTab {
     })
     this.#replica.start()
     every(250, tick)
+    const [store, locks] = [storeOfZeros(), new MemoryLocks()]
+    this.#files = new FileHost({
+      ...this.#host,
+      store: async () => store,
+      browser: `b${id}`,
+      replica: id,
+      lasting: false,
+      session: () => this.connect().client,
+      applied: () => this.#replica.peer.committed,
+      exclusive: (name, signal, act) => locks.request(name, { signal }, act),
+      hash: hashOfZeros,
+      blame: (_, reason) => console.error(reason),
+      need: (peers) => {
+        this.#dialing.needAlso(peers)
+        tick()
+      },
+    })
+    if (shape.hasFiles) every(1000, () => this.#server.nodeAt(FILES) !== null && this.#files.startMaintenance())
   }
 
   /** Opens a session of the tab's page. */
@@ -156,7 +181,8 @@ export class VirtualTab {
       return near
     }
     const random = (): number => this.#pool.world.random('clients').real()
-    return { ...this.#host, client: Client.connect(connect, { clock: this.#host.clock, random, keptByHost: true }) }
+    const client = Client.connect(connect, { clock: this.#host.clock, random, keptByHost: true })
+    return { ...this.#host, client, files: this.#files }
   }
 
   /** The server answers each of the witness's writes after a round trip, with four in flight. */
@@ -200,23 +226,25 @@ export class VirtualTab {
 
   #link(other: VirtualTab, attempt: number): void {
     if (!this.#dialing.current(other.#id, attempt) || !other.#dialing.current(this.#id, attempt)) return
-    const open = () => dataChannel(this.device, other.device, this.#pool.shape.roundTrip / 2)
-    const [control, bulk] = [open(), open()]
-    void this.#shakeHands(other.#id, attempt, control[0], bulk[0])
-    void other.#shakeHands(this.#id, attempt, control[1], bulk[1])
+    const open = (isForFiles: boolean) =>
+      dataChannel(this.device, other.device, this.#pool.shape.roundTrip / 2, isForFiles)
+    const [control, bulk, files] = [open(false), open(false), open(true)]
+    void this.#shakeHands(other.#id, attempt, [control[0], bulk[0], files[0]])
+    void other.#shakeHands(this.#id, attempt, [control[1], bulk[1], files[1]])
   }
 
-  async #shakeHands(peer: ReplicaId, attempt: number, first: RTCDataChannel, second: RTCDataChannel): Promise<void> {
+  async #shakeHands(peer: ReplicaId, attempt: number, ends: readonly RTCDataChannel[]): Promise<void> {
     const { world } = this.#pool
-    const control = rtcByteChannel(first)
+    const [control, bulk, files] = ends.map(rtcByteChannel) as [ByteChannel, ByteChannel, ByteChannel]
     const hello = ownHello({ ensemble: ENSEMBLE, replica: this.#id, incarnation: 1 }, `b${this.#id}`)
     const closed = (): void => this.#dialing.closed(peer, attempt, false, world.now)
     this.#closers.set(`${peer} ${attempt}`, (reason) => control.close(reason))
-    const options = { linkId: ++this.#pool.links as LinkId, bulk: rtcByteChannel(second) }
-    const link = await openPeerLink(control, hello, options).catch(closed)
+    const options = { linkId: ++this.#pool.links as LinkId, bulk, further: { files } }
+    const link = await openPeerLink(control, { ...hello, files: true }, options).catch(closed)
     if (link === undefined) return
     this.#dialing.opened(peer, attempt, world.now)
     this.#replica.linkOpened(link)
+    this.#files.linkOpened(files, { replica: peer, browser: `b${peer}` })
     const { onclose } = control
     control.onclose = (reason) => {
       closed()

@@ -9,18 +9,15 @@ const say = (text: string) => {
 const onNotice = ({ message }: { message: string }) => say(message)
 const READY = 'What you write here, the other browser shows.'
 
-async function open() {
-  if (location.hash.startsWith('#tabkeeper=')) return Keeper.join(location.href, { onNotice })
-  // The name and the secret belong together: with a fixed name, all visitors would meet in it.
-  localStorage['note'] ??= `note-${crypto.randomUUID()} ${crypto.randomUUID()}`
-  const [ensemble = '', secret = ''] = localStorage['note'].split(' ')
-  // This server introduces the browsers to each other. Start your own by: npx tabkeeper signal
-  const signaling = [`${location.origin.replace('http', 'ws')}/signal`]
-  return Keeper.open({ ensemble, secret, signaling, onNotice })
-}
-
 try {
-  const keeper = await open()
+  const keeper = await Keeper.openGroup({
+    name: 'note',
+    // This server introduces the browsers to each other. Start your own by: npx tabkeeper signal
+    signaling: [`${location.origin.replace('http', 'ws')}/signal`],
+    onInvitation: () =>
+      (!note.disabled && note.value === '') || confirm('Open the note of this link instead of yours?'),
+    onNotice,
+  })
   const text = keeper.cell<string>('note')
   link.value = await keeper.invitation({ page: location.href })
   link.addEventListener('focus', () => link.select())

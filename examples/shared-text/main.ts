@@ -1,4 +1,4 @@
-// A text in which all open tabs write. It is there as long as one of them is.
+// A text in which all open tabs write. It is stored, and so it is there the next time.
 import { Keeper } from 'tabkeeper'
 import * as Y from 'yjs'
 import { shareText } from './share-text.ts'
@@ -7,8 +7,6 @@ const area = document.querySelector('textarea')!
 const keeper = await Keeper.open({ ensemble: 'shared-text' })
 const doc = new Y.Doc()
 const text = doc.getText('text')
-shareText(keeper, 'text', doc)
-area.disabled = false
 
 text.observe((event, { local }) => {
   if (local) return
@@ -26,14 +24,35 @@ text.observe((event, { local }) => {
   area.setSelectionRange(start, end)
 })
 
-area.addEventListener('input', () => {
+/** An emoji has two UTF-16 units, and a change must not begin or end between them. */
+const isSecondHalf = (unit = '') => /[\udc00-\udfff]/.test(unit)
+
+function takeInput(): void {
   const [before, now] = [text.toString(), area.value]
   let begin = 0
   while (begin < before.length && before[begin] === now[begin]) begin++
+  if (isSecondHalf(before[begin])) begin--
   let same = 0
   while (same < Math.min(before.length, now.length) - begin && before.at(-1 - same) === now.at(-1 - same)) same++
+  if (same > 0 && isSecondHalf(before.at(-same))) same--
   doc.transact(() => {
     text.delete(begin, before.length - same - begin)
     text.insert(begin, now.slice(begin, now.length - same))
   })
+}
+area.addEventListener('input', takeInput)
+area.addEventListener('compositionend', takeInput)
+
+// Setting the value would end the word that an input method is composing.
+let composed: Promise<unknown> = Promise.resolve()
+area.addEventListener('compositionstart', () => {
+  composed = new Promise((resolve) => area.addEventListener('compositionend', resolve, { once: true }))
+})
+
+shareText(keeper, '/text', doc, {
+  onLoaded: () => area.removeAttribute('disabled'),
+  untilIdle: async () => void (await composed),
+}).catch((error) => {
+  area.readOnly = true
+  document.querySelector('label')!.textContent = `The text is not saved any more: ${error.message}`
 })

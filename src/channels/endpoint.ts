@@ -1,5 +1,5 @@
 import type { SessionId } from '../base/ids.ts'
-import { ENDED_MAX, FIRST_LIST_MAX, IN_FLIGHT_MS } from './limits.ts'
+import { ENDED_MAX, FIRST_LIST_MAX, GONE_AFTER, IN_FLIGHT_MS } from './limits.ts'
 import { LocalStream, type StreamListener } from './local-stream.ts'
 import {
   decodeRefusal,
@@ -37,14 +37,17 @@ export class Endpoint {
   #nextId: number
   #isHidden = false
 
-  /** `life` must be higher than at the last connection of this session. */
-  constructor(session: SessionId, life: number, replica: NodeId) {
+  /**
+   * `life` must be higher than at the last connection of this session. `goneAfter`: for how many
+   * milliseconds the last messages of a page that is gone may still arrive.
+   */
+  constructor(session: SessionId, life: number, replica: NodeId, goneAfter: number = GONE_AFTER) {
     this.#replica = replica
     // Each connection has its own range of ids, so that no stream is mistaken for an earlier one.
     this.#nextId = ((life * 65_536) >>> 0) + 1
     this.router = new Router(nodeOf(session), life, session)
     this.#sender = new Sender(this.router, replica, this.time)
-    this.#receiver = new Receiver(this.router, this.#sender, this.time)
+    this.#receiver = new Receiver(this.router, this.#sender, this.time, goneAfter)
     this.router.linkOpened(replica)
   }
 

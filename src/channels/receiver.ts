@@ -1,5 +1,5 @@
 import { backoff } from '../base/backoff.ts'
-import { ASK_AFTER, ASK_AGAIN_AFTER, ASK_AGAIN_MAX, GONE_AFTER } from './limits.ts'
+import { ASK_AFTER, ASK_AGAIN_AFTER, ASK_AGAIN_MAX } from './limits.ts'
 import { keyOf, type LocalStream } from './local-stream.ts'
 import { type Announcement, decodeState, decodeVersion, type Routed, type Shared } from './messages.ts'
 import { type Incoming, RemoteStream } from './remote-stream.ts'
@@ -16,8 +16,10 @@ export class Receiver {
   readonly #router: Router
   readonly #sender: Sender
   readonly #time: Timetable
+  readonly #goneAfter: number
 
-  constructor(router: Router, sender: Sender, time: Timetable) {
+  constructor(router: Router, sender: Sender, time: Timetable, goneAfter: number) {
+    this.#goneAfter = goneAfter
     this.#router = router
     this.#sender = sender
     this.#time = time
@@ -38,7 +40,7 @@ export class Receiver {
     for (const other of own.others.values()) {
       if (!this.#isPresent(other)) {
         // The page's last messages may still be in flight.
-        other.goneAt = Math.min(other.goneAt ?? NEVER, this.#time.now + GONE_AFTER)
+        other.goneAt = Math.min(other.goneAt ?? NEVER, this.#time.now + this.#goneAfter)
         this.#time.due(other.goneAt)
       } else {
         if (other.state !== 'lost') other.goneAt = null

@@ -24,12 +24,13 @@ const WARNINGS_MAX = 20
 export function checkOptions<T extends object>(options: T, known: WrongNames<T>, path = ''): T {
   checkObject(options, path || 'options')
   for (const key in options) {
-    if (!Object.hasOwn(known, key) && options[key] !== undefined) warnOnce(known, key, path === '' ? '' : `${path}.`)
+    if (!Object.hasOwn(known, key) && options[key] !== undefined)
+      warnOfUnknown(known, key, path === '' ? '' : `${path}.`)
   }
   return options
 }
 
-function warnOnce(known: Readonly<Record<string, string>>, key: string, at: string): void {
+function warnOfUnknown(known: Readonly<Record<string, string>>, key: string, at: string): void {
   const keys = warned.get(known) ?? new Set()
   if (keys.has(key) || keys.size >= WARNINGS_MAX) return
   warned.set(known, keys.add(key))
@@ -45,6 +46,22 @@ function warnOnce(known: Readonly<Record<string, string>>, key: string, at: stri
 export function warn(message: string): void {
   // biome-ignore lint/style/noRestrictedGlobals: it is for the caller's author; nothing that is decided here depends on it
   console.warn(`tabkeeper: ${message}`)
+}
+
+/** At most 50, because the same is often found again and again. */
+const given = new Set<string>()
+
+/** Warns in the console of this page or worker, unless it did so in the same words before. */
+export function warnOnce(message: string): void {
+  if (given.has(message) || given.size >= 50) return
+  given.add(message)
+  warn(message)
+}
+
+/** Warns of a name that looks like another one. Names are stored, so they cannot be normalized. */
+export function warnOfLookalike(argument: string, name: string): void {
+  if (name.trim().normalize() !== name)
+    warnOnce(`the ${argument} ${JSON.stringify(name)} looks like another one: trim and normalize it`)
 }
 
 /**

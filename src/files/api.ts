@@ -1,5 +1,3 @@
-import type { Op } from '../client/api.ts'
-
 /** Names one file in the value of a task. Plain data: it is stored in the task's record. */
 export interface FileRef {
   /** Random. The file's record in the tree is `/tk/files/<id>`. */
@@ -29,34 +27,53 @@ export interface OpenOptions extends KeepOptions {
   readonly onWaiting?: () => void
 }
 
-/** A file that `keep` has stored, and that no task names yet. */
-export interface KeptFile {
-  readonly ref: FileRef
-  /**
-   * To be part of the transaction that writes the task, or its result: they replace the file's
-   * reservation by its record. The transaction fails with NoNode if the session that made the
-   * reservation has ended. Then `keep` has to be called again.
-   */
-  readonly ops: readonly Op[]
-  /**
-   * To be called if the task could not be written: frees the space. Idempotent. Does nothing if a
-   * task names the file.
-   */
-  drop(): Promise<void>
+export interface StoreOptions extends KeepOptions {
+  /** This is the ensemble's first file, so other browsers have not announced themselves yet. */
+  readonly isFirst?: boolean
 }
 
-/** What a page, or a task worker, can do with files. */
+export interface CopyOptions extends KeepOptions {
+  /** Browsers that will probably need the file. One of them gets the copy if no gateway does. */
+  readonly prefer?: readonly string[]
+}
+
+/** A file that `store` has stored, and that no record names yet. */
+export interface StoredRef {
+  readonly ref: FileRef
+  /** The browsers that have it, first the one that has stored it. */
+  readonly holders: readonly string[]
+}
+
+/** Where `copy` has put a file. */
+export interface Copy {
+  readonly browser: string
+  /** True for a gateway. */
+  readonly lasting: boolean
+}
+
+/** What a page, or a task worker, can do with files. upload.ts calls the steps in their order. */
 export interface FileKeeper {
+  /** The id of the browser that has the store. Missing if it is not this page's browser. */
+  readonly browser?: string
   /**
-   * Stores the content in this browser, and in another one if there is one. `owner`: the path of
-   * the task's record; the file is removed when that does not name it any more. Rejects with
-   * TooLarge, QuotaExceeded (says how many bytes are missing), StorageFailed, BadArguments for a
-   * file that cannot be read, and Aborted.
+   * Stores the content in this browser. The caller has reserved `id`. A member of the previous
+   * release that serves a thin client reserves an id of its own instead, and also makes the copy.
+   * Rejects with TooLarge, QuotaExceeded (says how many bytes are missing), StorageFailed,
+   * BadArguments for a file that cannot be read, and Aborted.
    */
-  keep(content: Blob, owner: string, options?: KeepOptions): Promise<KeptFile>
+  store(content: Blob, id: string, options?: StoreOptions): Promise<StoredRef>
   /**
-   * Returns the file. Its content stays on this browser's disk, and is read from there when it is
-   * used; where files are in a database, it is read before this resolves. If the file is not on
+   * Copies a stored file to another browser. Null: none has answered. Rejects with QuotaExceeded,
+   * with NoNode if this browser does not have the file, and with Aborted.
+   */
+  copy(ref: FileRef, options?: CopyOptions): Promise<Copy | null>
+  /** Ends the reservation, and frees the space unless a task names the file. Idempotent. */
+  drop(id: string): Promise<void>
+  /** Resolves with true if this browser has the whole file. */
+  has(ref: FileRef): Promise<boolean>
+  /**
+   * Returns the file. One of more than 64 MiB is read from this browser's disk as it is used, and
+   * a smaller one is a copy. If the file is not on
    * this disk, it is fetched from another browser first; while no browser that has it can be
    * reached, the call waits. Rejects with QuotaExceeded, StorageFailed and Aborted.
    */

@@ -7,13 +7,13 @@ import type { FileKey } from './messages.ts'
 import { noRoom } from './store.ts'
 
 /**
- * Maintenance copies a file again if fewer browsers than this store it. `FileHost.keep` does not
+ * Maintenance copies a file again if fewer browsers than this store it. `FileHost.copy` does not
  * use this number: it makes one copy in another browser, if there is one.
  */
 export const COPIES = 2
 /**
  * While a page waits until its file is kept, another browser has this number of milliseconds to
- * become connected, and then to begin the copy, and to go on with it. One that runs answers sooner.
+ * become connected, and then to begin the copy. One that runs answers sooner.
  */
 const SOON = 1200
 
@@ -27,12 +27,13 @@ export interface CopyParts {
    * maintenance copies the file once another browser is here.
    */
   readonly soon?: boolean
+  /** See CopyOptions. */
+  readonly prefer?: readonly string[]
 }
 
 /**
- * Returns the other browsers that could keep a file, the best first: servers, then the browsers
- * with the most room. Those that have gone are left out, although the ensemble may still name them.
- * `has`: the browsers that have the file.
+ * Returns the other browsers that could keep a file. Those that have gone are left out, although
+ * the ensemble may still name them. `has`: the browsers that have the file.
  */
 export async function otherHolders(
   { client, links, signal }: Pick<CopyParts, 'client' | 'links' | 'signal'>,
@@ -44,9 +45,27 @@ export async function otherHolders(
   for (const { peer } of links.all())
     if (!holders.has(peer.browser))
       holders.set(peer.browser, { ...peer, room: Number.POSITIVE_INFINITY, lasting: false })
-  return [...holders.values()]
-    .filter(({ browser }) => !has.includes(browser) && !links.isGone(browser))
-    .sort((a, b) => Number(b.lasting) - Number(a.lasting) || b.room - a.room)
+  return [...holders.values()].filter(({ browser }) => !has.includes(browser) && !links.isGone(browser))
+}
+
+/** A browser counts as having room if the file takes at most this share of it. */
+const ROOM_SHARE = 0.1
+
+/**
+ * The best holder of a copy: a gateway; then one that has room, that will need the file, and that
+ * is linked. Equal ones take turns, so that no single uplink has to pass all files on.
+ */
+function chooseHolder(holders: readonly Holder[], size: number, { links, prefer }: CopyParts): Holder | undefined {
+  const linked = new Set(links.all().map(({ peer }) => peer.browser))
+  const ranks = ({ browser, lasting, room }: Holder): readonly number[] =>
+    [lasting, Math.min(room * ROOM_SHARE, size), prefer?.includes(browser) === true, linked.has(browser)]
+      .map(Number)
+      .concat(-(links.turns.get(browser) ?? 0))
+  const compare = (a: readonly number[], b: readonly number[]): number =>
+    a.reduce((order, rank, i) => order || (b[i] as number) - rank, 0)
+  const [best] = holders.toSorted((a, b) => compare(ranks(a), ranks(b)))
+  if (best !== undefined) links.turns.set(best.browser, Math.max(0, ...links.turns.values()) + 1)
+  return best
 }
 
 /**
@@ -65,14 +84,15 @@ const browserOf = ({ replica }: Holder): string => `The browser of replica ${rep
  * file. Null: no other browser could be reached, or could store it. Rejects with QuotaExceeded if
  * one of them had no room and no other one took the file.
  */
-export async function copyElsewhere(file: FileKey, has: readonly string[], parts: CopyParts): Promise<string | null> {
+export async function copyElsewhere(file: FileKey, has: readonly string[], parts: CopyParts): Promise<Holder | null> {
   const { links, signal, onProgress, soon = false } = parts
   const asked = new Set<string>()
   let refusal: KeeperError | null = null
   for (;;) {
     if (signal.aborted) throw abortError(signal)
     const others = await otherHolders(parts, has)
-    const holder = others.find(({ browser }) => !asked.has(browser))
+    const left = others.filter(({ browser }) => !asked.has(browser))
+    const holder = chooseHolder(left, file.size, parts)
     if (holder === undefined) {
       if (refusal !== null) throw refusal
       return null
@@ -83,7 +103,7 @@ export async function copyElsewhere(file: FileKey, has: readonly string[], parts
     try {
       if (link === null) throw new KeeperError('ConnectionLoss')
       await unlessAborted(link.ask({ kind: 'keep', ...file }, onProgress, soon ? SOON : undefined), signal)
-      return browser
+      return holder
     } catch (error) {
       if (signal.aborted) throw abortError(signal)
       if (hasCode(error, 'ConnectionLoss')) links.unanswered(browser)

@@ -5,10 +5,13 @@ import type { FileStore } from './store.ts'
 
 type Bytes = Uint8Array<ArrayBuffer>
 
+/** So many pieces are read from the content together, because each read has a high fixed cost. */
+const READ_TOGETHER = 4
+
 /**
  * Copies content into the store. If it is a file that the user has chosen, the user may change or
- * remove that a moment later. Waits for `pause` after each piece, so that writes of the ensemble
- * can go before the next one. Returns the digests of the pieces.
+ * remove that a moment later. Waits for `pause` between two reads, so that writes of the
+ * ensemble can go first. Returns the digests of the pieces.
  */
 export async function copyIntoStore(
   id: string,
@@ -25,21 +28,24 @@ export async function copyIntoStore(
     const count = pieceCount(size)
     const digests = new Uint8Array(count * DIGEST_BYTES)
     const read = (i: number): Promise<Bytes> => {
-      const piece = readSlice(content, ...pieceSpan(size, i))
-      piece.catch(() => undefined)
-      return piece
+      const bytes = readSlice(content, pieceSpan(size, i)[0], pieceSpan(size, i + READ_TOGETHER - 1)[1])
+      bytes.catch(() => undefined)
+      return bytes
     }
     let next = count > 0 ? read(0) : null
-    for (let i = 0; next !== null; i++) {
-      if (signal.aborted) throw abortError(signal)
+    for (let first = 0; next !== null; first += READ_TOGETHER) {
       const bytes = await next
-      // Browsers take longest to read, so the next piece is read while this one is stored.
-      next = i + 1 < count ? read(i + 1) : null
-      digests.set(await hash(bytes), i * DIGEST_BYTES)
-      await draft.write(i, bytes)
+      // Browsers take longest to read, so the next pieces are read while these are stored.
+      next = first + READ_TOGETHER < count ? read(first + READ_TOGETHER) : null
+      for (let i = first; i < Math.min(count, first + READ_TOGETHER); i++) {
+        if (signal.aborted) throw abortError(signal)
+        const piece = bytes.subarray(...pieceSpan(bytes.length, i - first))
+        digests.set(await hash(piece), i * DIGEST_BYTES)
+        await draft.write(i, piece)
+        onProgress(pieceSpan(size, i)[1])
+      }
       release(bytes)
-      onProgress(pieceSpan(size, i)[1])
-      await pause()
+      if (next !== null) await pause()
     }
     await draft.finish(digests)
     return digests
@@ -59,7 +65,7 @@ async function readSlice(content: Blob, from: number, to: number): Promise<Bytes
   }
   let bytes: ArrayBuffer
   try {
-    bytes = await content.slice(from, to).arrayBuffer()
+    bytes = await (to - from < content.size ? content.slice(from, to) : content).arrayBuffer()
   } catch (error) {
     throw unreadable('it was changed, moved or removed since it was chosen.', error)
   }

@@ -1,10 +1,9 @@
 import { KeeperError } from '../base/errors.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
-import type { Clock } from '../client/clock.ts'
 import { DecodeError } from '../jute/reader.ts'
 import type { ByteChannel } from '../transport/byte-channel.ts'
-import { Assembler, FrameQueue } from '../transport/framing.ts'
+import { Assembler } from '../transport/framing.ts'
 import { limitConcurrency } from './limit-concurrency.ts'
 import {
   decodeMessage,
@@ -16,7 +15,7 @@ import {
   refusalOf,
 } from './messages.ts'
 import { release } from './pieces.ts'
-import { SendWindow } from './send-window.ts'
+import { FrameSender, type Uplink } from './uplink.ts'
 
 type Bytes = Uint8Array<ArrayBuffer>
 
@@ -29,20 +28,22 @@ export interface FilePeer {
 
 export interface LinkParts {
   readonly peer: FilePeer
-  readonly clock: Clock
+  readonly uplink: Uplink
   /**
    * Answers a request of the other side. Rejects if the file is not here, or cannot be kept.
    * `onProgress`: call it with the number of bytes that are stored.
    */
   answer(ask: Request, from: FileLink, onProgress: (bytes: number) => void): Promise<Bytes>
-  /** Does the ensemble write at the moment? */
-  isWriting(): boolean
+  /** Resolves when `answer` need not wait: the file may still be on its way to this browser. */
+  ready(ask: Request): Promise<void> | undefined
   /** The other side has broken the protocol. */
   blame(reason: string): void
   /** One of the two sides has sent a request. */
   used(): void
   /** The other side has sent something. */
   heard(): void
+  /** The other side has left a request unanswered. */
+  silent(): void
   closed(): void
 }
 
@@ -50,12 +51,13 @@ interface PendingRequest {
   /** When it was sent, or its latest progress came. */
   progressAt: number
   /**
-   * A `keep` reports its progress at least once a second. All other requests are answered one after
-   * the other, so for them each answer counts as progress.
+   * A `keep` reports its progress at least once a second, but that may wait behind pieces, so any
+   * sign of the other side counts. Other requests are answered one after the other, so for them
+   * each answer counts as progress.
    */
   readonly reports: boolean
   /** It fails after this time without progress, in milliseconds. */
-  readonly patience: number
+  patience: number
   readonly onProgress: ((bytes: number) => void) | undefined
   settle(bytes: Bytes | null, error?: KeeperError): void
 }
@@ -66,65 +68,49 @@ const MESSAGE_BYTES_MAX = LIMITS.filePieceBytes + 1024
 const PATIENCE = 5000
 /** How often the link looks for such requests, in milliseconds. */
 const LOOK_EVERY = 250
-/** Pieces and lists that are requested over one link at the same time, for all files together. */
-const REQUESTS_MAX = 4
 /**
- * While the ensemble writes, a link pauses after each frame that it times, for this many times as
- * long as the frame was on its way.
+ * So many pieces and lists are requested over one link at the same time, and as many copies. Both
+ * together stay below `LIMITS.fileRequestsMax`.
  */
-const PAUSE_SHARE = 3
-/** The longest of these pauses, in milliseconds. */
-const PAUSE_MAX = 50
-/**
- * The memory of this many frames is released together: one by one, that would take longer than
- * sending them.
- */
-const RELEASED_TOGETHER = 32
+const REQUESTS_MAX = 12
 
 /**
  * The channel for files to one member of another browser. Both sides send requests and answers.
- * Pieces are read and sent one after the other, so that each link has no more than two in memory.
+ * Pieces are read as the channel takes them, so that a link has few of them in memory.
  */
 export class FileLink {
   readonly peer: FilePeer
   readonly #link: ByteChannel
   readonly #parts: LinkParts
-  readonly #out: FrameQueue
+  readonly #out: FrameSender
   readonly #in = new Assembler(MESSAGE_BYTES_MAX, true)
   readonly #pending = new Map<number, PendingRequest>()
   /** Requests that have failed for lack of progress. Their answers may still arrive. */
   readonly #late = new Set<number>()
-  readonly #window = new SendWindow()
-  readonly #limited = limitConcurrency(REQUESTS_MAX)
+  readonly #limitedReads = limitConcurrency(REQUESTS_MAX)
+  readonly #limitedCopies = limitConcurrency(REQUESTS_MAX)
   readonly #over = new AbortController()
   #lastTag = 0
   /** Requests of the other side that are not answered yet. */
   #unanswered = 0
-  /** The bytes of all messages so far. */
-  #pushed = 0
-  /** Answers that are not yet cut into frames, and where each ends in `#pushed`. */
-  readonly #unsent: { readonly end: number; readonly bytes: Bytes }[] = []
-  readonly #usedFrames: Uint8Array[] = []
   #answering: Promise<unknown> = Promise.resolve()
-  /** Ends the wait of `#untilDrained`. */
-  #drained: () => void = () => undefined
   /** When the latest answer came, or a part of one. */
-  #answeredAt: number
+  #answeredAt = Number.NEGATIVE_INFINITY
+  /** When the latest frame or acknowledgement came. */
+  #heardAt = Number.NEGATIVE_INFINITY
   #hasTimer = false
-  /** No frame leaves now, so that the ensemble can write. */
-  #pauses = false
-  /** A frame has come, so both sides are connected. */
-  #connected = false
   #open = true
 
   constructor(link: ByteChannel, parts: LinkParts) {
     this.peer = parts.peer
     this.#link = link
     this.#parts = parts
-    this.#out = new FrameQueue(link.frameBytesMax)
-    this.#answeredAt = parts.clock.now()
+    this.#out = new FrameSender(link, parts.uplink)
     link.onframe = (frame) => this.#take(frame)
-    link.ondrain = () => this.#pump()
+    link.ondrain = () => {
+      this.#heardAt = this.#now()
+      this.#out.acknowledged()
+    }
     link.onclose = () => this.#end()
   }
 
@@ -134,26 +120,31 @@ export class FileLink {
   }
 
   /**
-   * Sends a request: a `keep` at once, others as soon as there are few enough of them. Rejects with
-   * NoNode if the other side does not have the file, with QuotaExceeded, StorageFailed, and with
-   * ConnectionLoss when the link has closed or the request makes no progress for `patience`
-   * milliseconds.
+   * Sends a request as soon as there are few enough of its kind. Rejects with NoNode if the other
+   * side does not have the file, with QuotaExceeded, StorageFailed, and with ConnectionLoss when
+   * the link has closed, or the request gets no sign of progress within `patience` milliseconds.
    */
   ask(ask: Request, onProgress?: (bytes: number) => void, patience: number = PATIENCE): Promise<Bytes> {
-    const now = (): Promise<Bytes> => this.#askNow(ask, patience, onProgress)
-    return ask.kind === 'keep' ? now() : this.#limited(now)
+    const limited = ask.kind === 'keep' ? this.#limitedCopies : this.#limitedReads
+    return limited(() => this.#askNow(ask, patience, onProgress))
+  }
+
+  #now(): number {
+    return this.#parts.uplink.clock.now()
   }
 
   #askNow(ask: Request, patience: number, onProgress?: (bytes: number) => void): Promise<Bytes> {
     return new Promise((resolve, reject) => {
       if (!this.#open) return reject(gone('is gone'))
+      // A frozen page finds all requests at once when it wakes, and would take them for a flood.
+      if (this.#pending.size + this.#late.size >= LIMITS.fileRequestsMax) return reject(gone('sends nothing'))
       const tag = ++this.#lastTag
       const settle = (bytes: Bytes | null, error?: KeeperError): void => {
         this.#pending.delete(tag)
         if (bytes === null) reject(error)
         else resolve(bytes)
       }
-      const progressAt = this.#parts.clock.now()
+      const progressAt = this.#now()
       this.#pending.set(tag, { progressAt, reports: ask.kind === 'keep', patience, onProgress, settle })
       this.#send({ kind: 'ask', tag, ask })
       this.#parts.used()
@@ -176,72 +167,32 @@ export class FileLink {
   #end(): void {
     if (!this.#open) return
     this.#open = false
-    this.#out.clear()
-    this.#drained()
+    this.#out.close()
     this.#over.abort(gone('is gone'))
     for (const { settle } of [...this.#pending.values()]) settle(null, gone('is gone'))
     this.#parts.closed()
   }
 
   #send(message: Message): void {
-    if (!this.#open) return
-    const bytes = encodeMessage(message)
-    this.#out.push(bytes)
-    this.#pushed += bytes.length
-    if (message.kind === 'answer') this.#unsent.push({ end: this.#pushed, bytes })
-    this.#pump()
-  }
-
-  #pump(): void {
-    const { clock } = this.#parts
-    const now = clock.now()
-    const took = this.#window.taken(this.#link.bufferedBytes, now)
-    if (took !== null && this.#parts.isWriting()) this.#pause(Math.min(PAUSE_MAX, PAUSE_SHARE * took))
-    while (this.#open && !this.#pauses && this.#link.bufferedBytes < this.#window.bytes) {
-      const frame = this.#out.next()
-      if (frame === null) break
-      this.#window.sent(frame.length, now)
-      this.#link.send(frame)
-      // A channel that still connects keeps the frame itself, and not a copy.
-      if (this.#connected) this.#release(frame)
-    }
-    const framed = this.#pushed - this.#out.bytes
-    for (let first = this.#unsent[0]; first !== undefined && first.end <= framed; first = this.#unsent[0]) {
-      release(first.bytes)
-      this.#unsent.shift()
-    }
-    if (this.#out.bytes < LIMITS.filePieceBytes) this.#drained()
-  }
-
-  #pause(ms: number): void {
-    this.#pauses = true
-    this.#parts.clock.after(ms, () => {
-      this.#pauses = false
-      this.#pump()
-    })
-  }
-
-  #release(frame: Uint8Array): void {
-    this.#usedFrames.push(frame)
-    if (this.#usedFrames.length >= RELEASED_TOGETHER) release(...this.#usedFrames.splice(0))
+    if (this.#open) this.#out.push(encodeMessage(message))
   }
 
   #take(frame: Uint8Array): void {
-    this.#connected = true
+    this.#out.isConnected = true
+    this.#heardAt = this.#now()
     this.#parts.heard()
     try {
       const messages = this.#in.take(frame).map(decodeMessage)
       // Requests and progress do not count: they come although an answer may never come. A frame
       // that completes no message is a part of an answer, because only answers are longer than a
       // frame.
-      if (messages.length === 0 || messages.some(({ kind }) => kind === 'answer'))
-        this.#answeredAt = this.#parts.clock.now()
+      if (messages.length === 0 || messages.some(({ kind }) => kind === 'answer')) this.#answeredAt = this.#now()
       for (const message of messages) this.#receive(message)
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error
       this.blame(error.message)
     }
-    this.#release(frame)
+    this.#parts.uplink.release(frame)
   }
 
   #receive(message: Message): void {
@@ -251,7 +202,8 @@ export class FileLink {
       if (!this.#late.has(message.tag)) throw new DecodeError('an answer without a request')
       if (message.kind !== 'progress') this.#late.delete(message.tag)
     } else if (message.kind === 'progress') {
-      asked.progressAt = this.#parts.clock.now()
+      asked.progressAt = this.#now()
+      asked.patience = PATIENCE
       asked.onProgress?.(message.bytes)
     } else if (message.kind === 'answer') asked.settle(message.bytes)
     else asked.settle(null, errorOf(`The browser of replica ${this.peer.replica}`, message.why))
@@ -272,27 +224,28 @@ export class FileLink {
       if (ask.kind === 'piece' && message.kind === 'answer') release(message.bytes)
     }
     // A `keep` must not hold up other requests: the pieces of its file come over this very link.
-    if (ask.kind === 'keep') void work()
-    else this.#answering = this.#answering.then(work).then(() => this.#untilDrained())
-  }
-
-  async #untilDrained(): Promise<void> {
-    while (this.#open && this.#out.bytes >= LIMITS.filePieceBytes)
-      await new Promise<void>((resolve) => {
-        this.#drained = resolve
-      })
+    if (ask.kind === 'keep') return void work()
+    const enqueue = (): void => {
+      // A list or a first piece may be all of a small file, which must not wait for large ones.
+      if (ask.kind === 'list' || ask.index === 0) void work()
+      else this.#answering = this.#answering.then(work).then(() => this.#out.drained())
+    }
+    const ready = this.#parts.ready(ask)
+    if (ready === undefined) enqueue()
+    else void ready.then(enqueue)
   }
 
   /** Fails requests without progress. Has a timer only while there are requests. */
   #watch(): void {
     if (this.#hasTimer) return
     this.#hasTimer = true
-    this.#parts.clock.after(LOOK_EVERY, () => {
+    this.#parts.uplink.clock.after(LOOK_EVERY, () => {
       this.#hasTimer = false
-      const now = this.#parts.clock.now()
+      const now = this.#now()
       for (const [tag, { progressAt, reports, patience, settle }] of [...this.#pending]) {
-        if (now - Math.max(progressAt, reports ? 0 : this.#answeredAt) < patience) continue
+        if (now - Math.max(progressAt, reports ? this.#heardAt : this.#answeredAt) < patience) continue
         this.#late.add(tag)
+        this.#parts.silent()
         settle(null, gone('sends nothing'))
       }
       if (this.#pending.size > 0) this.#watch()

@@ -3,11 +3,14 @@ import type { Clock } from '../client/clock.ts'
 import { sleep } from '../recipes/deadline.ts'
 import type { ByteChannel } from '../transport/byte-channel.ts'
 import { FileLink, type FilePeer, type LinkParts } from './file-link.ts'
+import { Uplink } from './uplink.ts'
 
 export interface FileLinksParts {
   readonly clock: Clock
   readonly answer: LinkParts['answer']
-  readonly isWriting: LinkParts['isWriting']
+  readonly ready: LinkParts['ready']
+  /** Returns true while the ensemble writes. */
+  readonly isWriting: () => boolean
   /** A member has broken the protocol, and its link was closed. */
   readonly blame: (peer: ReplicaId, reason: string) => void
   /**
@@ -34,7 +37,10 @@ const GONE_FOR = 15_000
 
 /** The links over which this browser exchanges files with members of other browsers. */
 export class FileLinks {
+  /** For each browser, the number of the latest copy that it was chosen for. */
+  readonly turns = new Map<string, number>()
   readonly #parts: FileLinksParts
+  readonly #uplink: Uplink
   readonly #links = new Set<FileLink>()
   /** The members that links are needed to, and until when. */
   readonly #needed = new Map<ReplicaId, number>()
@@ -44,27 +50,36 @@ export class FileLinks {
 
   constructor(parts: FileLinksParts) {
     this.#parts = parts
+    this.#uplink = new Uplink(parts.clock, parts.isWriting)
   }
 
   opened(link: ByteChannel, peer: FilePeer): void {
-    const { clock, answer, isWriting, blame } = this.#parts
+    const { answer, ready, blame } = this.#parts
     this.#gone.delete(peer.browser)
     const made: FileLink = new FileLink(link, {
       peer,
-      clock,
+      uplink: this.#uplink,
       answer,
-      isWriting,
+      ready,
       blame: (reason) => blame(peer.replica, reason),
       used: () => this.#need(peer.replica),
       heard: () => this.#gone.delete(peer.browser),
+      silent: () => this.unanswered(peer.browser),
       closed: () => this.#links.delete(made),
     })
     this.#links.add(made)
   }
 
-  /** Those to the browsers in `first` come first, in that order. */
-  all(first: readonly string[] = []): readonly FileLink[] {
-    const rank = ({ peer }: FileLink): number => (first.indexOf(peer.browser) + first.length + 1) % (first.length + 1)
+  /**
+   * The links to the browsers in `first` come first, in that order, and among these the link to
+   * that very replica. Those to browsers that count as gone come last.
+   */
+  all(first: readonly FilePeer[] = []): readonly FileLink[] {
+    const rank = ({ peer }: FileLink): number => {
+      const at = first.findIndex(({ browser }) => browser === peer.browser)
+      if (this.isGone(peer.browser)) return first.length + 1
+      return at < 0 ? first.length : at + (first[at]?.replica === peer.replica ? 0 : 0.5)
+    }
     return [...this.#links].sort((a, b) => rank(a) - rank(b))
   }
 
@@ -80,21 +95,17 @@ export class FileLinks {
   }
 
   /**
-   * Returns a link to any member of that browser. If there is none, the page connects to `replica`.
-   * Null: the browser cannot be reached `within` this number of milliseconds.
+   * Returns a link to any member of that browser. If there is none, the page connects to the
+   * replica. Null: the browser cannot be reached `within` this number of milliseconds.
    */
-  async reach(
-    { browser, replica }: FilePeer,
-    signal: AbortSignal,
-    within: number = REACH_WITHIN,
-  ): Promise<FileLink | null> {
+  async reach(peer: FilePeer, signal: AbortSignal, within: number = REACH_WITHIN): Promise<FileLink | null> {
     const { clock } = this.#parts
     const until = clock.now() + within
     for (;;) {
-      const link = this.all([browser])[0]
-      if (link?.peer.browser === browser) return link
+      const link = this.all([peer]).find((one) => one.peer.browser === peer.browser)
+      if (link !== undefined) return link
       if (clock.now() >= until) return null
-      this.#need(replica)
+      this.#need(peer.replica)
       await sleep(clock, LOOK_EVERY, signal)
     }
   }

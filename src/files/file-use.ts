@@ -1,7 +1,8 @@
+import { hasCode } from '../base/errors.ts'
 import type { ReadOpResult, ZnodeClient } from '../client/api.ts'
-import { dataOrNull, deleteNode } from '../recipes/nodes.ts'
+import { childrenOf, dataOrNull, deleteNode, type NodeData, readNodes } from '../recipes/nodes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
-import { decodeRecord, type FileRecord, recordPath, reservationPath } from './records.ts'
+import { decodeRecord, type FileRecord, recordPath, reservationPath, userOf } from './records.ts'
 
 /** Whether a file that this browser stores is needed. */
 export type FileUse =
@@ -54,11 +55,34 @@ async function useOf(
   if (isMissing(node)) return { kind: 'unused' }
   const record = node?.op === 'getData' ? decodeRecord(node.data) : null
   if (record === null || node?.op !== 'getData') return { kind: 'pending' }
-  if (await isNamed(client, id, record.owner, node.stat.czxid, signal)) {
-    return { kind: 'used', record, version: node.stat.version }
+  const path = recordPath(id)
+  const isUsed =
+    record.owner === path
+      ? await hasUsers(client, id, signal)
+      : await isNamed(client, id, record.owner, node.stat.czxid, signal)
+  if (isUsed) return { kind: 'used', record, version: node.stat.version }
+  try {
+    // The record goes before the content: no task can become a user of the file after this.
+    await deleteNode(client, path, signal)
+    return { kind: 'unused' }
+  } catch (error) {
+    // Another task has just become one.
+    if (hasCode(error, 'NotEmpty')) return { kind: 'pending' }
+    throw error
   }
-  await deleteNode(client, recordPath(id), signal)
-  return { kind: 'unused' }
+}
+
+/** Deletes the children of a shared file whose tasks do not name it. True: some are left. */
+async function hasUsers(client: ZnodeClient, id: string, signal?: AbortSignal): Promise<boolean> {
+  const path = recordPath(id)
+  const children = await childrenOf(client, path, signal)
+  const ended: string[] = []
+  const take = (at: number, node: NodeData | null): void => {
+    if (!names(node, id)) ended.push(`${path}/${children[at]}`)
+  }
+  await readNodes(client, children.map(userOf), take, signal)
+  await Promise.all(ended.map((child) => deleteNode(client, child, signal)))
+  return ended.length < children.length
 }
 
 /**
@@ -75,9 +99,10 @@ async function isNamed(
 ): Promise<boolean> {
   const stat = await untilAnswered(client, (options) => client.exists(owner, options), signal)
   if (stat === null || stat.mzxid === since) return stat !== null
-  const node = await untilAnswered(client, (options) => dataOrNull(client, owner, options), signal)
-  return node !== null && LATIN.decode(node.data ?? undefined).includes(id)
+  return names(await untilAnswered(client, (options) => dataOrNull(client, owner, options), signal), id)
 }
+
+const names = (node: NodeData | null, id: string): boolean => LATIN.decode(node?.data ?? undefined).includes(id)
 
 /** Decodes any bytes. The ids that are looked for are ASCII. */
 const LATIN = new TextDecoder('latin1')

@@ -9,7 +9,9 @@ type Soon<T> = T | Promise<T>
 
 /** A file of a folder, complete or not. */
 export interface ReadableFile {
-  readonly content: Blob
+  readonly size: number
+  /** Its first `to` bytes. */
+  content(to: number): Promise<Blob>
   /** Its bytes from `from` up to, but not including, `to`. */
   read(from: number, to: number): Promise<Bytes>
 }
@@ -55,6 +57,8 @@ const lengthOf = (size: number): number => size + pieceCount(size) * DIGEST_BYTE
 /** Files in a folder, each under its id. */
 export class FolderStore implements FileStore {
   readonly #folder: Folder
+  /** The free bytes at the latest look, less the files since. */
+  #room = 0
 
   constructor(folder: Folder) {
     this.#folder = folder
@@ -62,7 +66,7 @@ export class FolderStore implements FileStore {
 
   async find(id: string): Promise<StoredFile | null> {
     const file = await this.#folder.find(id)
-    const length = file?.content.size ?? 0
+    const length = file?.size ?? 0
     if (file === null || length < TAIL_BYTES) return null
     const tail = await file.read(length - TAIL_BYTES, length)
     const size = Number(new DataView(tail.buffer).getBigUint64(0))
@@ -71,12 +75,14 @@ export class FolderStore implements FileStore {
       size,
       digests: await file.read(size, lengthOf(size)),
       read: (index) => file.read(...pieceSpan(size, index)),
-      blob: async () => file.content.slice(0, size),
+      blob: () => file.content(size),
     }
   }
 
   async draft(id: string, size: number): Promise<Draft> {
-    const room = await this.#folder.room()
+    // To ask takes longer than to store a small file. A write that finds no room fails anyway.
+    const room = size < this.#room / 100 ? this.#room : await this.#folder.room()
+    this.#room = room - size
     const file = await this.#folder.open(id)
     const length = lengthOf(size)
     // A draft of this file that was left unfinished has exactly `length`.
@@ -88,6 +94,7 @@ export class FolderStore implements FileStore {
       // noticed before anything is sent.
       if (had !== length) await stored(() => file.truncate(length))
     } catch (error) {
+      this.#room = 0
       await file.close()
       if (had === 0) await this.#folder.remove(id)
       throw error

@@ -48,7 +48,7 @@ export async function announceHolder(client: ZnodeClient, holder: Holder, signal
 const pathOf = ({ browser }: Holder): string => `${HOLDERS}/${browser}`
 const dataOf = ({ browser: _, ...about }: Holder): Uint8Array => utf8(JSON.stringify(about))
 
-export async function listHolders(client: ZnodeClient, signal: AbortSignal): Promise<readonly Holder[]> {
+export async function listHolders(client: ZnodeClient, signal?: AbortSignal): Promise<readonly Holder[]> {
   const browsers = await childrenOf(client, HOLDERS, signal)
   if (browsers.length === 0) return []
   const reads = browsers.map((browser) => ({ op: 'getData', path: `${HOLDERS}/${browser}` }) as const)

@@ -2,26 +2,35 @@ import { hasCode, KeeperError } from '../base/errors.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
 import { abortError } from '../client/abort.ts'
-import type { ZnodeClient } from '../client/api.ts'
+import type { Op, ZnodeClient } from '../client/api.ts'
 import type { Clock } from '../client/clock.ts'
-import { nonce, type Random } from '../recipes/context.ts'
+import type { Random } from '../recipes/context.ts'
 import { sleep } from '../recipes/deadline.ts'
-import { deleteNode, ensureNode } from '../recipes/nodes.ts'
-import { untilAnswered } from '../recipes/retry.ts'
+import { deleteNode } from '../recipes/nodes.ts'
 import type { ByteChannel } from '../transport/byte-channel.ts'
-import type { FileKeeper, FileRef, KeepOptions, KeptFile, OpenOptions } from './api.ts'
+import type {
+  Copy,
+  CopyOptions,
+  FileKeeper,
+  FileRef,
+  KeepOptions,
+  OpenOptions,
+  StoredRef,
+  StoreOptions,
+} from './api.ts'
 import { checkRoom, copyElsewhere, otherHolders } from './copies.ts'
 import { copyIntoStore, nameOf } from './copy-into-store.ts'
 import type { FileLink, FilePeer } from './file-link.ts'
 import { FileLinks, type FileLinksParts } from './file-links.ts'
-import { listHolders } from './holders.ts'
-import { limitConcurrency } from './limit-concurrency.ts'
+import { LARGE_FILE, limitConcurrency, weightOf } from './limit-concurrency.ts'
 import { maintainFiles, removeUnused } from './maintenance.ts'
 import type { FileKey, Request } from './messages.ts'
 import { base64Url, type Hash } from './pieces.ts'
-import { decodeRecord, encodeRecord, FILES, recordPath, reservationPath } from './records.ts'
+import { reservationPath } from './records.ts'
+import { holdersOf, joinTree, PASSED_ON_ABOVE } from './sources.ts'
 import type { FileStore, StoredFile } from './store.ts'
-import { fetchFile } from './transfer.ts'
+import { Transfer } from './transfer.ts'
+import { Upload } from './upload.ts'
 import { WritePauses } from './write-pauses.ts'
 
 type Bytes = Uint8Array<ArrayBuffer>
@@ -43,16 +52,26 @@ export interface HostParts extends Pick<FileLinksParts, 'blame' | 'need'> {
   readonly session: () => ZnodeClient
   /** The zxid of the last transaction that the replica has applied. */
   readonly applied: () => number
+  /**
+   * Returns true if the replica has never had a link, so that no other browser is to be expected.
+   */
+  readonly isAlone?: () => boolean
   readonly exclusive: Exclusive
   readonly hash: Hash
   readonly clock: Clock
   readonly random: Random
 }
 
-/** Files that one page adds at the same time. */
-const STORE_CONCURRENCY = 2
+/** The answer to `keep`. */
+export interface KeptFile {
+  readonly ref: FileRef
+  readonly ops: readonly Op[]
+}
+
+/** A worker stores two large files at the same time, or more small ones. */
+const STORE_CONCURRENCY: number = 2 * LARGE_FILE
 /** How many files that other browsers fetch are remembered, so that each piece needs no search. */
-const SERVED_MAX = 2
+const SERVED_MAX = 4
 /**
  * How long the ensemble's first file waits, in milliseconds, for other browsers to announce that
  * they keep files. They do so only once there are files.
@@ -62,6 +81,10 @@ const FIRST_WAIT = 1500
 const PROGRESS_EVERY = 1000
 /** How often the holders of a file are looked up while it is fetched, in milliseconds. */
 const SEEK_EVERY = 5000
+/**
+ * How long a transfer waits for a link to its best source before it asks others, in milliseconds.
+ */
+const BEST_SOURCE_WITHIN = 1500
 
 /**
  * Serves the files of one browser in the worker of one of its replicas. All workers of a browser
@@ -69,6 +92,7 @@ const SEEK_EVERY = 5000
  * fetch or maintain files.
  */
 export class FileHost implements FileKeeper {
+  readonly browser: string
   readonly #parts: HostParts
   readonly #pauses: WritePauses
   readonly #links: FileLinks
@@ -76,16 +100,21 @@ export class FileHost implements FileKeeper {
   readonly #limited = limitConcurrency(STORE_CONCURRENCY)
   /** The files that other browsers have fetched pieces of last. */
   readonly #served = new Map<string, StoredFile>()
+  readonly #transfers = new Map<string, Transfer>()
+  /** When other browsers have had time to announce themselves after the ensemble's first file. */
+  #announcedAt = Number.NEGATIVE_INFINITY
   #client: ZnodeClient | null = null
   #store: Promise<FileStore> | null = null
   #maintains = false
 
   constructor(parts: HostParts) {
     this.#parts = parts
+    this.browser = parts.browser
     this.#pauses = new WritePauses(parts.applied, parts.clock)
     this.#links = new FileLinks({
       ...parts,
       answer: (ask, from, onProgress) => this.#answer(ask, from, onProgress),
+      ready: (ask) => this.#transfers.get(ask.id)?.ready(ask),
       isWriting: () => this.#pauses.isWriting(),
     })
   }
@@ -93,56 +122,75 @@ export class FileHost implements FileKeeper {
   /** A channel has opened to a member of another browser that keeps files, too. */
   linkOpened(link: ByteChannel, peer: FilePeer): void {
     this.#links.opened(link, peer)
+    for (const transfer of this.#transfers.values()) transfer.wake()
   }
 
-  keep(content: Blob, owner: string, options: KeepOptions = {}): Promise<KeptFile> {
-    return this.#limited(() => this.#keep(content, owner, options))
-  }
-
-  async #keep(content: Blob, owner: string, options: KeepOptions): Promise<KeptFile> {
+  async store(content: Blob, id: string, options: StoreOptions = {}): Promise<StoredRef> {
     const { size, type } = content
     if (size > LIMITS.fileBytesMax) throw new KeeperError('TooLarge', tooLarge(size), { path: 'content' })
-    const { hash, random, browser, clock } = this.#parts
+    const { hash, browser, clock } = this.#parts
     const signal = this.#until(options.signal)
-    const client = this.#session()
-    const id = nonce(random)
-    const isFirst = await reserve(client, id, signal)
-    try {
-      const to = { client, links: this.#links, clock, signal }
-      const others = await otherHolders(to, [browser])
+    if (options.isFirst && !this.#parts.isAlone?.()) this.#announcedAt = clock.now() + FIRST_WAIT
+    const write = async (): Promise<StoredRef> => {
+      const others = await this.#otherHolders(signal)
       checkRoom(others, size)
-      const announced = isFirst && others.length === 0 ? sleep(clock, FIRST_WAIT, signal) : null
-      announced?.catch(() => undefined)
-      // With another browser, half of the work is done when the file is stored in this one. Another
-      // browser may still come, and a copy may begin anew, but the progress never goes back.
-      let told = 0
-      const tell = (done: number): void => {
-        told = Math.max(told, Math.floor(done))
-        options.onProgress?.({ done: told, total: size })
-      }
-      const share = others.length > 0 || isFirst ? 0.5 : 1
+      // With another browser, half of the work is done when the file is stored in this one.
+      const share = others.length > 0 || clock.now() < this.#announcedAt ? 0.5 : 1
+      const onProgress = (bytes: number): void => options.onProgress?.({ done: Math.floor(bytes * share), total: size })
       const store = await this.#files()
-      const digests = await this.#parts.exclusive(`file ${id}`, signal, () =>
-        copyIntoStore(id, content, store, hash, signal, (bytes) => tell(bytes * share), this.#pauses.between(signal)),
-      )
-      const digest = base64Url(await hash(digests))
-      await announced
-      const onProgress = (bytes: number): void => tell((size + bytes) / 2)
-      const copy = await copyElsewhere({ id, size, digest }, [browser], { ...to, onProgress, soon: true })
-      tell(size)
-      const record = encodeRecord({ owner, size, digest, holders: copy === null ? [browser] : [browser, copy] })
-      return {
-        ref: { id, digest, size, type, name: nameOf(content) },
-        ops: [
-          { op: 'delete', path: reservationPath(id) },
-          { op: 'create', path: recordPath(id), data: record },
-        ],
-        drop: () => this.drop(id),
+      try {
+        // No other worker knows the id yet, so this needs no lock.
+        const digests = await copyIntoStore(id, content, store, hash, signal, onProgress, this.#pauses.between(signal))
+        const digest = base64Url(await hash(digests))
+        return { ref: { id, digest, size, type, name: nameOf(content) }, holders: [browser] }
+      } catch (error) {
+        // No record names the file yet. If this fails too, the maintenance removes it.
+        await store.remove(id).catch(() => undefined)
+        throw error
       }
+    }
+    return this.#limited(write, weightOf(size))
+  }
+
+  async copy({ id, size, digest }: FileRef, options: CopyOptions = {}): Promise<Copy | null> {
+    const { browser, clock } = this.#parts
+    const signal = this.#until(options.signal)
+    if (clock.now() < this.#announcedAt && (await this.#otherHolders(signal)).length === 0) {
+      await sleep(clock, Math.max(0, this.#announcedAt - clock.now()), signal)
+    }
+    if ((await this.#otherHolders(signal)).length === 0) return null
+    // A thin client may have stored the file with another member.
+    if (!(await this.has({ id, size, digest }))) throw notHere()
+    const onProgress = (bytes: number): void => options.onProgress?.({ done: (size + bytes) >>> 1, total: size })
+    const parts = { links: this.#links, signal, onProgress, soon: true, prefer: options.prefer ?? [] }
+    const holder = await this.#inSession((client) =>
+      copyElsewhere({ id, size, digest }, [browser], { ...parts, client }),
+    )
+    return holder && { browser: holder.browser, lasting: holder.lasting }
+  }
+
+  /**
+   * Stores and copies a file for a thin client of the previous release, which reserves nothing
+   * itself. It commits `ops` with the task at `owner`.
+   */
+  async keep(content: Blob, owner: string, options: KeepOptions = {}): Promise<KeptFile> {
+    const upload = await Upload.store(
+      { client: this.#session(), files: this, random: this.#parts.random },
+      content,
+      options,
+    )
+    try {
+      await upload.copy(options)
     } catch (error) {
-      await this.drop(id).catch(() => undefined)
+      await upload.drop()
       throw error
     }
+    options.onProgress?.({ done: content.size, total: content.size })
+    return { ref: upload.ref, ops: upload.ownedBy(owner) }
+  }
+
+  async has(file: FileKey): Promise<boolean> {
+    return (await this.#find(file)) !== null
   }
 
   async open(ref: FileRef, options: OpenOptions = {}): Promise<File> {
@@ -156,7 +204,6 @@ export class FileHost implements FileKeeper {
     return new File([await stored.blob()], ref.name ?? '', { type: ref.type })
   }
 
-  /** Frees the space of a file that no task names. Idempotent. */
   async drop(id: string): Promise<void> {
     const client = this.#session()
     await deleteNode(client, reservationPath(id))
@@ -207,6 +254,25 @@ export class FileHost implements FileKeeper {
     return this.#client as ZnodeClient
   }
 
+  /**
+   * Repeats `act` in a new session if this one expires. That happens in outages which the page's
+   * own session survives, and must not make the page's call fail.
+   */
+  async #inSession<T>(act: (client: ZnodeClient) => Promise<T>): Promise<T> {
+    for (;;) {
+      const client = this.#session()
+      try {
+        return await act(client)
+      } catch (error) {
+        if (!hasCode(error, 'SessionExpired') || client === this.#session()) throw error
+      }
+    }
+  }
+
+  #otherHolders(signal: AbortSignal): ReturnType<typeof otherHolders> {
+    return this.#inSession((client) => otherHolders({ client, links: this.#links, signal }, [this.browser]))
+  }
+
   #until(signal: AbortSignal | undefined): AbortSignal {
     return signal === undefined ? this.#over.signal : AbortSignal.any([signal, this.#over.signal])
   }
@@ -224,7 +290,7 @@ export class FileHost implements FileKeeper {
   async #obtain(file: FileKey, terms: Fetching): Promise<StoredFile> {
     const here = await this.#find(file)
     if (here !== null) return here
-    const { signal, first = [] } = terms
+    const { signal, from } = terms
     return this.#parts.exclusive(`file ${file.id}`, signal, async () => {
       const { hash, clock } = this.#parts
       const store = await this.#files()
@@ -232,15 +298,23 @@ export class FileHost implements FileKeeper {
         const found = await this.#find(file)
         if (found !== null) return found
         const done = new AbortController()
-        let holders = first
-        const seek = async (): Promise<void> => {
-          for (; !done.signal.aborted; await sleep(clock, SEEK_EVERY, done.signal))
-            holders = [...first, ...(await this.#reachHolders(file.id, done.signal))]
+        let best: readonly FilePeer[] | null = null
+        const sources = (): readonly FileLink[] => (from ? [from] : best === null ? [] : this.#links.all(best))
+        const transfer = new Transfer(file, { ...terms, store, hash, clock, sources })
+        const choose = (peers: readonly FilePeer[]): void => {
+          best = peers
+          transfer.wake()
         }
-        seek().catch(() => undefined)
+        // Without a connection the holders cannot be looked up, but a linked browser may be one.
+        const stop = clock.after(BEST_SOURCE_WITHIN, () => choose(best ?? []))
+        // This only rejects when the transfer is over.
+        if (from === undefined) this.#seek(file, transfer, choose, done.signal).catch(() => undefined)
+        this.#transfers.set(file.id, transfer)
         try {
-          await fetchFile(file, { ...terms, store, hash, clock, sources: () => this.#links.all(holders) })
+          await transfer.run()
         } finally {
+          this.#transfers.delete(file.id)
+          stop()
           done.abort()
         }
       }
@@ -248,21 +322,38 @@ export class FileHost implements FileKeeper {
   }
 
   /**
-   * Returns the browsers that hold the file according to its record, and asks the page to connect
-   * to those that are present.
+   * Finds the sources of a file, and asks the page to connect to the best one. While the transfer
+   * makes no progress, it looks the holders up again and connects to all of them.
    */
-  async #reachHolders(id: string, signal: AbortSignal): Promise<readonly string[]> {
-    const client = this.#session()
-    const [node] = await untilAnswered(
-      client,
-      () => client.multiRead([{ op: 'getData', path: recordPath(id) }]),
-      signal,
-    )
-    const { holders = [] } = (node?.op === 'getData' && decodeRecord(node.data)) || {}
-    for (const holder of await listHolders(client, signal))
-      if (holders.includes(holder.browser) && holder.browser !== this.#parts.browser)
-        this.#links.reach(holder, signal).catch(() => undefined)
-    return holders
+  async #seek(
+    { id, size }: FileKey,
+    transfer: Transfer,
+    choose: (peers: readonly FilePeer[]) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { clock } = this.#parts
+    const links = this.#links
+    const findHolders = async (): Promise<readonly FilePeer[]> => {
+      const linked = links.all().map(({ peer }) => peer)
+      const holders = await this.#inSession((client) => holdersOf(client, id, linked, signal))
+      return holders.filter(({ browser }) => browser !== this.browser)
+    }
+    // The transfer uses a link as soon as it opens.
+    const reach = (peer: FilePeer): void => void links.reach(peer, signal).catch(() => undefined)
+    let holders = await findHolders()
+    const isPassedOn = size > PASSED_ON_ABOVE && holders.length > 0
+    // If the write fails, the holders serve the file.
+    const parent = isPassedOn && (await joinTree(this.#session(), id, this.#parts, holders).catch(() => undefined))
+    const first = parent ? [parent] : []
+    const best = [...first, ...holders].find(({ browser }) => !links.isGone(browser))
+    if (best === undefined || (await links.reach(best, signal, BEST_SOURCE_WITHIN)) === null) holders.forEach(reach)
+    for (;;) {
+      choose([...first, ...holders])
+      await sleep(clock, SEEK_EVERY, signal)
+      if (clock.now() - transfer.progressAt < SEEK_EVERY / 2) continue
+      holders = await findHolders()
+      holders.forEach(reach)
+    }
   }
 
   async #answer(ask: Request, from: FileLink, onProgress: (bytes: number) => void): Promise<Bytes> {
@@ -270,8 +361,10 @@ export class FileHost implements FileKeeper {
       await this.#keepFor(from, ask, onProgress)
       return new Uint8Array(0)
     }
+    const arrived = await this.#transfers.get(ask.id)?.answer(ask)
+    if (arrived) return arrived
     const file = this.#served.get(ask.id) ?? (await (await this.#files()).find(ask.id))
-    if (file === null) throw new KeeperError('NoNode', 'The file is not here.')
+    if (file === null) throw notHere()
     if (ask.kind === 'list') return file.digests
     this.#served.delete(ask.id)
     this.#served.set(ask.id, file)
@@ -304,7 +397,7 @@ export class FileHost implements FileKeeper {
       await this.#obtain(
         { id, size, digest },
         {
-          first: [from.peer.browser],
+          from,
           signal,
           onProgress: (bytes) => {
             stored = bytes
@@ -324,28 +417,14 @@ export class FileHost implements FileKeeper {
 }
 
 interface Fetching {
-  /** Browsers that certainly have the file. They are asked first. */
-  readonly first?: readonly string[]
+  /** The only source. Default: whichever browser has the file. */
+  readonly from?: FileLink
   readonly signal: AbortSignal
   readonly onProgress: (bytes: number) => void
   readonly onWaiting: () => void
 }
 
-/** Reserves the id. True: this is the ensemble's first file. */
-async function reserve(client: ZnodeClient, id: string, signal: AbortSignal): Promise<boolean> {
-  const path = reservationPath(id)
-  for (let isFirst = false; ; isFirst = true) {
-    try {
-      await untilAnswered(client, (options) => client.create(path, null, { ...options, mode: 'ephemeral' }), signal)
-      return isFirst
-    } catch (error) {
-      // The name is random, so this call made the node, and its answer was lost.
-      if (hasCode(error, 'NodeExists')) return isFirst
-      if (!hasCode(error, 'NoNode')) throw error
-      await ensureNode(client, FILES, 'persistent', signal)
-    }
-  }
-}
+const notHere = (): KeeperError => new KeeperError('NoNode', 'The file is not here.')
 
 const tooLarge = (size: number): string =>
   `A file may have at most 1 GiB (${LIMITS.fileBytesMax} bytes); this one has ${size}.`

@@ -8,10 +8,14 @@ import type { FileLinks } from './file-links.ts'
 import { type FileUse, findUses } from './file-use.ts'
 import { announceHolder, type Holder, listHolders, updateHolder } from './holders.ts'
 import { encodeRecord, type FileRecord, recordPath } from './records.ts'
+import { forgetFetchers } from './sources.ts'
 import type { FileStore } from './store.ts'
 
 /** How often the stored files are compared with the tree, in milliseconds. */
 const EVERY = 10_000
+/** With many files, the pause is so many times as long as it takes to list them, up to REST_MAX. */
+const REST_SHARE = 10
+const REST_MAX = 60_000
 /**
  * If a browser that holds a file has been away for this long, in milliseconds, the file is copied
  * to another one. A page that is reloaded is back by then. A voter loses its vote after the same
@@ -40,6 +44,7 @@ export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
   let announced: ZnodeClient | null = null
   let announcedRoom = 0
   for (;;) {
+    let took = 0
     try {
       const client = parts.client()
       const holder = { ...about, room: await store.room() }
@@ -49,17 +54,17 @@ export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
       if (!isKnown) await announceHolder(client, holder, signal)
       if (!isKnown || hasChanged) announcedRoom = holder.room
       announced = client
-      const uses = await removeUnused(
-        client,
-        store,
-        (await store.list()).map(({ id }) => id),
-      )
+      const began = clock.now()
+      const ids = (await store.list()).map(({ id }) => id)
+      took = clock.now() - began
+      const uses = await removeUnused(client, store, ids)
+      await forgetFetchers(client, (id) => uses.get(id)?.kind === 'unused')
       await repairs.look(client, uses)
     } catch (error) {
       // The session has ended, or the disk has failed, for example: the next round tries again.
       if (signal.aborted) throw error
     }
-    await sleep(clock, EVERY, signal)
+    await sleep(clock, Math.min(REST_MAX, Math.max(EVERY, REST_SHARE * took)), signal)
   }
 }
 
@@ -127,7 +132,7 @@ class Repairs {
         const { size, digest, holders } = record
         const copy = await copyElsewhere({ id, size, digest }, holders, { ...this.#parts, client })
         if (copy === null) continue
-        const data = encodeRecord({ ...record, holders: [...holders, copy] })
+        const data = encodeRecord({ ...record, holders: [...holders, copy.browser] })
         await untilAnswered(client, (options) => client.setData(recordPath(id), data, { ...options, version }))
       } catch (error) {
         // Another browser has copied it, the task is gone, or there is no room. The next round

@@ -1,6 +1,7 @@
 import { type ErrorCode, KeeperError } from '../base/errors.ts'
 import { DecodeError, decode } from '../jute/reader.ts'
 import { Writer } from '../jute/writer.ts'
+import { isFileId } from './records.ts'
 import { noRoom } from './store.ts'
 
 /** What a browser must know of a file to fetch and check it. */
@@ -80,7 +81,7 @@ export const decodeMessage = (bytes: Uint8Array): Message =>
       case 'ask': {
         const ask = REQUESTS[reader.byte()]
         const id = reader.text()
-        if (!/^[0-9a-f]{1,64}$/.test(id)) throw new DecodeError('no id of a file')
+        if (!isFileId(id)) throw new DecodeError('no id of a file')
         if (ask === 'list') return { kind, tag, ask: { kind: ask, id } }
         if (ask === 'piece') return { kind, tag, ask: { kind: ask, id, index: reader.uint() } }
         if (ask === 'keep') return { kind, tag, ask: { kind: ask, id, size: reader.long(), digest: reader.text() } }

@@ -21,18 +21,65 @@ async function ifExists<T>(otherwise: T, act: () => Promise<T>): Promise<T> {
 /** Chromium knows this mode. Other browsers ignore it, and open a file for one reader at a time. */
 const READ_ONLY = { mode: 'read-only' }
 
-async function readPart(file: FileSystemFileHandle, from: number, to: number): Promise<Uint8Array<ArrayBuffer>> {
+/** Null: another worker is writing or reading the file. */
+async function reading<T>(
+  file: FileSystemFileHandle,
+  read: (opened: FileSystemSyncAccessHandle) => T,
+): Promise<T | null> {
   const open = file.createSyncAccessHandle as (options: typeof READ_ONLY) => Promise<FileSystemSyncAccessHandle>
   const opened = await open.call(file, READ_ONLY).catch(() => null)
-  // Another worker is reading the file. This way takes some fifty times as long.
-  if (opened === null) return new Uint8Array(await (await file.getFile()).slice(from, to).arrayBuffer())
   try {
-    const bytes = new Uint8Array(to - from)
-    opened.read(bytes, { at: from })
-    return bytes
+    return opened && read(opened)
   } finally {
-    opened.close()
+    opened?.close()
   }
+}
+
+function bytesOf(opened: FileSystemSyncAccessHandle, from: number, to: number): Uint8Array<ArrayBuffer> {
+  const bytes = new Uint8Array(to - from)
+  opened.read(bytes, { at: from })
+  return bytes
+}
+
+/**
+ * A file of up to so many bytes is read as a whole, because each access costs more than its bytes.
+ */
+const READ_WHOLE_MAX: number = 4 * 1024 * 1024
+
+async function readable(file: FileSystemFileHandle): Promise<ReadableFile> {
+  const whole = await reading(file, (opened) => {
+    const size = opened.getSize()
+    return size <= READ_WHOLE_MAX ? bytesOf(opened, 0, size) : null
+  })
+  if (whole !== null) {
+    return {
+      size: whole.length,
+      read: async (from, to) => whole.slice(from, to),
+      content: async (to) => new Blob([whole.subarray(0, to)]),
+    }
+  }
+  const content = await file.getFile()
+  // The second way takes some fifty times as long.
+  const read = async (from: number, to: number): Promise<Uint8Array<ArrayBuffer>> =>
+    (await reading(file, (opened) => bytesOf(opened, from, to))) ??
+    new Uint8Array(await content.slice(from, to).arrayBuffer())
+  return { size: content.size, read, content: (to) => durableCopy(content.slice(0, to), read) }
+}
+
+/** In bytes. A larger file is read from the store as it is used. */
+const COPIED_MAX: number = 64 * 1024 * 1024
+
+/**
+ * A file is deleted with its task, and its Blob can no longer be read then. The page may want the
+ * content for longer, so it gets a copy, which the browser keeps like any Blob.
+ */
+async function durableCopy(content: Blob, read: ReadableFile['read']): Promise<Blob> {
+  if (content.size > COPIED_MAX) return content
+  const parts: Blob[] = []
+  for (let at = 0; at < content.size; at += READ_WHOLE_MAX) {
+    parts.push(new Blob([await read(at, Math.min(content.size, at + READ_WHOLE_MAX))]))
+  }
+  return new Blob(parts)
 }
 
 const root = async (): Promise<FileSystemDirectoryHandle> => navigator.storage.getDirectory()
@@ -63,25 +110,25 @@ async function hasRoot(attempts = ATTEMPTS): Promise<boolean> {
  */
 export async function privateFolder(path: readonly string[]): Promise<Folder | null> {
   if (!(await hasRoot()) || !('createSyncAccessHandle' in FileSystemFileHandle.prototype)) return null
-  const folder = async (create: boolean): Promise<FileSystemDirectoryHandle> => {
-    // Asked for anew each time: in Safari a handle ends with the process that serves the files, and
-    // the system may end that while the page is in the background.
+  let known: FileSystemDirectoryHandle | null = null
+  const inFolder = async <T>(create: boolean, act: (here: FileSystemDirectoryHandle) => Promise<T>): Promise<T> => {
+    // After an error the handle is requested again: in Safari it ends with the process that serves
+    // the files, and the system may end that while the page is in the background.
+    if (known !== null) return act(known).catch(() => reopen(create).then(act))
+    return act(await reopen(create))
+  }
+  const reopen = async (create: boolean): Promise<FileSystemDirectoryHandle> => {
     let at = await root()
     for (const name of path) at = await at.getDirectoryHandle(name, { create })
+    known = at
     return at
   }
   const inside = <T>(otherwise: T, act: (here: FileSystemDirectoryHandle) => Promise<T>): Promise<T> =>
-    ifExists(otherwise, async () => act(await folder(false)))
+    ifExists(otherwise, () => inFolder(false, act))
   return {
-    find: (name) =>
-      inside<ReadableFile | null>(null, async (here) => {
-        const file = await here.getFileHandle(name)
-        return { content: await file.getFile(), read: (from, to) => readPart(file, from, to) }
-      }),
-    open: async (name): Promise<OpenFile> => {
-      const file = await (await folder(true)).getFileHandle(name, { create: true })
-      return file.createSyncAccessHandle()
-    },
+    find: (name) => inside<ReadableFile | null>(null, async (here) => readable(await here.getFileHandle(name))),
+    open: (name): Promise<OpenFile> =>
+      inFolder(true, async (here) => (await here.getFileHandle(name, { create: true })).createSyncAccessHandle()),
     remove: (name) => inside(undefined, (here) => here.removeEntry(name)),
     files: () =>
       inside([], async (here) => {

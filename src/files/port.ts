@@ -1,16 +1,28 @@
 import { type ErrorCode, KeeperError } from '../base/errors.ts'
 import { abortError } from '../client/abort.ts'
-import type { FileKeeper, FileProgress, FileRef, KeptFile, OpenOptions } from './api.ts'
-import type { FileHost } from './host.ts'
+import type { FileKeeper, FileProgress, FileRef, OpenOptions, StoredRef } from './api.ts'
+import type { FileHost, KeptFile } from './host.ts'
+import { decodeRecord, isFileId } from './records.ts'
 
 /*
  * Lets a page call the `FileHost` of its worker over a port. Content is sent as a Blob, which
  * copies no bytes.
  */
 
+/**
+ * Thin clients send these calls to members of other releases. The previous one knows `keep` without
+ * `id`, `open` and `drop`, and answers any other call with StorageFailed.
+ */
 type Call =
-  | { readonly kind: 'keep'; readonly content: Blob; readonly owner: string }
-  | { readonly kind: 'open'; readonly ref: FileRef }
+  | {
+      readonly kind: 'keep'
+      readonly content: Blob
+      readonly owner: string
+      readonly id?: string
+      readonly isFirst?: boolean
+    }
+  | { readonly kind: 'copy'; readonly ref: FileRef; readonly prefer: readonly string[] }
+  | { readonly kind: 'open' | 'has'; readonly ref: FileRef }
   | { readonly kind: 'drop'; readonly id: string }
 
 /** From the page to the worker. */
@@ -32,9 +44,6 @@ type ReplyMessage =
       readonly message: string
       readonly path: string | undefined
     }
-
-/** What the worker answers to `keep`. */
-type Kept = Pick<KeptFile, 'ref' | 'ops'>
 
 interface PendingCall {
   readonly options: OpenOptions
@@ -80,16 +89,22 @@ export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperEr
     else {
       const isAbandoned = abandoned.delete(data.tag)
       if (data.kind === 'failed') call?.settle(null, new KeeperError(data.code, data.message, { path: data.path }))
-      else if (isAbandoned) drop((data.value as Kept).ref.id).catch(() => undefined)
+      else if (isAbandoned) drop((data.value as StoredRef).ref.id).catch(() => undefined)
       else call?.settle(data.value)
     }
   }
   const drop = (id: string): Promise<void> => ask({ kind: 'drop', id })
   return {
-    async keep(content, owner, options): Promise<KeptFile> {
-      const kept = await ask<Kept>({ kind: 'keep', content, owner }, options)
-      return { ...kept, drop: () => drop(kept.ref.id) }
+    async store(content, id, options = {}): Promise<StoredRef> {
+      const { isFirst = false } = options
+      const kept = await ask<StoredRef | KeptFile>({ kind: 'keep', content, owner: '/', id, isFirst }, options)
+      if ('holders' in kept) return kept
+      const { data } = kept.ops.at(-1) as { readonly data: Uint8Array }
+      return { ref: kept.ref, holders: decodeRecord(data)?.holders ?? [] }
     },
+    copy: (ref, options = {}) => ask({ kind: 'copy', ref, prefer: options.prefer ?? [] }, options),
+    drop,
+    has: (ref) => ask({ kind: 'has', ref }),
     open: (ref, options) => ask({ kind: 'open', ref }, options),
     end(why) {
       over = why
@@ -126,8 +141,19 @@ export function serveFiles(port: MessagePort, host: FileHost): void {
 }
 
 async function carryOut(host: FileHost, call: Call, options: OpenOptions): Promise<unknown> {
-  if (call.kind === 'open') return host.open(call.ref, options)
-  if (call.kind === 'drop') return host.drop(call.id)
-  const { ref, ops } = await host.keep(call.content, call.owner, options)
-  return { ref, ops }
+  switch (call.kind) {
+    case 'keep':
+      if (call.id === undefined) return host.keep(call.content, call.owner, options)
+      // The id becomes the name of a file on the disk.
+      if (!isFileId(call.id)) throw new KeeperError('BadArguments', 'This is no id of a file.')
+      return host.store(call.content, call.id, { ...options, isFirst: call.isFirst === true })
+    case 'copy':
+      return host.copy(call.ref, { ...options, prefer: call.prefer })
+    case 'drop':
+      return host.drop(call.id)
+    case 'has':
+      return host.has(call.ref)
+    default:
+      return host.open(call.ref, options)
+  }
 }

@@ -1,4 +1,5 @@
 import { fromUtf8, utf8 } from '../base/bytes.ts'
+import type { Op } from '../client/api.ts'
 
 /** The parent of one node for each file. It stays when there are no files any more. */
 export const FILES = '/tk/files'
@@ -7,7 +8,8 @@ export const FILES = '/tk/files'
 export interface FileRecord {
   /**
    * The path of the task's record. The file is deleted when that does not name it any more: an
-   * input when the task is done, a result with the task.
+   * input when the task is done, a result with the task. A shared file names its own record here,
+   * so the previous release never deletes it, and has one child for each task: see `useOp`.
    */
   readonly owner: string
   readonly size: number
@@ -16,10 +18,23 @@ export interface FileRecord {
   readonly holders: readonly string[]
 }
 
+export const isFileId = (id: string): boolean => /^[0-9a-f]{1,64}$/.test(id)
+
 export const recordPath = (id: string): string => `${FILES}/${id}`
 
 /** An ephemeral node: a page is storing the file, and no task names it yet. */
 export const reservationPath = (id: string): string => `${FILES}/${id}.new`
+
+/** Makes the task at `owner` a user of a shared file. Refused with NoNode if the file is gone. */
+export const useOp = (id: string, owner: string): Op => ({
+  op: 'create',
+  path: `${recordPath(id)}/${encodeURIComponent(owner)}~`,
+  // A task can be added again under the same id before its earlier child is deleted.
+  mode: 'persistentSequential',
+})
+
+/** The path of the task for which `useOp` has created this child. */
+export const userOf = (child: string): string => decodeURIComponent(child.slice(0, child.lastIndexOf('~')))
 
 export const encodeRecord = (record: FileRecord): Uint8Array => utf8(JSON.stringify(record))
 

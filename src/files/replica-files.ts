@@ -53,6 +53,7 @@ const LOOK_EVERY = 1000
 export class ReplicaFiles {
   readonly #host: FileHost
   readonly #over = new AbortController()
+  #isAlone = true
 
   constructor(place: FilesPlace, { clock, random, ...platform }: FilesPlatform) {
     const { self, browser, replica, post } = place
@@ -64,6 +65,7 @@ export class ReplicaFiles {
       blame: (peer, reason) =>
         post({ kind: 'notice', code: 'BadPeer', message: `no files from replica ${peer}: ${reason}`, peer }),
       need: (peers) => post({ kind: 'linksNeeded', peers }),
+      isAlone: () => this.#isAlone,
       applied: () => {
         applied = answerTo(replica)?.zxid ?? applied
         return applied
@@ -82,6 +84,7 @@ export class ReplicaFiles {
   }
 
   linkOpened({ further: { files }, peer, about }: FilesLink): void {
+    this.#isAlone = false
     if (files !== undefined) this.#host.linkOpened(files, { replica: peer, browser: about.browser })
   }
 

@@ -1,57 +1,63 @@
-/**
- * The bounds of the window, in bytes. LEAST keeps a channel busy within a local network, MOST over
- * a connection with a delay of some 200 ms.
- */
+/** The bounds of a window, in bytes. LEAST keeps a channel busy within a local network. */
 const LEAST = 64 * 1024
-const MOST = 1024 * 1024
-const STEP = 32 * 1024
+const MOST = 2 * 1024 * 1024
 /**
- * The window grows while a frame takes at most twice the shortest time that one took. The part
- * above the shortest time has these bounds, in milliseconds, because heartbeats and writes wait at
- * the receiver until it has taken the frames before them.
+ * The queueing delay that a window aims at is half of the round trip, within these bounds in
+ * milliseconds. Heartbeats and writes wait as long, and a longer queue overflows in many routers.
  */
-const SLACK_MIN = 3
-const SLACK_MAX = 25
+const TARGET_MIN = 3
+const TARGET_MAX = 40
+
+/** What the acknowledgement of a frame has shown. Times are in milliseconds. */
+export interface DelaySample {
+  /** The shortest round trip of its link. */
+  readonly base: number
+  /** How much longer this frame took. */
+  readonly delay: number
+  /** The bytes that were in flight when it was sent. */
+  readonly inFlight: number
+}
 
 /**
- * How many bytes of files may be on their way at once. The window grows while frames arrive about
- * as fast as they ever did, and shrinks when they begin to queue up somewhere. Pure: the caller
- * gives the times.
+ * A delay-based congestion window: how many bytes may be in flight. SCTP's own window only reacts
+ * to loss, from which it takes seconds to recover, so this one backs off before a queue overflows.
+ * Once in each round trip it becomes what the line delivers in a round trip plus the target delay.
+ * Pure: the caller gives the times.
  */
 export class SendWindow {
-  #bytes = 4 * LEAST
-  #sent = 0
-  /** The frame whose way is timed: when it was sent, and where it ends in `#sent`. */
-  #timed: { readonly at: number; readonly end: number } | null = null
+  #bytes = LEAST
+  #roundEndsAt = Number.NEGATIVE_INFINITY
   /**
-   * The shortest time that a frame took, in milliseconds. It rises when the connection has become
-   * slower.
+   * The round's smallest delay and its highest rate, as the window that fits it. A busy thread or a
+   * single slow receiver only makes samples worse, so the best ones describe the line.
    */
-  #best = Number.POSITIVE_INFINITY
+  #delay = Number.POSITIVE_INFINITY
+  #fitting = 0
 
   get bytes(): number {
     return this.#bytes
   }
 
-  sent(bytes: number, now: number): void {
-    this.#sent += bytes
-    this.#timed ??= { at: now, end: this.#sent }
+  get isLeast(): boolean {
+    return this.#bytes === LEAST
   }
 
-  /**
-   * The receiver has taken all but `left` bytes. Returns how many milliseconds the timed frame was
-   * on its way, or null if it still is, or none is timed.
-   */
-  taken(left: number, now: number): number | null {
-    if (this.#timed === null || this.#sent - left < this.#timed.end) return null
-    const took = now - this.#timed.at
-    this.#timed = null
-    this.#best = Math.min(took, this.#best)
-    const slack = Math.min(SLACK_MAX, Math.max(SLACK_MIN, this.#best))
-    if (took <= this.#best + slack) this.#bytes = Math.min(MOST, this.#bytes + STEP)
-    else if (this.#bytes > LEAST) this.#bytes = Math.max(LEAST, this.#bytes * 0.75)
-    // The least window hardly forms a queue, so the connection itself has probably become slower.
-    else this.#best = Math.min(took, this.#best * 1.1)
-    return took
+  /** Lets the queue drain once, so that a new link can measure its round trip without it. */
+  drain(until: number): void {
+    this.#bytes = Math.max(LEAST, this.#bytes / 2)
+    this.#roundEndsAt = until
+  }
+
+  sample({ base, delay, inFlight }: DelaySample, now: number): void {
+    const target = Math.min(TARGET_MAX, Math.max(TARGET_MIN, base / 2))
+    this.#delay = Math.min(this.#delay, delay)
+    this.#fitting = Math.max(this.#fitting, inFlight * Math.min(2, (base + target) / (base + delay)))
+    if (now < this.#roundEndsAt) return
+    // A window that was not used in full only shrinks if there is a queue.
+    const bytes = (this.#delay <= target ? Math.max : Math.min)(this.#bytes, this.#fitting)
+    this.#bytes = Math.min(MOST, Math.max(LEAST, this.#bytes / 2, bytes))
+    this.#roundEndsAt = now + base + this.#delay
+    this.#delay = Number.POSITIVE_INFINITY
+    this.#fitting = 0
   }
 }

@@ -35,7 +35,7 @@ export interface StoredFile {
    * One piece as it is on the disk, unchecked: the receiver checks it. The bytes are the caller's.
    */
   read(index: number): Promise<Uint8Array<ArrayBuffer>>
-  /** The content. From a folder it is read as it is used, from a database before this resolves. */
+  /** The content. Up to 64 MiB it can still be read after the file is removed from a browser. */
   blob(): Promise<Blob>
 }
 

@@ -4,7 +4,7 @@ import { abortError } from '../client/abort.ts'
 import type { Clock } from '../client/clock.ts'
 import { WakeSignal } from '../recipes/wake-signal.ts'
 import type { FileLink } from './file-link.ts'
-import type { FileKey } from './messages.ts'
+import type { FileKey, Request } from './messages.ts'
 import { MissingPieces } from './missing-pieces.ts'
 import { base64Url, DIGEST_BYTES, type Hash, pieceCount, pieceSpan, release } from './pieces.ts'
 import type { Draft, FileStore } from './store.ts'
@@ -24,8 +24,17 @@ export interface TransferParts {
   readonly onWaiting: () => void
 }
 
-/** Sources that send pieces at the same time. */
+/**
+ * A transfer asks only the best source, so that the others keep their uplinks for other files. For
+ * each SLOW_AFTER milliseconds without a piece it asks one more, up to SOURCES_MAX.
+ */
 const SOURCES_MAX = 3
+const SLOW_AFTER = 5000
+/**
+ * Another browser's request for a piece that is not here yet waits until this transfer has got
+ * nothing for so many milliseconds. That is less than the other browser's patience.
+ */
+const PASSES_ON_WITHIN = 4000
 /**
  * Pieces that are requested from one source at the same time. While one is stored, the next is on
  * its way.
@@ -42,77 +51,137 @@ const REST_WITHOUT_FILE = 3000
 const WAITS_AFTER = 2000
 
 /**
- * Fetches a file into the store, from several sources at once. Each piece is checked before it is
- * stored. Only PIECES_MAX are requested from a source at a time, and the next when one is stored,
- * so that no source can send more than this browser can store. Sources may come and go. Resolves
- * when the file is complete. Rejects when `signal` aborts, and with QuotaExceeded and
- * StorageFailed.
+ * Fetches a file into the store, and lets other browsers read what has arrived. Each piece is
+ * checked before it is stored. Only PIECES_MAX are requested from a source at a time, and the next
+ * when one is stored, so that no source can send more than this browser can store. Sources may come
+ * and go.
  */
-export async function fetchFile(file: FileKey, parts: TransferParts): Promise<void> {
-  const { signal, clock } = parts
-  const changed = new WakeSignal()
-  const wake = (): void => changed.wake()
-  const transfer = new Transfer(file, parts, wake)
-  signal.addEventListener('abort', wake)
-  try {
-    while (!transfer.isWhole()) {
-      if (signal.aborted) throw abortError(signal)
-      transfer.askMore()
-      const stop = clock.after(REST, wake)
-      await changed.wait()
-      stop()
-    }
-    await transfer.finish()
-  } finally {
-    signal.removeEventListener('abort', wake)
-    await transfer.close()
-  }
-}
-
-class Transfer {
+export class Transfer {
+  /** When the transfer began, or last got the list or a piece. */
+  progressAt: number
   readonly #file: FileKey
   readonly #parts: TransferParts
-  readonly #wake: () => void
+  readonly #changed = new WakeSignal()
+  /** The pieces that are stored. */
+  readonly #here = new Set<number>()
+  /** Called with each new piece, for the requests of other browsers that wait. */
+  readonly #waiters = new Set<() => void>()
   readonly #asked = new Set<FileLink>()
   /** The sources that have sent the right list of digests. */
   readonly #haveFile = new WeakSet<FileLink>()
+  /** The sources whose last request has failed. To ask them again is no sign of hope. */
+  readonly #failed = new WeakSet<FileLink>()
   /** Until when each source is left alone. */
   readonly #rests = new WeakMap<FileLink, number>()
   #begun: Promise<{ readonly draft: Draft; readonly missing: MissingPieces }> | null = null
   #digests: Bytes = new Uint8Array(0)
   #missing: MissingPieces | null = null
   #stored = 0
+  #sourcesMax = 1
+  #running: Promise<unknown> | null = null
   #idleSince: number | null = null
   #over = false
   /** An error of this browser's store. It ends the transfer. */
   #failure: { readonly error: unknown } | null = null
 
-  constructor(file: FileKey, parts: TransferParts, wake: () => void) {
+  constructor(file: FileKey, parts: TransferParts) {
     this.#file = file
     this.#parts = parts
-    this.#wake = wake
+    this.progressAt = parts.clock.now()
   }
 
-  /** Throws the error of this browser's store, if there is one. */
-  isWhole(): boolean {
-    if (this.#failure !== null) throw this.#failure.error
-    return this.#missing?.isEmpty === true
+  /** To be called when there may be a better source. */
+  readonly wake = (): void => this.#changed.wake()
+
+  /**
+   * Resolves when the file is complete. Rejects when the signal aborts, and with QuotaExceeded and
+   * StorageFailed.
+   */
+  run(): Promise<void> {
+    const running = this.#run()
+    // The caller gets the error.
+    this.#running = running.catch(() => undefined)
+    return running
   }
 
-  askMore(): void {
+  async #run(): Promise<void> {
+    const { signal, clock } = this.#parts
+    signal.addEventListener('abort', this.wake)
+    try {
+      while (this.#missing?.isEmpty !== true) {
+        if (this.#failure !== null) throw this.#failure.error
+        if (signal.aborted) throw abortError(signal)
+        this.#askMore()
+        const stop = clock.after(REST, this.wake)
+        await this.#changed.wait()
+        stop()
+      }
+      await (await this.#begun)?.draft.finish(this.#digests)
+    } finally {
+      signal.removeEventListener('abort', this.wake)
+      this.#over = true
+      const begun = await this.#begun?.catch(() => null)
+      await begun?.draft.close()
+      for (const wake of this.#waiters) wake()
+    }
+  }
+
+  /** Resolves when what another browser asks for is here, or will not come soon. */
+  async ready(ask: Request): Promise<void> {
+    const { clock } = this.#parts
+    for (;;) {
+      const left = this.progressAt + PASSES_ON_WITHIN - clock.now()
+      if (this.#has(ask) || this.#over || left <= 0) return
+      await new Promise<void>((resolve) => {
+        const wake = (): void => {
+          stop()
+          this.#waiters.delete(wake)
+          resolve()
+        }
+        const stop = clock.after(Math.ceil(left), wake)
+        this.#waiters.add(wake)
+      })
+    }
+  }
+
+  /** The answer to another browser. Null: only the store can have it. */
+  async answer(ask: Request): Promise<Bytes | null> {
+    if (!this.#has(ask)) return null
+    if (ask.kind !== 'piece') return this.#digests
+    try {
+      return await (await this.#begin()).draft.read(ask.index)
+    } catch {
+      // The draft was closed, because the transfer is about to end.
+      await this.#running
+      return null
+    }
+  }
+
+  #has(ask: Request): boolean {
+    return ask.kind === 'piece' ? this.#here.has(ask.index) : this.#digests.length > 0
+  }
+
+  #progressed(): void {
+    this.progressAt = this.#parts.clock.now()
+    for (const wake of this.#waiters) wake()
+  }
+
+  #askMore(): void {
     const { sources, clock } = this.#parts
     const now = clock.now()
-    for (const link of sources()) {
-      if (this.#asked.size >= SOURCES_MAX) break
-      if (this.#asked.has(link) || (this.#rests.get(link) ?? 0) > now) continue
+    const slowness = Math.floor((now - this.progressAt) / SLOW_AFTER)
+    this.#sourcesMax = Math.min(SOURCES_MAX, Math.max(this.#sourcesMax, 1 + slowness))
+    const usable = sources().filter((link) => (this.#rests.get(link) ?? 0) <= now)
+    for (const link of usable.slice(0, this.#sourcesMax)) {
+      if (this.#asked.has(link)) continue
       this.#asked.add(link)
       void this.#pull(link).then((rest) => {
         this.#rests.set(link, clock.now() + rest)
         this.#asked.delete(link)
-        this.#wake()
+        this.wake()
       })
     }
-    if (this.#asked.size > 0) this.#idleSince = null
+    if ([...this.#asked].some((link) => !this.#failed.has(link))) this.#idleSince = null
     else if (this.#idleSince === null) this.#idleSince = now
     else if (now - this.#idleSince >= WAITS_AFTER) {
       // Reported once, until there is a source again.
@@ -121,14 +190,12 @@ class Transfer {
     }
   }
 
-  async finish(): Promise<void> {
-    await (await this.#begun)?.draft.finish(this.#digests)
-  }
-
-  async close(): Promise<void> {
-    this.#over = true
-    const begun = await this.#begun?.catch(() => null)
-    await begun?.draft.close()
+  /** True if enough better sources send pieces now. */
+  #isOutranked(link: FileLink): boolean {
+    if (this.#asked.size <= this.#sourcesMax) return false
+    const isSending = (one: FileLink): boolean => this.#asked.has(one) && !this.#failed.has(one)
+    const sending = this.#parts.sources().filter((one) => this.#haveFile.has(one) && isSending(one))
+    return sending.indexOf(link) >= this.#sourcesMax
   }
 
   /**
@@ -136,16 +203,20 @@ class Transfer {
    * left alone then.
    */
   async #pull(link: FileLink): Promise<number> {
-    const { id, digest } = this.#file
+    const { id, size, digest } = this.#file
     try {
-      if (!this.#haveFile.has(link)) {
+      // A single piece is checked without the list, which saves a round trip.
+      if (!this.#haveFile.has(link) && pieceCount(size) !== 1) {
         const list = await link.ask({ kind: 'list', id })
         if (base64Url(await this.#parts.hash(list)) !== digest) {
           link.blame('the digests of a file are wrong')
           return REST
         }
         this.#haveFile.add(link)
-        this.#digests = list
+        if (this.#digests.length === 0) {
+          this.#digests = list
+          this.#progressed()
+        }
       }
       const { draft, missing } = await this.#begin()
       const loops = Array.from({ length: PIECES_MAX }, () => this.#pullPieces(link, draft, missing))
@@ -153,6 +224,7 @@ class Transfer {
       if (failed !== undefined) throw failed.reason
       return REST
     } catch (error) {
+      this.#failed.add(link)
       if (!hasCode(error, 'NoNode')) return REST
       this.#haveFile.delete(link)
       return REST_WITHOUT_FILE
@@ -162,7 +234,7 @@ class Transfer {
   async #pullPieces(link: FileLink, draft: Draft, missing: MissingPieces): Promise<void> {
     const { id, size } = this.#file
     for (;;) {
-      const index = this.#over ? null : missing.next()
+      const index = this.#over || this.#isOutranked(link) ? null : missing.next()
       if (index === null) return
       let isStored = false
       try {
@@ -174,12 +246,15 @@ class Transfer {
         await this.#onDisk(() => draft.write(index, bytes))
         isStored = true
         this.#stored += to - from
+        this.#failed.delete(link)
+        this.#here.add(index)
+        this.#progressed()
         release(bytes)
         this.#parts.onProgress(this.#stored)
       } finally {
         if (isStored) missing.stored(index)
         else missing.failed(index)
-        if (!isStored || missing.isEmpty) this.#wake()
+        if (!isStored || missing.isEmpty) this.wake()
       }
     }
   }
@@ -192,19 +267,23 @@ class Transfer {
       const numbers: number[] = []
       for (let i = 0; i < pieceCount(size); i++) {
         const bytes = draft.isNew ? null : await draft.read(i)
-        if (bytes !== null && (await this.#isPiece(i, bytes))) this.#stored += bytes.length
-        else numbers.push(i)
+        if (bytes !== null && (await this.#isPiece(i, bytes))) {
+          this.#stored += bytes.length
+          this.#here.add(i)
+        } else numbers.push(i)
       }
       this.#missing = new MissingPieces(numbers)
-      this.#wake()
+      this.wake()
       return { draft, missing: this.#missing }
     })
     return this.#begun
   }
 
   async #isPiece(index: number, bytes: Bytes): Promise<boolean> {
-    const expected = this.#digests.subarray(index * DIGEST_BYTES, (index + 1) * DIGEST_BYTES)
-    return equalBytes(await this.#parts.hash(bytes), expected)
+    const { hash } = this.#parts
+    const found = await hash(bytes)
+    if (this.#digests.length === 0 && base64Url(await hash(found)) === this.#file.digest) this.#digests = found
+    return equalBytes(found, this.#digests.subarray(index * DIGEST_BYTES, (index + 1) * DIGEST_BYTES))
   }
 
   async #onDisk<T>(act: () => Promise<T>): Promise<T> {
@@ -212,7 +291,7 @@ class Transfer {
       return await act()
     } catch (error) {
       this.#failure ??= { error }
-      this.#wake()
+      this.wake()
       throw error
     }
   }

@@ -44,6 +44,7 @@ export class NodesView implements View {
   #at = '/'
   #stat: Stat | null = null
   #loaded = ''
+  #lineEnd = '\n'
 
   constructor(scene: Scene) {
     this.#scene = scene
@@ -133,12 +134,16 @@ export class NodesView implements View {
     this.#data.value = text
     // The field has its own idea of line ends.
     this.#loaded = this.#data.value
+    this.#lineEnd = text.includes('\r\n') ? '\r\n' : '\n'
     this.#data.disabled = false
     this.#data.readOnly = this.#scene.readOnly || !isWhole
     this.#data.placeholder = this.#data.readOnly ? 'No data' : 'No data. Type some, and save.'
     this.#reload.hidden = true
+    const why = text.includes('\r\n')
+      ? 'This text has mixed line ends, and cannot be edited here.'
+      : 'These data are no text.'
     const isCut = (data?.length ?? 0) > SHOWN_MAX
-    setText(this.#news, isWhole ? '' : isCut ? 'Only the beginning of the data is shown.' : 'These data are no text.')
+    setText(this.#news, isWhole ? '' : isCut ? 'Only the beginning of the data is shown.' : why)
     this.#showFacts(stat)
     this.#enable()
   }
@@ -154,7 +159,9 @@ export class NodesView implements View {
 
   async #saveData(): Promise<void> {
     const [at, text] = [this.#at, this.#data.value]
-    const stat = await this.#scene.keeper.setData(at, text, { version: this.#stat?.version ?? -1 })
+    const stat = await this.#scene.keeper.setData(at, text.replace(/\r?\n/g, this.#lineEnd), {
+      version: this.#stat?.version ?? -1,
+    })
     if (at !== this.#at) return
     this.#loaded = text
     this.#stat = stat

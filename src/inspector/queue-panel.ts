@@ -1,5 +1,6 @@
 import type { AnyTasks, QueueStats, TaskQueue, TaskReport, TaskState } from '../index.ts'
 import { h, Rows, setText } from './dom.ts'
+import { JobRow, type JobState } from './job-row.ts'
 import { Repeat } from './repeat.ts'
 import { Complaint, type Scene } from './scene.ts'
 import { TaskRow } from './task-row.ts'
@@ -56,6 +57,9 @@ export class QueuePanel {
     { readonly part: HTMLElement; readonly count: HTMLElement; readonly button: HTMLElement }
   >()
   readonly #list = h('ul', { class: 'tasks' })
+  readonly #jobList = h('ul', { class: 'jobs', 'aria-label': 'Jobs', hidden: true })
+  readonly #jobs: Rows<JobState>
+  #jobsReadAt = Number.NEGATIVE_INFINITY
   readonly #none = h('p', { class: 'lead' })
   readonly #more = h('button', { type: 'button', hidden: true, click: () => this.#showMore() })
   readonly #complaint = new Complaint()
@@ -82,6 +86,11 @@ export class QueuePanel {
         return row
       },
     )
+    this.#jobs = new Rows<JobState>(
+      this.#jobList,
+      ({ job }) => job.id,
+      ({ job }) => new JobRow(job, scene.readOnly, (action) => this.#act(action)),
+    )
     this.#repeat = new Repeat((signal) => this.#complaint.during(() => this.#readAll(signal)))
     const groups = NAMES.map((group) => this.#makeGroup(group))
     const buttons = scene.readOnly ? [] : [h('span', { class: 'buttons' }, this.#retryAll, this.#pause)]
@@ -91,6 +100,7 @@ export class QueuePanel {
       h('div', { class: 'title' }, h('h3', { class: 'cut' }, name), this.#workers, ...buttons),
       this.#complaint.element,
       this.#standstill,
+      this.#jobList,
       this.#bar,
       h('div', { class: 'groups', role: 'group', 'aria-label': 'Tasks by state' }, ...groups),
       this.#none,
@@ -167,6 +177,7 @@ export class QueuePanel {
     this.#isPaused = paused
     this.#showStats(stats)
     this.#chooseFor(stats)
+    await this.#readJobs()
     const group = this.#group
     // The list is searched for in the whole queue, so what happens to other groups does not count.
     const count = countOf(stats, group)
@@ -176,6 +187,17 @@ export class QueuePanel {
     if (isSame && this.#read.at > 0) return this.#updateRowsInUse()
     this.#read = { stats: now, at: performance.now() }
     await this.#readTasks(group, count, signal)
+  }
+
+  /** This reads the ids of all tasks, and all tasks of jobs, so it is done rarely. */
+  async #readJobs(): Promise<void> {
+    if (this.#read.at > 0 && performance.now() - this.#jobsReadAt < READ_AGAIN) return
+    const jobs = (await this.#queue.jobs()).slice(0, PAGE)
+    // A job may have been deleted since it was listed.
+    const read = await Promise.allSettled(jobs.map(async (job) => ({ job, progress: await job.progress() })))
+    this.#jobs.show(read.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : [])))
+    this.#jobList.hidden = jobs.length === 0
+    this.#jobsReadAt = performance.now()
   }
 
   /** Until a person has chosen or uses a task, what needs care comes first. */

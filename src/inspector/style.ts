@@ -161,7 +161,7 @@ section { gap: 10px; }
 .groups [aria-pressed="true"] { border-color: var(--edge); background: var(--sunk); }
 .groups b { font-weight: 650; font-variant-numeric: tabular-nums; }
 
-.tasks > li { border-top: 1px solid var(--line); }
+.tasks > li, .jobs > li { border-top: 1px solid var(--line); }
 .tasks > li:last-child { border-bottom: 1px solid var(--line); }
 .task { display: flex; align-items: center; gap: 10px; }
 .task .head {

@@ -19,6 +19,8 @@ export class TaskRow {
   readonly #facts = new Facts()
   readonly #failure = h('pre', { 'aria-label': 'Error', tabindex: 0 })
   readonly #log = h('pre', { 'aria-label': 'Log', tabindex: 0 })
+  readonly #value = h('pre', { 'aria-label': 'Input or result', tabindex: 0 })
+  readonly #valueTitle = h('h4', {})
   readonly #logTitle = h('h4', {}, 'Log')
   readonly #details: HTMLElement
   #report: TaskReport | null = null
@@ -41,6 +43,8 @@ export class TaskRow {
       { class: 'details', hidden: true },
       this.#facts.element,
       this.#failure,
+      this.#valueTitle,
+      this.#value,
       this.#logTitle,
       this.#log,
     )
@@ -95,6 +99,7 @@ export class TaskRow {
       ...(worker === null ? [] : [['Worker', worker] as const]),
       ...(progress === undefined || progress === null ? [] : [['Progress', valueText(progress)] as const]),
     ])
+    void this.#showValue(state === 'done' ? 'Result' : 'Input')
     const error = failure === null ? '' : failureText(failure)
     // Without a cause, the reason says all of it.
     setText(this.#failure, error === reason ? '' : error)
@@ -102,6 +107,13 @@ export class TaskRow {
     setText(this.#log, log.join('\n'))
     this.#log.hidden = log.length === 0
     setText(this.#logTitle, log.length === 0 ? 'It has logged nothing.' : 'Log')
+  }
+
+  /** A task's value changes only when it is done, or runs again. */
+  async #showValue(title: string): Promise<void> {
+    if (this.#valueTitle.textContent === title) return
+    setText(this.#valueTitle, title)
+    setText(this.#value, await this.#task.preview().catch(inWords))
   }
 
   async #act(): Promise<void> {

@@ -2,7 +2,7 @@ import type { Stat } from '../index.ts'
 import { h, Rows, setText } from './dom.ts'
 import { Repeat } from './repeat.ts'
 import type { Complaint, Scene } from './scene.ts'
-import { childOf, hasCode, parentOf } from './words.ts'
+import { childOf, hasCode, parentOf, shownName } from './words.ts'
 
 /** How many children of a node are shown at first, and how many more each time. */
 const PAGE = 100
@@ -139,13 +139,13 @@ export class Tree {
   #list(path: string, name: string, level: number, rows: Row[]): void {
     const shown = this.#open.get(path)
     const known = this.#known.get(path)
-    const stat = this.#known.get(parentOf(path))?.stats.get(name)
+    const stat = this.#known.get(parentOf(path))?.stats.get(path.slice(path.lastIndexOf('/') + 1))
     const count = known !== undefined && shown !== undefined ? known.children.length : (stat?.numChildren ?? 0)
     const isEphemeral = stat !== undefined && stat.ephemeralOwner !== 0n
     rows.push({ path, name, level, count, isEphemeral, isOpen: shown !== undefined, isAt: path === this.#at, left: 0 })
     if (shown === undefined || known === undefined) return
     const names = this.#shownOf(path, known.children)
-    for (const child of names) this.#list(childOf(path, child), child, level + 1, rows)
+    for (const child of names) this.#list(childOf(path, child), shownName(path, child), level + 1, rows)
     const left = known.children.length - names.length
     if (left <= 0) return
     const more = { path, name: `${left.toLocaleString('en')} more: show ${Math.min(left, PAGE)}`, level: level + 1 }

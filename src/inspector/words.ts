@@ -46,6 +46,15 @@ export function aboutState(state: ClientState, hasReplica: boolean, reason: stri
 export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/')) || '/'
 export const childOf = (path: string, name: string): string => (path === '/' ? `/${name}` : `${path}/${name}`)
 
+/** Recipes and queues percent-encode the names of their nodes, which are below `/tk`. */
+export function shownName(parent: string, name: string): string {
+  try {
+    return parent.startsWith('/tk/') ? decodeURIComponent(name) : name
+  } catch {
+    return name
+  }
+}
+
 /** Longer values are written in several lines. */
 const LINE_MAX = 80
 /** How many bytes of a node's data are shown at most. */
@@ -67,13 +76,16 @@ export function showData(data: Uint8Array | null): ShownData {
   try {
     // With `stream`, a character that is cut in two at the end is left out, and is no error.
     const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(part, { stream: !isWhole })
-    if (!hasControls(text)) return { text, isWhole }
+    if (!hasControls(text.replaceAll('\r\n', '\n'))) return { text, isWhole: isWhole && !hasMixedLineEnds(text) }
   } catch {}
   const bytes = [...data.subarray(0, HEX_MAX)].map((byte) => byte.toString(16).padStart(2, '0')).join(' ')
   return { text: data.length > HEX_MAX ? `${bytes} …` : bytes, isWhole: false }
 }
 
-/** A text field would lose `\r`. */
+/** A text field could not save such a text as it was. */
+const hasMixedLineEnds = (text: string): boolean => text.includes('\r\n') && /(?<!\r)\n/.test(text)
+
+/** A text field would lose a lone `\r`. */
 function hasControls(text: string): boolean {
   for (const char of text) if (char < ' ' && char !== '\t' && char !== '\n') return true
   return false

@@ -52,6 +52,8 @@ export interface Backend {
    * servers serve the page.
    */
   readonly connectRelay?: (session: SessionId, ticked: () => void) => Promise<RelayPort>
+  /** Replaces GONE_AFTER of channels where no message can be in flight. In milliseconds. */
+  readonly goneAfter?: number
   /** To be called once, before the client connects. */
   join(): Promise<void>
   /**

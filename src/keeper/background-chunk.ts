@@ -1,13 +1,16 @@
 export { filesBehind } from '../files/port.ts'
 export { openRelayedConnection, openRtcConnection } from '../mesh/rtc-connection.ts'
-export { keepName, nameDevices, withDevices } from './admin/device-names.ts'
+export { nameDevices, withDevices } from './admin/device-names.ts'
 export { forget } from './admin/forget.ts'
 export { inspection } from './admin/inspection.ts'
+export { checkVoters, stepDown } from './admin/leadership.ts'
 export { noQuorum } from './admin/no-quorum.ts'
+export { demandForce, heldEnsembleToFork, startFork } from './admin/recover.ts'
 export { offerCopies } from './admin/set-aside.ts'
-export { endWhenForgotten } from './admin/signed-out.ts'
+export { attend } from './attend.ts'
 export { ThinClientServer } from './clients/thin-client-server.ts'
-export { invite, joining } from './joining/invitation.ts'
+export { openGroup } from './joining/groups.ts'
+export { invitationOf, invite, joining } from './joining/invitation.ts'
 
 // What no page needs to open its keeper, and some need afterwards. Each page loads it as soon as
 // its keeper is open, because it may be offline when it needs it.

@@ -10,5 +10,6 @@ let url: string | null = null
 export function inlineWorker(): Worker {
   // The URL is never revoked: a page that comes back from the back/forward cache needs it again.
   url ??= URL.createObjectURL(new Blob([text], { type: 'text/javascript' }))
-  return new Worker(url, { type: 'module' })
+  // A page from the disk may start only classic workers. The text has no imports, and runs as both.
+  return new Worker(url, { type: location.protocol === 'file:' ? 'classic' : 'module' })
 }

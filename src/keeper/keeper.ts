@@ -27,7 +27,7 @@ import { Cell } from '../recipes/cell.ts'
 import { Counter, IdGenerator } from '../recipes/counter.ts'
 import { Election } from '../recipes/election.ts'
 import { CountdownLatch } from '../recipes/latch.ts'
-import { Leases } from '../recipes/lease.ts'
+import type { Leases } from '../recipes/lease.ts'
 import { Locks } from '../recipes/locks.ts'
 import { Group } from '../recipes/membership.ts'
 import { Partition } from '../recipes/partition.ts'
@@ -42,11 +42,12 @@ import type { Inspection, KeeperOpenOptions } from './api.ts'
 import type { Channel } from './channels/channel.ts'
 import { LazyChannels } from './channels/lazy-channels.ts'
 import { KeeperEventSource, keeperEvent } from './events.ts'
+import type { GroupOptions } from './joining/groups.ts'
 import type { InvitationOptions } from './joining/invitation.ts'
 import { backgroundChunk, loadChunk, networkChunk } from './lazy.ts'
 import type { TimedNotice } from './notices.ts'
-import { heldEnsembleToFork, type KeeperParts, openKeeper } from './open-keeper.ts'
-import { type CheckedOptions, checkOpenOptions, demandForce, ELECTION, IDS, warnOfUnused } from './options.ts'
+import { type KeeperParts, openKeeper, startMember } from './open-keeper.ts'
+import { type CheckedOptions, checkOpenOptions, ELECTION, IDS, warnOfUnused } from './options.ts'
 
 const ignore = (): void => undefined
 
@@ -110,19 +111,29 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   }
 
   /**
-   * As `open`, into the ensemble of an `invitation`: the text or the link that a member got from
-   * `keeper.invitation`. The page becomes a member or a client, as the invitation says, and never
-   * creates an ensemble. Where members find each other by an application's own Signaling, `options`
-   * must have it. Rejects with `BadArguments` also where the text is no invitation, and with
-   * `NoNode` where it is from a page without `signaling` in another browser.
+   * As `open`, into the ensemble of an `invitation`: any text or address that contains what a
+   * member got from `keeper.invitation`. The page becomes a member or a client, as the invitation
+   * says, and never creates an ensemble. Where members find each other by an application's own
+   * Signaling, `options` must have it. Rejects with `BadArguments` also where the text is no
+   * invitation, and with `NoNode` where it is from a page without `signaling` in another browser.
    */
   static async join(
-    invitation: string,
+    invitation: string | URL,
     options: Omit<KeeperOpenOptions, 'ensemble' | 'role' | 'secret' | 'create' | 'server'> = {},
   ): Promise<Keeper> {
     // Most invitations are for other browsers, so this code is needed next.
     networkChunk().catch(ignore)
     return Keeper.#open(await (await backgroundChunk()).joining(invitation, options))
+  }
+
+  /**
+   * Opens the visitor's own group of devices: the one of the invitation in the page's address, else
+   * the one that this browser remembers in localStorage, else a new one with a random name and
+   * secret. It also follows a link that is pasted into the open tab. `onInvitation` decides whether
+   * a link replaces the remembered group. Rejects as `open` and `join` do.
+   */
+  static async openGroup(options: GroupOptions): Promise<Keeper> {
+    return (await backgroundChunk()).openGroup(options, Keeper)
   }
 
   /**
@@ -132,8 +143,9 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    */
   static async recover(options: KeeperOpenOptions & { readonly force: true }): Promise<Keeper> {
     const checked = checkOpenOptions(options)
+    const { demandForce, heldEnsembleToFork } = await backgroundChunk()
     demandForce(options)
-    return Keeper.#open({ ...checked, fork: await heldEnsembleToFork(checked) })
+    return Keeper.#open({ ...checked, fork: await heldEnsembleToFork(checked, startMember) })
   }
 
   /**
@@ -143,8 +155,8 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * this browser, and what the others lack, go to a page of another browser, to a gateway, or to a
    * signaling server that has the vote. If none is there within 10 s, this rejects with
    * `BadArguments`, whose message names the devices that could not continue, and nothing is
-   * deleted. `force`: delete it all the same. Servers keep what they have, and the application its
-   * secret.
+   * deleted. `force`: delete it all the same. What `openGroup` has remembered is deleted too.
+   * Servers keep what they have, and the application its own secret.
    */
   static async forget(options: KeeperOpenOptions & { readonly force?: boolean }): Promise<void> {
     checkOpenOptions(options)
@@ -154,15 +166,10 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
 
   static async #open(options: CheckedOptions): Promise<Keeper> {
     const keeper = await openKeeper(options, (parts) => new Keeper(parts))
-    const { device, onNotice } = options
-    Keeper.#attended = backgroundChunk().then(({ keepName, endWhenForgotten }) => {
-      if (device !== undefined) keepName(device, keeper)
-      endWhenForgotten(keeper, options, (why) => {
-        keeper.dispatchEvent(keeperEvent('notice', why))
-        onNotice?.(why)
-        keeper.#closing ??= keeper.#close(why.message)
-      })
-    }, ignore)
+    const end = (reason: string): void => {
+      keeper.#closing ??= keeper.#close(reason)
+    }
+    Keeper.#attended = backgroundChunk().then(({ attend }) => attend(keeper, options, end), ignore)
     return keeper
   }
 
@@ -175,7 +182,16 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     this.notices = parts.notices
     this.locks = new Locks(context)
     this.services = new Services(context, this.#channels.calls)
-    this.leases = new Leases(context)
+    let leases: Leases | undefined
+    this.leases = {
+      obtain: async (...terms) => {
+        if (leases === undefined) {
+          const { LeaseRecipe } = await loadChunk('leases', import('../recipes/lease.ts'))
+          leases ??= new LeaseRecipe(context)
+        }
+        return leases.obtain(...terms)
+      },
+    }
     sessions.onState((change) => this.dispatchEvent(keeperEvent('state', change)))
   }
 
@@ -402,6 +418,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * build) or `StorageFailed`, this keeper has ended, and the old ensemble is as it was.
    */
   async recover(options: { readonly force: true }): Promise<Keeper> {
+    const { demandForce } = await backgroundChunk()
     demandForce(options)
     const fork = await this.#parts.backend.ensembleToFork()
     // `close` or another `recover` came first. Two new ensembles would stay apart permanently.

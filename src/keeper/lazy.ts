@@ -20,12 +20,26 @@ export async function loadChunk<T>(feature: string, importing: Promise<T>): Prom
   try {
     return await Promise.race([importing, timeout])
   } catch (cause) {
-    const why = 'The site may have been deployed again since this page was opened: reload the page.'
+    const why =
+      globalThis.navigator?.onLine === false
+        ? 'This device is offline: try again later.'
+        : 'The site may have been deployed again since this page was opened: reload the page.'
     throw new KeeperError('UpdateNeeded', `The code of ${feature} could not be loaded (${cause}). ${why}`, { cause })
   } finally {
     cancel()
   }
 }
+
+/** Resolves when the browser reports that the network is back, and at the latest after a pause. */
+export const untilWorthRetrying = (): Promise<void> =>
+  new Promise((resolve) => {
+    const retry = (): void => {
+      globalThis.removeEventListener?.('online', retry)
+      resolve()
+    }
+    globalThis.addEventListener?.('online', retry)
+    pageClock.after(LOAD_TIMEOUT_MS, retry)
+  })
 
 /** Loads the code that no page needs to open its keeper, and some need afterwards. */
 export const backgroundChunk = (): Promise<typeof import('./background-chunk.ts')> =>

@@ -1,5 +1,5 @@
-import { abortedBySignal, KeeperError } from '../base/errors.ts'
-import { type EnsembleId, sessionToHex } from '../base/ids.ts'
+import { abortedBySignal } from '../base/errors.ts'
+import { sessionToHex } from '../base/ids.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import { Sessions } from '../client/sessions.ts'
 import { attempt } from '../signaling/uncaught.ts'
@@ -9,10 +9,10 @@ import type { Backend } from './backend.ts'
 import { keeperEvent } from './events.ts'
 import type { Start } from './joining/ensemble-finder.ts'
 import { joinEnsemble } from './joining/join-ensemble.ts'
-import { mayHaveMembersElsewhere, setUpSignaling } from './joining/page-signaling.ts'
+import { setUpSignaling } from './joining/page-signaling.ts'
 import { backgroundChunk, loadChunk } from './lazy.ts'
 import { Notices, type TimedNotice } from './notices.ts'
-import type { CheckedOptions } from './options.ts'
+import { type CheckedOptions, mayHaveMembersElsewhere } from './options.ts'
 import { withOwnWorker } from './own-worker.ts'
 import { pageClock } from './page/clock.ts'
 import { whileShown } from './page/leaving.ts'
@@ -148,6 +148,7 @@ function partsOf(options: CheckedOptions, backend: Backend): Omit<KeeperParts, '
     random: crypto.getRandomValues.bind(crypto),
     wallTime: () => Date.now(),
     nextTurn,
+    device: options.device,
     isOnZooKeeper: options.server !== undefined,
     ...('document' in globalThis ? { page: pageLifecycle() } : {}),
     ...(files === undefined ? {} : { files }),
@@ -164,7 +165,7 @@ async function startBackend(options: CheckedOptions, listener: TabListener): Pro
 }
 
 /** Starts this page's replica. It starts again where ReopeningTab says so. */
-async function startMember(options: CheckedOptions, listener: TabListener): Promise<ReopeningTab> {
+export async function startMember(options: CheckedOptions, listener: TabListener): Promise<ReopeningTab> {
   const tab = await startTab(options, listener, options.signal)
   const again = { ...options, join: tab.started.ensemble }
   return new ReopeningTab(tab, (over, known) => startTab(again, listener, over, known), listener.notice)
@@ -211,28 +212,5 @@ async function startTab(
   } catch (error) {
     signaling.end()
     throw error
-  }
-}
-
-/**
- * Makes sure that the ensemble of which this browser holds a replica has no quorum. Returns its id,
- * for a new ensemble that begins with its data. Rejects as `Keeper.recover` does.
- */
-export async function heldEnsembleToFork(options: CheckedOptions): Promise<EnsembleId> {
-  if (options.server !== undefined || options.role === 'client')
-    throw new KeeperError('Unsupported', 'A page without a replica has nothing to recover from.')
-  checkPlatform('member', mayHaveMembersElsewhere(options))
-  const { onNotice = () => undefined } = options
-  const listener: TabListener = {
-    ensemble: () => undefined,
-    progress: () => undefined,
-    notice: (notice) => attempt(() => onNotice(notice)),
-  }
-  const tab = await startMember({ ...options, heldHere: true }, listener)
-  try {
-    await tab.join()
-    return await tab.ensembleToFork()
-  } finally {
-    await tab.close()
   }
 }

@@ -1,7 +1,7 @@
-import { type EnsembleId, isReplicaId, type ReplicaId } from '../base/ids.ts'
-import { LIMITS, TIMES } from '../base/limits.ts'
+import type { EnsembleId } from '../base/ids.ts'
+import { TIMES } from '../base/limits.ts'
 import { checkIceServerList, refuse } from '../client/arguments.ts'
-import { checkOptions, type WrongNames, warn } from '../client/known-options.ts'
+import { checkOptions, type WrongNames, warn, warnOfLookalike } from '../client/known-options.ts'
 import { BroadcastChannelSignaling } from '../signaling/broadcast-channel.ts'
 import type { Signaling } from '../signaling/signaling.ts'
 import type { KeeperOpenOptions } from './api.ts'
@@ -26,7 +26,7 @@ export type CheckedOptions = KeeperOpenOptions &
     readonly clientKey?: Uint8Array
   }
 
-const OPEN: WrongNames<KeeperOpenOptions & { readonly force?: true }> = {
+export const OPEN: WrongNames<KeeperOpenOptions & { readonly force?: true }> = {
   ensemble: 'name id',
   server: 'url proxy zookeeper',
   role: 'kind',
@@ -65,6 +65,7 @@ export function checkOpenOptions(options: KeeperOpenOptions): CheckedOptions {
     !ensemble.isWellFormed()
   )
     throw refuse('ensemble', `must be a string of 1 to ${NAME_LENGTH_MAX} characters`)
+  warnOfLookalike('ensemble', ensemble)
   if (
     !Number.isInteger(sessionTimeout) ||
     sessionTimeout < TIMES.sessionTimeoutMin ||
@@ -112,21 +113,12 @@ export function warnOfUnused(options: object, names: readonly string[], why: str
     if (Reflect.get(options, name) !== undefined) warn(`the option ${name} has no effect here: ${why}`)
 }
 
-/** Throws `BadArguments` unless these could be the voters of some ensemble. */
-export function checkVoters(voters: unknown): asserts voters is readonly ReplicaId[] {
-  if (!Array.isArray(voters) || !voters.every(isReplicaId)) throw refuse('voters', 'must be an array of replica ids')
-  if (new Set(voters).size !== voters.length) throw refuse('voters', 'must name each one once')
-  // One voter more than an odd number tolerates no failure more.
-  if (voters.length % 2 === 0 || voters.length > LIMITS.votersMax)
-    throw refuse('voters', `must be an odd number of members, at most ${LIMITS.votersMax}`)
-}
-
 function checkConnecting({ signaling, secret, iceServers, iceTransportPolicy }: KeeperOpenOptions): void {
   if (Array.isArray(signaling)) {
     if (signaling.length === 0) throw refuse('signaling', 'must name one server at least')
     for (const url of signaling) if (!isSocketAddress(url)) throw refuse('signaling', 'must be ws: or wss: addresses')
   } else if (signaling !== undefined && !isSignaling(signaling))
-    throw refuse('signaling', 'must be addresses of servers, or have join, send and leave')
+    throw refuse('signaling', 'must be a list of addresses of servers, or have join, send and leave')
   const isBytes = secret instanceof Uint8Array && secret.length >= 16 && secret.length <= 64
   if (secret !== undefined && secret !== null && !isBytes && (typeof secret !== 'string' || secret === ''))
     throw refuse('secret', 'must be a password, or 16 to 64 bytes')
@@ -142,8 +134,12 @@ const isSignaling = (given: unknown): boolean =>
     (name) => typeof (given as Partial<Signaling> | null)?.[name] === 'function',
   )
 
+/** Does the option `signaling` lead to pages of other browsers? */
+export const mayHaveMembersElsewhere = ({ signaling }: Pick<KeeperOpenOptions, 'signaling'>): boolean =>
+  signaling !== undefined && !(signaling instanceof BroadcastChannelSignaling)
+
 const isOwnSignaling = (signaling: KeeperOpenOptions['signaling']): boolean =>
-  signaling !== undefined && !Array.isArray(signaling) && !(signaling instanceof BroadcastChannelSignaling)
+  signaling !== undefined && !Array.isArray(signaling) && mayHaveMembersElsewhere({ signaling })
 
 function isSocketAddress(address: unknown): boolean {
   const url = typeof address === 'string' ? urlOf(address) : null
@@ -158,10 +154,3 @@ export function checkServer(server: unknown): asserts server is string {
 /** The options of `election` and `ids`. */
 export const ELECTION: WrongNames<{ readonly id?: string }> = { id: 'name candidate' }
 export const IDS: WrongNames<{ block?: number }> = { block: 'blockSize size batch' }
-
-/** Throws BadArguments unless the caller of `recover` knows what that does. */
-export function demandForce(options: { readonly force?: unknown } | undefined): void {
-  if (options?.force === true) return
-  const why = 'this makes a new ensemble for good, and what only the other voters have will be missing in it.'
-  throw refuse('force', `must be true: ${why}`)
-}

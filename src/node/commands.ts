@@ -237,6 +237,9 @@ const pauseNotice = (ms: number, data: string | undefined): string =>
 async function shell(args: readonly string[]): Promise<number> {
   const { values, positionals } = parseShell(args)
   const timeout = values.timeout === undefined ? undefined : positive(values.timeout, '--timeout')
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EPIPE') throw error
+  })
   return runShell({
     server: parseAddress(values.server ?? '127.0.0.1:2181', '--server', 2181),
     ...(timeout === undefined ? {} : { timeout }),

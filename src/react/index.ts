@@ -8,6 +8,7 @@ export type { Standing } from './source.ts'
 export { type BatchStatus, useBatch } from './use-batch.ts'
 export { type OpenChannel, type Others, useChannel, useOthers } from './use-channel.ts'
 export { type Children, useChildren } from './use-children.ts'
+export { type JobStatus, useJob } from './use-job.ts'
 export {
   type LeadershipOptions,
   type Leading,

@@ -1,4 +1,4 @@
-import { useCallback, useEffect, useRef } from 'react'
+import { useCallback, useEffect, useMemo, useRef } from 'react'
 import type { Channel, ChannelMessage, OtherPage, PostOptions } from '../index.ts'
 import { keeperOf, type Scope } from './open-keeper.ts'
 import { asError, Source, type Standing } from './source.ts'
@@ -17,6 +17,8 @@ class ChannelSource extends Source<ChannelState> {
   readonly #scope: Scope
   readonly #name: string
   #channel: Channel | null = null
+  /** True while `error` is that of the component's last message or value. */
+  #isRefused = false
   #early: ((channel: Channel) => void)[] = []
   onmessage: ((event: ChannelMessage<unknown>) => void) | null = null
 
@@ -33,18 +35,26 @@ class ChannelSource extends Source<ChannelState> {
     signal.addEventListener('abort', () => channel.close(), { once: true })
     channel.onmessage = (event) => this.onmessage?.(event)
     channel.addEventListener('change', () => this.show({ others: channel.others }))
+    channel.addEventListener('state', () => {
+      this.show(
+        channel.error === null && this.#isRefused ? { isPending: false } : { isPending: false, error: channel.error },
+      )
+    })
     this.#channel = channel
     for (const act of this.#early.splice(0)) this.act(act)
-    this.show({ isPending: false })
   }
 
   act(act: (channel: Channel) => void): void {
     if (this.#channel === null) return void this.#early.push(act)
     try {
       act(this.#channel)
+      this.#isRefused = false
       this.show({ error: null })
-    } catch (error) {
-      this.show({ error: asError(error) })
+    } catch (thrown) {
+      const error = asError(thrown)
+      this.#isRefused = error !== this.#channel.error
+      // A new error renders the component again, which may share the same bad value again.
+      if (error.message !== this.state.error?.message) this.show({ error })
     }
   }
 }
@@ -70,17 +80,23 @@ export function useChannel<Message = unknown>(
   useEffect(() => {
     latest.current = onMessage
   })
+  // Layout effects and those of children run before the source exists, so their messages wait here.
+  const early = useMemo(() => ({ key, posts: [] as ((channel: Channel) => void)[] | null }), [key])
   useEffect(() => {
     const source = key === null ? undefined : (sources.find(key) as ChannelSource | undefined)
-    if (source !== undefined) source.onmessage = (event) => latest.current?.(event as ChannelMessage<Message>)
-  }, [sources, key])
+    if (source === undefined) return
+    source.onmessage = (event) => latest.current?.(event as ChannelMessage<Message>)
+    for (const post of early.posts ?? []) source.act(post)
+    early.posts = null
+  }, [sources, key, early])
   const postMessage = useCallback(
     (data: Message, options?: PostOptions): void => {
       if (key === null) return
-      const source = sources.find(key) as ChannelSource | undefined
-      source?.act((channel) => channel.postMessage(data, options))
+      const post = (channel: Channel): void => channel.postMessage(data, options)
+      if (early.posts !== null) early.posts.push(post)
+      else (sources.find(key) as ChannelSource | undefined)?.act(post)
     },
-    [sources, key],
+    [sources, key, early],
   )
   return { postMessage, isPending, error }
 }

@@ -1,3 +1,4 @@
+import { warn } from '../client/known-options.ts'
 import type { ServiceInstance } from './services.ts'
 
 /** The functions of an offered object, by name. */
@@ -22,12 +23,29 @@ export interface Calls {
 const NAMES = 'tabkeeper:functions'
 
 /**
- * The functions that the object itself has. Not `then`, because the object would be taken for a
- * promise, and not `toJSON`, which is for this page.
+ * The functions that the object itself has, bound to it. Not `then`, because the object would be
+ * taken for a promise, and not `toJSON`, which is for this page. Warns of other functions.
  */
 export function functionsOf(payload: unknown): Functions {
-  const own = typeof payload === 'object' && payload !== null && !Array.isArray(payload) ? Object.entries(payload) : []
-  return new Map(own.filter(([name, value]) => typeof value === 'function' && !/^(then|toJSON)$/.test(name)))
+  if (typeof payload !== 'object' || payload === null) return new Map()
+  const own = Array.isArray(payload) ? [] : Object.entries(payload)
+  const functions: Functions = new Map(
+    own.flatMap(([name, value]) =>
+      typeof value === 'function' && !/^(then|toJSON)$/.test(name) ? [[name, value.bind(payload)]] : [],
+    ),
+  )
+  const left: string[] = []
+  JSON.stringify(payload, function (this: unknown, name, value) {
+    if (typeof value === 'function' && !(this === payload && functions.has(name))) left.push(name)
+    // The prototypes of plain objects and of arrays have `toLocaleString` themselves.
+    const shared = typeof value === 'object' && value !== null ? Object.getPrototypeOf(value) : null
+    if (shared !== null && !Object.hasOwn(shared, 'toLocaleString'))
+      left.push(...Object.getOwnPropertyNames(shared).filter((one) => one !== 'constructor'))
+    return value
+  })
+  if (left.length > 0)
+    warn(`offer leaves out ${[...new Set(left)].join(', ')}: only the object's own functions can be called`)
+  return functions
 }
 
 /** Adds the names of the functions, which JSON leaves out, to the JSON of an offer. */

@@ -1,5 +1,6 @@
 import { fromUtf8, textOrEmpty } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
+import { warnOnce } from '../client/known-options.ts'
 
 /** Data as calls return it: by itself, or as the field `data` of what they return. */
 type Read = Uint8Array | null | undefined | { readonly data: Uint8Array | null }
@@ -12,13 +13,16 @@ const EMPTIED = /(Map|Set|Error|DOMException|RegExp|Promise|ArrayBuffer|Blob|Fil
 /**
  * The value as JSON, to write into a node: `keeper.setData('/settings', toJson({ theme: 'dark'
  * }))`. Throws BadArguments for what JSON cannot hold, and for a Set, a Map, bytes, an error and
- * the like, which would arrive as `{}`: give an array or a plain object instead.
+ * the like, which would arrive as `{}`: give an array or a plain object instead. NaN and
+ * Infinity become null, with a warning.
  */
 export function toJson(value: unknown, argument = 'value'): string {
   const fail = (why: string, cause?: unknown): never => {
     throw new KeeperError('BadArguments', `${argument} cannot be written as JSON${why}`, { path: argument, cause })
   }
   const check = (name: string, part: unknown): unknown => {
+    if (typeof part === 'number' && !Number.isFinite(part))
+      warnOnce(`${name || argument} is ${part}, and is stored as null`)
     const tag = Object.prototype.toString.call(part)
     return ArrayBuffer.isView(part) || (EMPTIED.test(tag) && Object.keys(part as object).length === 0)
       ? fail(`: ${name || 'it'} is of type ${tag.slice(8, -1)}; use arrays and plain objects`)
@@ -30,8 +34,8 @@ export function toJson(value: unknown, argument = 'value'): string {
   } catch (error) {
     fail(`: ${error}`, error)
   }
-  // So begins what JSON makes of such parts. To look at each part of every value takes long.
-  if (/\{(}|"0":)/.test(text ?? '')) JSON.stringify(value, check)
+  // Fast check: such parts serialize as `{}` or `null`, or start with `{"0":`.
+  if (/\{(}|"0":)|null/.test(text ?? '')) JSON.stringify(value, check)
   return text ?? fail('')
 }
 

@@ -1,5 +1,4 @@
 import { hasCode } from '../base/errors.ts'
-import { Opaque } from '../base/opaque.ts'
 import type { Op, Stat } from '../client/api.ts'
 import { refuse } from '../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../client/known-options.ts'
@@ -8,6 +7,7 @@ import { nonce, type RecipeContext } from './context.ts'
 import { WAIT, type WaitOptions, waitSignal } from './deadline.ts'
 import { ExactlyOnceWriter } from './exactly-once.ts'
 import { fromJson } from './json.ts'
+import { LeaseTimers, timerOps, timerPath } from './lease-timers.ts'
 import { toNodeName } from './node-name.ts'
 import { dataOrNull, ensureNode } from './nodes.ts'
 import { untilAnswered } from './retry.ts'
@@ -56,22 +56,12 @@ export interface Lease {
 }
 
 /**
- * Leases that outlive pages: a page that was reloaded gets its own again by `holder`. All times are
- * those of the leader's clock, as written into the log, so the clocks of other pages do not matter.
- * When a page on another device becomes the leader, that device's clock counts. kazoo:
- * NonBlockingLease, which trusts the clock of each client.
+ * Leases that outlive pages: a page that was reloaded gets its own again by `holder`. Times are
+ * those of the leader's clock, as written into the log. If that clock is set, the holder's own
+ * timer counts instead, as long as its session lasts. kazoo: NonBlockingLease, which trusts the
+ * clock of each client.
  */
-export class Leases extends Opaque {
-  readonly #context: RecipeContext
-  readonly #writer: ExactlyOnceWriter
-
-  /** @internal */
-  constructor(context: RecipeContext) {
-    super()
-    this.#context = context
-    this.#writer = new ExactlyOnceWriter(context)
-  }
-
+export interface Leases {
   /**
    * Takes the lease for `duration` milliseconds from now on, also if `holder` has it already. Does
    * not wait: null means that another holder has it. Without `holder` the name is random, so that
@@ -80,6 +70,20 @@ export class Leases extends Opaque {
    * Rejects with BadArguments, Timeout, Aborted or SessionExpired. After the last three the lease
    * may be taken all the same, until its time is over.
    */
+  obtain(name: string, duration: number, options?: LeaseOptions): Promise<Lease | null>
+}
+
+export class LeaseRecipe implements Leases {
+  readonly #context: RecipeContext
+  readonly #writer: ExactlyOnceWriter
+  readonly #timers: LeaseTimers
+
+  constructor(context: RecipeContext) {
+    this.#context = context
+    this.#writer = new ExactlyOnceWriter(context)
+    this.#timers = new LeaseTimers(context)
+  }
+
   obtain(name: string, duration: number, options: LeaseOptions = {}): Promise<Lease | null> {
     return this.#obtain(name, duration, options, { version: 0, released: false })
   }
@@ -98,21 +102,24 @@ export class Leases extends Opaque {
       // This write gives the time by the leader's clock. The read after it shows all earlier
       // writes.
       const { mtime: now } = await untilAnswered(client, (call) => client.setData(LEASES_ROOT, null, call), signal)
-      const found = await untilAnswered(client, (call) => dataOrNull(client, path, call), signal)
+      const read = (at: string) => untilAnswered(client, (call) => dataOrNull(client, at, call), signal)
+      const [found, timer] = await Promise.all([read(path), read(timerPath(path))])
       const held = found && termsOf(found.data)
-      const isOver = found === null || held === null || now >= found.stat.mtime + held.duration
+      const isOver = found === null || held === null || this.#timers.isOver(path, found.stat, held.duration, timer, now)
       if (!isOver && held.holder !== holder) return null
+      const version = (found?.stat.version ?? -1) + 1
       const write: Op =
         found === null
           ? { op: 'create', path, data: JSON.stringify(terms) }
           : { op: 'setData', path, data: JSON.stringify(terms), version: found.stat.version }
       try {
-        await this.#writer.commit([write], signal)
+        await this.#writer.commit([write, ...timerOps(path, version, duration, timer)], signal)
       } catch (error) {
         if (hasCode(error, 'BadVersion', 'NodeExists', 'NoNode')) continue
         throw error
       }
-      const node = await untilAnswered(client, (call) => dataOrNull(client, path, call), signal)
+      this.#timers.start(path, version, duration)
+      const node = await read(path)
       if (node === null || termsOf(node.data)?.holder !== terms.holder) continue
       state.version = Math.max(state.version, node.stat.version)
       return this.#lease(name, path, terms, node.stat, state)

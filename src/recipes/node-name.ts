@@ -1,4 +1,5 @@
 import { refuse } from '../client/arguments.ts'
+import { warnOfLookalike } from '../client/known-options.ts'
 
 /**
  * Turns a name of 1 to 256 characters into the name of a znode, as in a URL: ASCII letters and
@@ -8,6 +9,7 @@ import { refuse } from '../client/arguments.ts'
 export function toNodeName(argument: string, name: string): string {
   if (typeof name !== 'string' || name.length < 1 || name.length > 256 || !name.isWellFormed())
     throw refuse(argument, 'must be a string of 1 to 256 characters')
+  warnOfLookalike(argument, name)
   const encoded = encodeURIComponent(name)
   return encoded === '.' || encoded === '..' || encoded === 'zookeeper' ? encoded.replace(/^./, escapeFirst) : encoded
 }

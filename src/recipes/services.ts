@@ -90,6 +90,7 @@ export class Services extends Opaque {
    * waits until that one is gone.
    *
    * `payload` is stored as JSON. Other pages can call the functions that it has itself: see `get`.
+   * A warning names the methods of its class and of nested objects, which they cannot call.
    */
   async offer(
     service: string,
@@ -99,8 +100,9 @@ export class Services extends Opaque {
     const { signal, id: given } = checkWait(options, OFFER_OPTIONS)
     const id = given ?? nonce(this.#context.random)
     const path = `${SERVICES_ROOT}/${toNodeName('service', service)}/${toNodeName('id', id)}`
+    const json = toJson(payload, 'payload')
     const functions = functionsOf(payload)
-    const data = withNames(toJson(payload, 'payload'), functions)
+    const data = withNames(json, functions)
     const end = functions.size === 0 ? null : (await this.#calls()).offer(`${service}/${id}`, functions)
     try {
       const presence = await keepPresent(this.#context, path, data, signal === undefined ? {} : { signal })
@@ -117,7 +119,9 @@ export class Services extends Opaque {
    * arguments and results are copied, as the messages of a channel, and an AbortSignal among the
    * arguments aborts there, too. A call rejects with what the function throws, or with
    * `ConnectionLoss` if the page is gone, or its answer may be lost; then `get` finds another one.
-   * There is no other time limit for calls. Rejects with `Timeout` or `Aborted`.
+   * One second after an abort it rejects with the signal's reason; there is no other time limit for
+   * calls. Values are also copied if this page offers the service. Rejects with `Timeout` or
+   * `Aborted`.
    */
   async get<T extends object = AnyService>(service: string, options: WaitOptions = {}): Promise<RemoteService<T>> {
     toNodeName('service', service)

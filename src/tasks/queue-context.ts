@@ -24,6 +24,8 @@ export interface QueueContext extends RecipeContext {
    * servers.
    */
   readonly files?: FileKeeper
+  /** The name that the application has given this device. */
+  readonly device?: string | undefined
   /** True if the client may be served by ZooKeeper servers, which do not repeat a lost reply. */
   readonly isOnZooKeeper?: boolean
   /** Missing where there is no page. */

@@ -1,3 +1,4 @@
+import { refuse } from '../client/arguments.ts'
 import type { TaskFailure } from './records/task-record.ts'
 
 /** Why a task has no result: it has failed for good, or was cancelled. `code` says which. */
@@ -43,6 +44,41 @@ export class QueueFullError extends Error {
   readonly code = 'QueueFull'
   constructor(queue: string, pending: number, max: number) {
     super(`queue ${queue} is full: ${pending} tasks wait, ${max} may`)
+  }
+}
+
+/**
+ * A job lacks inputs, because the page that was adding them has stopped. `cause` says why, there.
+ */
+export class JobIncompleteError extends Error {
+  override readonly name = 'JobIncompleteError'
+  readonly code = 'JobIncomplete'
+  constructor(id: string, cause?: unknown) {
+    const why = cause instanceof Error ? ` (${cause.message})` : ''
+    super(`not all inputs of the job ${id} were stored${why}: call map again with the same id and inputs`, { cause })
+  }
+}
+
+/**
+ * For handlers to throw: this worker cannot do the task, so it goes to another one. That uses none
+ * of its retries. While no other worker is open, the task waits, and its report has the message.
+ */
+export class NotOnThisDevice extends Error {
+  override readonly name = 'NotOnThisDevice'
+}
+
+/**
+ * For handlers to throw: the next attempt comes after `delay` milliseconds. That uses
+ * none of the task's retries; `expires` limits how long it may continue.
+ */
+export class RetryAfter extends Error {
+  override readonly name = 'RetryAfter'
+  /** The delay in milliseconds. */
+  readonly code: number
+  constructor(delay: number, message = 'the handler has asked for a later attempt') {
+    super(message)
+    if (!(Number.isFinite(delay) && delay >= 0)) throw refuse('delay', 'must be a number of milliseconds, 0 or more')
+    this.code = delay
   }
 }
 

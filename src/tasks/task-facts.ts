@@ -20,6 +20,10 @@ export interface TaskFacts {
   readonly call: number
   readonly group: string
   readonly affinity: string
+  /** The browsers that have its files, the preferred one first. */
+  readonly near?: readonly string[] | undefined
+  /** Until then it only goes to a worker in the first of these, if there is one. */
+  readonly nearUntil: number
   /** The tasks that it waits for now: see `awaited`. */
   readonly after: readonly string[]
   /** The tasks whose results its attempts may read: all of its `after`, until it has ended. */
@@ -76,6 +80,9 @@ export const awaited = ({ state, attempt, waitsAt = 0, after, waitsFor = after }
 const mayPrefetch = ({ dedup, affinity, fails, crashes, unstarted = 0, maxCrashes }: TaskRecord): boolean =>
   dedup === '' && affinity === '' && fails === 0 && crashes === 0 && unstarted < maxCrashes
 
+/** Milliseconds for which a task waits for a worker that has its files, at most. */
+const NEAR_WAIT_MAX = 3000
+
 const NONE: readonly UnfitWorker[] = []
 
 export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskFacts {
@@ -90,6 +97,8 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     call: callOf(record.nonce),
     group: record.group,
     affinity: record.affinity,
+    near: record.near,
+    nearUntil: stat.ctime + Math.min(record.copyTime ?? 0, NEAR_WAIT_MAX),
     after: awaited(record),
     uses: record.state === 'wait' ? record.after : [],
     onDepFail: record.onDepFail,

@@ -73,8 +73,9 @@ export interface AddOptions {
   /** Groups take turns, and can have limits of their own: see `configure`. Written like an id. */
   readonly group?: string
   /**
-   * Tasks, at most 64, that must have ended before the first attempt. If one does not exist, `add`
-   * rejects with NoNode; a cycle is refused with BadArguments.
+   * Tasks and jobs that must have ended before the first attempt. If one does not exist, `add`
+   * rejects with NoNode; a cycle is refused with BadArguments. One request holds some 10,000
+   * (TooLarge), and a job of any size counts as one.
    */
   readonly after?: readonly (string | { readonly id: string })[]
   /**
@@ -143,7 +144,10 @@ export interface TaskReport {
   readonly id: string
   readonly name: string
   readonly state: TaskState
-  /** Why the task is in this state, in words. Never empty while the task has not ended. */
+  /**
+   * Why the task is in this state, in words. Never empty while the task has not ended. For a task
+   * that is done, it says so if no open browser has a file of the result, and names the device.
+   */
   readonly reason: string
   /**
    * The number of the attempt that runs or would come next, from 0; once the task is done, that of
@@ -211,13 +215,25 @@ export interface TaskHandle<Out> {
    */
   events(options?: { readonly signal?: AbortSignal }): AsyncGenerator<TaskReport, void, undefined>
   /**
-   * Lets a failed or cancelled task wait again, with all its attempts. False: it is neither; or it
+   * Lets a failed or cancelled task wait again, with all its attempts. The same for a task that is
+   * done, if no open browser has a file of its result, and its report says that it can run again.
+   * False: it is none of these; or it
    * was cancelled and its input is gone, because a newer task of its key had replaced it, or a page
    * of an earlier build has cancelled it. It waits for those tasks of its `after` that have not
    * ended; one that has failed does not hold it up. Rejects with NodeExists while another task that
    * has not ended has its deduplication key, and with NoNode as `result` does.
    */
   retry(): Promise<boolean>
+  /**
+   * Lets a delayed task run now: one with `delay` or `runAt`, or one that waits for its next
+   * attempt. False: it has ended, or has no such time. Rejects with NoNode as `result` does.
+   */
+  runNow(): Promise<boolean>
+  /**
+   * The input as text for people, or the result once the task is done, cut to 2000 characters.
+   * Files are named and not fetched. Rejects with NoNode as `result` does.
+   */
+  preview(): Promise<string>
   /**
    * Ends the task at once and for good. If it runs, the handler's signal aborts, and the run cannot
    * complete. Rejects with NoNode as `result` does.
@@ -246,6 +262,20 @@ export interface TaskContext {
    * once this run has lost the task.
    */
   guard(): Op
+  /** For an item of a job, the position of its input, from 0; otherwise undefined. */
+  readonly index: number | undefined
+  /**
+   * For an item of a job, the job's `shared`; otherwise undefined. It is the same object for all
+   * items in one page or Web Worker, while that runs at most four jobs.
+   */
+  // biome-ignore lint/suspicious/noExplicitAny: a handler may take it for what the author knows it to be
+  readonly shared: any
+  /**
+   * The results of the tasks in `after`, in that order; for a job, the list of its results. With
+   * `onDepFail: 'run'`, one that has no result is represented by its error.
+   */
+  // biome-ignore lint/suspicious/noExplicitAny: as above
+  after(): Promise<any[]>
   /** What an earlier attempt has saved, or undefined. */
   readonly checkpoint: unknown
   /**
@@ -256,8 +286,8 @@ export interface TaskContext {
   saveCheckpoint(state: unknown): Promise<void>
   /**
    * Sets the progress that the task's report shows. It is written with each checkpoint, at the end
-   * of the attempt, and otherwise at most once a second. At most 4 KiB (TooLarge), and without
-   * files.
+   * of the attempt, and otherwise at most once a second. It cannot have files. A value of more than
+   * 4 KiB is dropped, with a warning in the console.
    */
   progress(value: unknown): void
   /**
@@ -294,6 +324,16 @@ export interface WorkerOptions {
    * signal aborts. Both runs have the same `attempt`, `token` and `guard()`. Default false.
    */
   readonly speculative?: boolean
+  /**
+   * For Web Workers: each is replaced after so many tasks, because the memory of wasm never
+   * shrinks. A batch of a job's items counts as one task. Default: never.
+   */
+  readonly renewAfter?: number
+  /**
+   * For Web Workers: milliseconds within which the module must call `serveTasks` (WorkerFailed).
+   * Default: no limit, and a warning in the console after 30 s.
+   */
+  readonly loadTimeout?: number
   /** What tasks can ask for by `requires`. */
   readonly labels?: Labels
   /**

@@ -6,6 +6,7 @@
  *
  * - A cancellation just writes the record (queue/task-handle.ts). So does a newer task that
  *   replaces an older one (queue/deduplication.ts, dispatcher/schedule-runner.ts).
+ * - `runNow` writes the record without its delay, and a job deletes its own tasks (jobs/job.ts).
  * - A retry by hand may take away the lease of a cancelled run (queue/task-handle.ts).
  * - A page of the previous release may create a lease together with a task of its own.
  *
@@ -155,6 +156,12 @@ const rewrite = (paths: QueuePaths, id: string, version: number, record: TaskRec
   ...(record.state === 'failed' ? [{ op: 'create', path: paths.deadLetter(id) } as const] : []),
 ]
 
+/** Adds a task for items that a batch passes on. It may have failed in the batch already. */
+export const passOn = (paths: QueuePaths, id: string, record: TaskRecord): readonly Op[] => [
+  submit(paths, id, encodeRecord(record)),
+  ...rewrite(paths, id, 0, record).slice(1),
+]
+
 /**
  * Ends a run: with the handler's result or error, or by giving the task back. `also` are the
  * operations that the handler wants committed with its result.
@@ -235,7 +242,7 @@ export const report = (paths: QueuePaths, lease: TaskLease, version: number, rec
 ]
 
 /**
- * Lets a task wait again that has failed or was cancelled: `before` is its state until now. It
+ * Lets a task wait again that has ended: `before` is its state until now. It
  * takes its deduplication key again: `keyVersion` is the version of the key's node, null if there
  * is none. The node is written even if it names this task already. So if another page is adding a
  * task with this key, because this one had failed, its transaction is refused, and it reads the key
@@ -304,9 +311,11 @@ export const collect = (paths: QueuePaths, term: number, ended: readonly TaskFac
 
 /* The records that these steps write. */
 
-export const doneRecord = (record: TaskRecord, by: string, output: Value): TaskRecord => ({
+export const doneRecord = (record: TaskRecord, by: string, output: Value, keepsInput = false): TaskRecord => ({
   ...record,
   state: 'done',
+  input: keepsInput ? record.value : undefined,
+  near: keepsInput ? record.near : undefined,
   by,
   value: output,
   checkpoint: undefined,
@@ -335,6 +344,9 @@ export function failedRecord(
   final: boolean,
   random: number,
 ): TaskRecord {
+  if (failure.name === 'RetryAfter' && typeof failure.code === 'number' && failure.code >= 0) {
+    return postponedRecord(givenBackRecord(record), failure.code, failure)
+  }
   const fails = record.fails + 1
   const over = final || fails > record.retry.max
   return unlessReplaced(record, {
@@ -366,6 +378,10 @@ export function crashedRecord(record: TaskRecord): TaskRecord {
 /** After a worker has given the task back. This counts towards nothing. */
 export const givenBackRecord = (record: TaskRecord, delay = 0): TaskRecord =>
   unlessReplaced(record, { ...record, attempt: record.attempt + 1, delay, by: null })
+
+/** A task that was given back, and waits for `delay` milliseconds because of `why`. */
+export const postponedRecord = (record: TaskRecord, delay: number, why: TaskFailure): TaskRecord =>
+  record.state === 'wait' ? { ...record, delay, failure: why } : record
 
 /** After a lease has ended before its handler started. This does not count as an attempt. */
 export const unstartedRecord = (record: TaskRecord): TaskRecord =>
@@ -411,7 +427,7 @@ export const endedRecord = (record: TaskRecord, failure: TaskFailure): TaskRecor
 })
 
 /**
- * A failed or cancelled task with all its attempts again. It waits until the tasks of `waitsFor`
+ * An ended task with its input and all its attempts again. It waits until the tasks of `waitsFor`
  * have ended. `after` stays as it was: the next time, others of it may be open.
  */
 export const revivedRecord = (record: TaskRecord, waitsFor: readonly string[]): TaskRecord => ({
@@ -425,6 +441,8 @@ export const revivedRecord = (record: TaskRecord, waitsFor: readonly string[]): 
   crashes: 0,
   delay: 0,
   hasInput: undefined,
+  value: record.input ?? record.value,
+  input: undefined,
   expires: 0,
   unfit: undefined,
 })

@@ -1,26 +1,27 @@
 import { KeeperError } from '../base/errors.ts'
-import type { FileKeeper, FileRef, KeepOptions, KeptFile } from '../files/api.ts'
-import { nonce, type Random } from '../recipes/context.ts'
+import type { FileKeeper, FileRef, StoredRef } from '../files/api.ts'
 
 /** Keeps the files of tasks in memory, until the ensemble is closed. */
 export class MemoryFiles implements FileKeeper {
-  readonly #random: Random
+  readonly browser = 'test'
   readonly #files = new Map<string, Blob>()
 
-  constructor(random: Random) {
-    this.#random = random
-  }
-
-  async keep(content: Blob, _owner: string, { onProgress }: KeepOptions = {}): Promise<KeptFile> {
-    const id = nonce(this.#random)
+  async store(content: Blob, id: string): Promise<StoredRef> {
     const { size, type } = content
     this.#files.set(id, content)
-    onProgress?.({ done: size, total: size })
-    return {
-      ref: { id, digest: '', size, type, name: 'name' in content ? String(content.name) : null },
-      ops: [],
-      drop: async () => void this.#files.delete(id),
-    }
+    const name = 'name' in content ? String(content.name) : null
+    return { ref: { id, digest: '', size, type, name }, holders: [this.browser] }
+  }
+
+  async copy(): Promise<null> {
+    return null
+  }
+
+  /** A task may name the file, so it stays. */
+  async drop(): Promise<void> {}
+
+  async has({ id }: FileRef): Promise<boolean> {
+    return this.#files.has(id)
   }
 
   async open({ id, name, type }: FileRef): Promise<File> {

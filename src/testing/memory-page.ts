@@ -16,6 +16,7 @@ import type { MemoryServer } from './memory-server.ts'
 /** What serves one keeper of a TestEnsemble: a connection to its server. */
 export class MemoryPage extends ClientBackend {
   override readonly keptByHost = true
+  readonly goneAfter = 0
   readonly files: FileKeeper
   readonly lateNotice = { code: 'NoQuorum', message: 'The test ensemble does not answer.' } as const
   protected override readonly why = 'this keeper is one of a TestEnsemble'

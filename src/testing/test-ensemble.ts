@@ -20,7 +20,7 @@ const wallTime = (): number => Date.now()
 class Shared {
   readonly clock = new TestClock()
   readonly server = new MemoryServer(this.clock.background)
-  readonly files = new MemoryFiles(random)
+  readonly files = new MemoryFiles()
   /** It has no timer: that would keep a test from running all timers. */
   readonly relay = new ChannelRelay(1 as ReplicaId, 1, { now: () => this.clock.now(), every: null }, null)
   readonly #dispatcher = new LeadersDispatcher({ clock: this.clock.background, random, wallTime })
@@ -71,12 +71,13 @@ export class TestEnsemble {
       { options: { ensemble: 'test' }, backend: page, sessions, context, notices: [] } as unknown as KeeperParts,
     ])
     this.#pages.set(keeper, { page, sessions })
-    // Queues and channels load this code on first use. Here it is loaded before, because a test
-    // with fake timers may not wait for modules.
+    // Queues, channels and leases load this code on first use. Here it is loaded before, because a
+    // test with fake timers may not wait for modules.
     await Promise.all([
       sessions.connected(),
       import('../tasks/queue/queue-chunk.ts'),
       import('../keeper/channels/channels-chunk.ts'),
+      import('../recipes/lease.ts'),
     ])
     return keeper
   }

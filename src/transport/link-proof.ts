@@ -1,6 +1,4 @@
-import { hmac } from '@noble/hashes/hmac.js'
-import { sha256 } from '@noble/hashes/sha2.js'
-import { concat, equalBytes, utf8 } from '../base/bytes.ts'
+import { concat, utf8 } from '../base/bytes.ts'
 import type { LinkBinding } from '../base/link.ts'
 
 export const PROOF_BYTES = 32
@@ -22,19 +20,17 @@ export interface LinkSecret {
  * both fingerprints and both nonces. So a proof is valid for one side of one connection, once.
  * `by`: the side whose proof this is.
  */
-export function linkProof(
+export async function linkProof(
   key: Uint8Array,
   by: 'us' | 'them',
   binding: LinkBinding,
   nonces: { readonly mine: Uint8Array; readonly theirs: Uint8Array },
-): Uint8Array {
+): Promise<Uint8Array> {
   const { dialed, mine, theirs } = binding
   const byDialer = (by === 'us') === dialed
   const [dialer, other] = dialed ? [mine, theirs] : [theirs, mine]
   const [first, second] = dialed ? [nonces.mine, nonces.theirs] : [nonces.theirs, nonces.mine]
   const text = `tabkeeper link 1\n${byDialer ? 'dialer' : 'other'}\n${dialer}\n${other}\n`
-  return hmac(sha256, key, concat([utf8(text), first, second]))
+  const imported = await crypto.subtle.importKey('raw', key.slice(), { name: 'HMAC', hash: 'SHA-256' }, false, ['sign'])
+  return new Uint8Array(await crypto.subtle.sign('HMAC', imported, concat([utf8(text), first, second])))
 }
-
-export const proves = (mac: Uint8Array, ...what: Parameters<typeof linkProof>): boolean =>
-  equalBytes(mac, linkProof(...what))

@@ -1,3 +1,4 @@
+import { equalBytes } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { LinkId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -15,7 +16,7 @@ import {
   type HelloChecks,
   isGreeting,
 } from './hello.ts'
-import { type LinkSecret, linkProof, proves } from './link-proof.ts'
+import { type LinkSecret, linkProof } from './link-proof.ts'
 import type { Hello, IntroducingLink } from './peer-link.ts'
 
 export interface PeerLinkOptions extends HelloChecks {
@@ -63,11 +64,11 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
       flowControl: control.beginFlowControl !== undefined,
     }
     let peer: Hello | null = null
-    let hasProved = false
     let hasPeerProved = secret === undefined
     let binding: LinkBinding | null = null
     let peerNonce: Uint8Array | null = null
     let peerProof: Uint8Array | null = null
+    let expectedProof: Uint8Array | null = null
     let hasEnded = false
     /**
      * Frames of the other channels that have overtaken the peer's `accept`: channels are not
@@ -105,15 +106,26 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
       fail(new KeeperError(late ? 'Timeout' : 'Aborted', 'no handshake in time', { cause }))
     }
 
-    /** Sends our proof and checks the peer's, as soon as everything that they need is known. */
+    /**
+     * Sends our proof, as soon as everything that it needs is known. Called once with all of it.
+     */
     const prove = (): void => {
       if (secret === undefined || binding === null || peerNonce === null || hasEnded) return
-      const nonces = { mine: secret.nonce, theirs: peerNonce }
-      if (!hasProved) send({ kind: 'proof', mac: linkProof(secret.key, 'us', binding, nonces) })
-      hasProved = true
-      if (peerProof === null || hasPeerProved) return
-      if (!proves(peerProof, secret.key, 'them', binding, nonces))
-        return refuse(refuseSecret('the secrets of the two sides differ'))
+      const terms = [binding, { mine: secret.nonce, theirs: peerNonce }] as const
+      // An honest peer says hello only after our proof, so both proofs are known by then.
+      Promise.all([linkProof(secret.key, 'us', ...terms), linkProof(secret.key, 'them', ...terms)]).then(
+        ([mac, theirs]) => {
+          if (hasEnded) return
+          expectedProof = theirs
+          send({ kind: 'proof', mac })
+          checkProof()
+        },
+        (error: unknown) => refuse(refuseSecret(`the secret cannot be proved: ${String(error)}`)),
+      )
+    }
+    const checkProof = (): void => {
+      if (peerProof === null || expectedProof === null) return
+      if (!equalBytes(peerProof, expectedProof)) return refuse(refuseSecret('the secrets of the two sides differ'))
       hasPeerProved = true
       send({ kind: 'hello', hello: own })
     }
@@ -129,7 +141,7 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
         case 'proof':
           if (peerNonce === null || peerProof !== null) throw new DecodeError('a proof out of turn')
           peerProof = greeting.mac
-          prove()
+          checkProof()
           return hasEnded
         case 'hello': {
           if (peer !== null) throw new DecodeError('a second hello')

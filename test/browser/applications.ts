@@ -5,7 +5,15 @@ import { blocksOf } from '../documents.ts'
 import { test as base, expect as hasty } from './fixtures.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
-const EXAMPLES = ['one-tab-polls', 'shared-settings', 'spread-job', 'invitation', 'who-is-here', 'shared-text']
+const EXAMPLES = [
+  'one-tab-polls',
+  'shared-settings',
+  'spread-job',
+  'convert-photos',
+  'invitation',
+  'who-is-here',
+  'shared-text',
+]
 
 /** A longer time for pages that first have to connect, also on a busy machine. */
 export const expect = hasty.configure({ timeout: 30_000 })

@@ -69,8 +69,60 @@ test('shared-text: both tabs write at the same time, and nothing is lost', async
   await both([a, b], (page) =>
     expect(page.locator('textarea')).toHaveValue('from the left, in the middle, from the right'),
   )
+  // An emoji before another one differs from it only in its second UTF-16 unit.
+  await a.locator('textarea').fill('😁')
+  await a.locator('textarea').fill('😀😁')
+  await expect(b.locator('textarea')).toHaveValue('😀😁')
+  await a.locator('textarea').evaluate((area: HTMLTextAreaElement) => {
+    for (const value of [`😀😁${'x'.repeat(1.2e6)}`, '😀😁!']) {
+      area.value = value
+      area.dispatchEvent(new Event('input'))
+    }
+  })
+  await expect(b.locator('textarea')).toHaveValue('😀😁!')
+  await b.close()
   await a.reload()
-  await expect(a.locator('textarea')).toHaveValue('from the left, in the middle, from the right')
+  await expect(a.locator('textarea')).toHaveValue('😀😁!')
+})
+
+test('convert-photos: two browsers convert the photos, and a reload in the middle loses none', async ({
+  applications,
+  browsers,
+  complaints,
+}, info) => {
+  const [a, b] = (await browsers(2)) as [Page, Page]
+  await a.goto(`${applications}/examples/convert-photos/`)
+  await expect(a.locator('#link')).toHaveValue(/#tabkeeper=/)
+  await b.goto(await a.locator('#link').inputValue())
+  await expect(b.locator('#status')).toHaveText('No photos yet.')
+  const draw = (hue: number): string => {
+    const canvas = Object.assign(document.createElement('canvas'), { width: 1600, height: 1200 })
+    const context = canvas.getContext('2d') as CanvasRenderingContext2D
+    for (let i = 0; i < 60; i++) {
+      context.fillStyle = `hsl(${hue + 3 * i} 60% ${30 + i}%)`
+      context.fillRect(13 * i, 10 * i, 1600 - 26 * i, 1200 - 20 * i)
+    }
+    return canvas.toDataURL('image/jpeg').split(',')[1] as string
+  }
+  const files = [{ name: 'broken.jpg', mimeType: 'image/jpeg', buffer: Buffer.from('no photo') }]
+  for (let at = 1; at <= 12; at++) {
+    files.push({
+      name: `photo ${at}.jpg`,
+      mimeType: 'image/jpeg',
+      buffer: Buffer.from(await a.evaluate(draw, 30 * at), 'base64'),
+    })
+  }
+  await a.setInputFiles('input[type=file]', files)
+  await a.waitForFunction(() => /so you can reload|^12 of/.test(document.querySelector('#status')?.textContent ?? ''))
+  await a.reload()
+  await both([a, b], async (page) => {
+    await expect(page.locator('#status')).toHaveText('12 of 13 photos converted, 1 failed. ', { timeout: 60_000 })
+    await expect(page.locator('#results img')).toHaveCount(12)
+    await expect(page.locator('#results img').last()).toHaveJSProperty('naturalWidth', 1600)
+  })
+  // The codec names the broken file in the console.
+  expect(complaints.splice(0).filter((one) => !one.includes('Not a JPEG file'))).toEqual([])
+  await a.screenshot({ path: info.outputPath('convert-photos.png'), fullPage: true })
 })
 
 test('invitation: another browser opens the link, and both write the note', async ({ applications, browsers }) => {

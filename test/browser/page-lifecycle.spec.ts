@@ -249,6 +249,30 @@ test('back and forward, soon: the keeper opens anew by itself, as the replica an
   expect(again.incarnation).toBeGreaterThan(incarnation)
 })
 
+test('a channel message of `pagehide` does not arrive when the page comes back @whole-browser', async () => {
+  const [stays, goes] = (await voters(puppets, 'last words', 3, 20_000)) as [Puppet, Puppet]
+  const heard = await stays.page.evaluateHandle(() => {
+    const events: unknown[] = []
+    const room = window.keeper.channel('room')
+    room.onmessage = ({ data }) => events.push(data)
+    room.onjoin = () => events.push('join')
+    return events
+  })
+  await goes.page.evaluate(() => {
+    const room = window.keeper.channel('room')
+    room.onjoin = () => room.postMessage('hello')
+    addEventListener('pagehide', () => room.postMessage('bye'))
+  })
+  await expect.poll(() => heard.jsonValue()).toEqual(['join', 'hello'])
+  await noteReturns(goes)
+  await goes.page.goto(`${puppets.origin}/test/browser/pages/platform.html`)
+  await goBack(goes)
+  expect(await goes.page.evaluate(() => window.restored)).toBe(true)
+  const sinceReturn = async (): Promise<unknown[]> =>
+    (await heard.jsonValue()).slice(2).filter((one, at) => at > 0 || one !== 'bye')
+  await expect.poll(sinceReturn, { timeout: 20_000 }).toEqual(['join', 'hello'])
+})
+
 test('back and forward, late: the replica of the page that was left is free for others; brought back by the cache it is told that its session is over, and has another one @whole-browser', async () => {
   const [tab] = (await voters(puppets, 'back', 1)) as [Puppet]
   await puppets.open()

@@ -116,6 +116,17 @@ for (const name of [
   })
 }
 
+const OWN_GROUP = example('8b3d6aa2 signaling.md 1')
+test('the own group of 8b3d6aa2 opens, and another browser joins by its link', async ({ browsers, servers }) => {
+  const signal = await servers.signal()
+  const [host, guest] = (await browsers(2)) as [Page, Page]
+  const [link = ''] = await runFragment(host, OWN_GROUP, signal)
+  await host.evaluate(() => window.keeper.create('/note').then(() => undefined))
+  await guest.evaluate((hash) => location.replace(hash), new URL(link).hash)
+  await runFragment(guest, OWN_GROUP, signal)
+  expect(await childrenOf(guest, '/')).toContain('note')
+})
+
 const [INVITE = '', JOIN = ''] = example('6f141cc signaling.md 4').split('\n')
 const [INVITE_CLIENT = '', JOIN_AS_CLIENT = ''] = example('6f141cc thin-clients.md 1').split('\n\n')
 const ADD_KEY = example('6f141cc thin-clients.md 2')

@@ -5,6 +5,18 @@ import { expect, type Page, test } from './fixtures.ts'
 
 const [example = ''] = blocksOf('test/browser/signaling-guide.spec.ts', 'docs/guides/signaling.md', 1)
 
+const noteOf = (page: Page): Promise<string | null> =>
+  page.evaluate(async () => {
+    const node = await window.keeper.getData('/note').catch(() => null)
+    return node && new TextDecoder().decode(node.data ?? undefined)
+  })
+
+async function reopen(page: Page, program: string): Promise<void> {
+  await page.reload()
+  await page.waitForFunction(() => window.tabkeeper !== undefined)
+  await run(page, program)
+}
+
 test('the example of docs/guides/signaling.md opens in one browser, and joins by its link in another', async ({
   browsers,
   complaints,
@@ -17,13 +29,31 @@ test('the example of docs/guides/signaling.md opens in one browser, and joins by
   expect(new URL(link).hash).toMatch(/^#tabkeeper=tk1-/)
   await a.evaluate(() => window.keeper.create('/note', 'from one browser').then(() => undefined))
 
-  await b.evaluate((hash) => location.replace(hash), new URL(link).hash)
+  await b.evaluate((hash) => location.replace(hash), new URL(link).hash.replace('=', '%3D'))
   await run(b, program)
-  const note = await b.evaluate(async () => {
-    const { data } = await window.keeper.getData('/note')
-    return new TextDecoder().decode(data ?? undefined)
-  })
-  expect(note).toBe('from one browser')
+  expect(await noteOf(b)).toBe('from one browser')
+  expect(new URL(b.url()).hash).toBe('')
+
+  // The group is remembered without the link, until the user signs out.
+  await reopen(b, program)
+  expect(await noteOf(b)).toBe('from one browser')
+  await b.evaluate(() => window.tabkeeper.Keeper.forget({ ensemble: window.keeper.ensemble, force: true }))
+  expect(await b.evaluate(() => JSON.stringify(localStorage))).not.toContain('tk1-')
+  await reopen(b, program)
+  expect(await noteOf(b)).toBeNull()
+
+  // A link that is pasted into the open tab replaces the group only if the application agrees.
+  const paste = () => b.evaluate((hash) => location.replace(hash), new URL(link).hash)
+  b.once('dialog', (dialog) => dialog.dismiss())
+  await paste()
+  await expect.poll(() => new URL(b.url()).hash).toBe('')
+  await reopen(b, program)
+  expect(await noteOf(b)).toBeNull()
+  b.once('dialog', (dialog) => dialog.accept())
+  await Promise.all([b.waitForEvent('load'), paste()])
+  await b.waitForFunction(() => window.tabkeeper !== undefined)
+  await run(b, program)
+  expect(await noteOf(b)).toBe('from one browser')
   for (const page of [a, b]) await page.close()
   await server.close()
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))

@@ -44,12 +44,13 @@ export class Network {
   }
 
   /**
-   * Replaces the bridge by a line that delays each packet by `ms` milliseconds. To be called before
+   * Replaces the bridge by a line that delays each packet by `ms` milliseconds. `mbit` is the
+   * rate of each uplink, and `loss` the share of packets that are lost. To be called before
    * anything runs on the devices. Needs Python.
    */
-  async delay(ms: number): Promise<void> {
+  async delay(ms: number, { mbit = 100_000, loss = 0 } = {}): Promise<void> {
     const script = fileURLToPath(new URL('./delay-line.py', import.meta.url))
-    const [command, args] = this.on(SWITCH, 'python3', script, String(this.#devices.length), String(ms))
+    const [command, args] = this.on(SWITCH, 'python3', script, ...[this.#devices.length, ms, mbit, loss].map(String))
     const line = spawn(command, args, { stdio: ['pipe', 'pipe', 'inherit'] })
     await new Promise((resolve, reject) => {
       line.stdout.once('data', resolve)
@@ -60,6 +61,12 @@ export class Network {
       inside(this.space(SWITCH), 'ip', 'link', 'set', `t${index + 1}`, 'netns', this.space(device), 'name', 'e0')
       this.#configure(device)
     }
+  }
+
+  /** The bytes that the device has sent, with the headers of its packets. */
+  sentBy(device: string): number {
+    const [command, args] = this.on(device, 'cat', '/sys/class/net/e0/statistics/tx_bytes')
+    return Number(execFileSync(command, args, { encoding: 'utf8' }))
   }
 
   /** From now on `to` gets no packet of `from`. */

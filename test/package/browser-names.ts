@@ -19,6 +19,7 @@ const GUARDED: Readonly<Record<string, string>> = {
   'Uint8Array.fromBase64': 'devalue decodes by itself where it is missing',
   '.fromBase64': 'the same, in the question whether it is there',
   '.toBase64': 'devalue encodes by itself where it is missing',
+  '.prerendering': 'it is only read, and browsers without it prerender no page',
   Temporal: 'devalue reads such a value only if a browser that has it has made it',
 }
 

@@ -6,7 +6,7 @@ import type { RecipeContext } from '../../src/recipes/context.ts'
 import { Counter, IdGenerator } from '../../src/recipes/counter.ts'
 import { Election } from '../../src/recipes/election.ts'
 import { CountdownLatch } from '../../src/recipes/latch.ts'
-import { Leases } from '../../src/recipes/lease.ts'
+import { LeaseRecipe } from '../../src/recipes/lease.ts'
 import { Locks } from '../../src/recipes/locks.ts'
 import { Group } from '../../src/recipes/membership.ts'
 import { Partition } from '../../src/recipes/partition.ts'
@@ -97,7 +97,7 @@ export const OURS: Recipes = {
   put: (page, name, data) => new PlainQueue(page, name).put(data),
   size: (page, name) => new PlainQueue(page, name).size(),
   process: (page, name, work) => new PlainQueue(page, name).process(({ data }) => work(data)),
-  lease: async (page, name, ms) => (await new Leases(page).obtain(name, ms)) !== null,
+  lease: async (page, name, ms) => (await new LeaseRecipe(page).obtain(name, ms)) !== null,
   split: (page, name, items, listener, signal) =>
     new Partition(page, name, items).run(
       async (share) => {

@@ -3,7 +3,8 @@
 // - page/        the library for a page
 // - cli.js       the command `tabkeeper`
 // - examples.md  the code blocks of the README and the guides
-// - tasks.js     the client and the task queue, for the simulator (the previous release only)
+// - tasks.js     the client, the task queue and its files, for the simulator (the previous release
+// only)
 import { fileURLToPath } from 'node:url'
 
 /** Open tabs and servers of this release work together with today's. */

@@ -7,7 +7,7 @@ import { witnessRun } from './witness/witness-run.ts'
 /**
  * The ways to play a seed: a timed life with the smallest state machine; the same with journals
  * from the beginning; one with the product's server and clients; one with a member that lies; one
- * with a task queue; browsers that keep files of tasks; disks that are restored from backups;
+ * with a task queue; browsers that keep files of tasks; jobs; disks that are restored from backups;
  * people who open and close pages; a signaling server with the only vote; and an untimed walk.
  */
 export const HARNESSES = [
@@ -18,6 +18,7 @@ export const HARNESSES = [
   'tasks',
   'pool',
   'files',
+  'jobs',
   'restored',
   'visits',
   'witness',
@@ -41,8 +42,8 @@ export interface Outcome {
 
 export async function play(harness: Harness, seed: number): Promise<Outcome> {
   if (harness === 'walk') return { ...walkOnce(seed), virtualMs: 0 }
-  if (harness === 'files') {
-    const { failure, virtualMs, marks } = await runWithFiles(seed)
+  if (harness === 'files' || harness === 'jobs') {
+    const { failure, virtualMs, marks } = await (harness === 'files' ? runWithFiles : runWithJobs)(seed)
     return { seed, failure, virtualMs, steps: virtualMs / 250, committed: 0, marks: new Map(Object.entries(marks)) }
   }
   if (harness === 'restored') {
@@ -66,6 +67,8 @@ export async function play(harness: Harness, seed: number): Promise<Outcome> {
  * parts of the unit tests on which this depends.
  */
 export const runWithFiles = async (seed: number) => new (await import('./files/run.ts')).FilesRun(seed).live()
+
+export const runWithJobs = async (seed: number) => new (await import('./jobs/run.ts')).JobsRun(seed).live()
 
 /** The command that plays this seed again. */
 export const again = (harness: Harness, seed: number): string =>

@@ -12,6 +12,7 @@ const PORTION: Record<Harness, number> = {
   tasks: 5,
   pool: 20,
   files: 5,
+  jobs: 5,
   restored: 20,
   visits: 20,
   witness: 20,

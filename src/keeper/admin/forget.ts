@@ -4,8 +4,9 @@ import { replicaLock } from '../../base/liveness-locks.ts'
 import { isWitness } from '../../base/witness-id.ts'
 import { deleteAll, ensemblesHere, storedReplicas } from '../../member/local-data.ts'
 import type { KeeperOpenOptions } from '../api.ts'
+import { forgetGroup } from '../joining/groups.ts'
 import type { Keeper } from '../keeper.ts'
-import { type CheckedOptions, checkOpenOptions } from '../options.ts'
+import { type CheckedOptions, checkOpenOptions, mayHaveMembersElsewhere } from '../options.ts'
 import { wait } from '../page/clock.ts'
 import { checkPlatform } from '../page/platform.ts'
 import { runsElsewhere } from '../tab/page-locks.ts'
@@ -31,10 +32,12 @@ export async function forget(given: KeeperOpenOptions & { readonly force?: boole
   if (options.server !== undefined || options.role === 'client')
     throw new KeeperError('Unsupported', 'A page without a replica holds nothing of its ensemble.')
   checkPlatform('member', false)
-  if ((await ensemblesHere(name)).size === 0) return
+  if ((await ensemblesHere(name)).size === 0) return forgetGroup(name)
   const keeper = given.force === true ? null : await openHere(options, open)
   try {
     const needsHeirs = keeper !== null && !(await votesAtServer(keeper))
+    if (needsHeirs && !mayHaveMembersElsewhere(options))
+      throw refuse('Without `signaling` no other browser can take over, so this one may have the only copy.')
     if (needsHeirs && (await untilHeirs(keeper, signal)).length === 0) throw await theEnd(keeper)
     await endOthers(name, keeper)
     if (needsHeirs) await giveVotes(keeper, signal)
@@ -42,6 +45,7 @@ export async function forget(given: KeeperOpenOptions & { readonly force?: boole
     await keeper?.close()
   }
   await deleteAll(name)
+  forgetGroup(name)
 }
 
 /** This page's own keeper of what the browser holds. Rejects if it gets no session. */

@@ -3,17 +3,17 @@ import { uncaught } from '../../client/state-listeners.ts'
 import { portByteChannel } from '../../transport/port-byte-channel.ts'
 import type { KeeperParts } from '../open-keeper.ts'
 import { watchVisibility } from '../page/lifecycle.ts'
-import type { ChannelUser, Subscription } from './channel.ts'
+import type { Subscription } from './channel.ts'
 import { RelayConnection } from './relay-connection.ts'
 import { RemoteCalls } from './remote-calls.ts'
 
 export interface Messaging {
-  /** Throws if ZooKeeper servers serve the page. */
-  open(name: string, user: ChannelUser): Subscription
+  /** Throws if ZooKeeper servers serve the page. The caller must enter the result immediately. */
+  open(name: string): Subscription
   readonly calls: RemoteCalls
 }
 
-export function startMessaging({ backend, sessions }: Pick<KeeperParts, 'backend' | 'sessions'>): Messaging {
+export function startMessaging({ backend, sessions, context }: KeeperParts): Messaging {
   const { connectRelay, clock } = backend
   let calls: RemoteCalls | null = null
   const connection =
@@ -30,11 +30,13 @@ export function startMessaging({ backend, sessions }: Pick<KeeperParts, 'backend
             return link
           },
           refused: uncaught,
+          isLeaving: () => context.page?.state === 'frozen',
+          goneAfter: backend.goneAfter,
           // Tests in Node have no document.
           ...(typeof document === 'undefined' ? {} : { watchView: watchVisibility }),
         })
   return {
-    open: (name, user) => (connection as RelayConnection).open(name, user),
+    open: (name) => (connection as RelayConnection).open(name),
     get calls() {
       calls ??= new RemoteCalls(connection)
       return calls

@@ -1,8 +1,8 @@
 import { KeeperError } from '../../base/errors.ts'
 import { toNodeName } from '../../recipes/node-name.ts'
-import { loadChunk } from '../lazy.ts'
+import { loadChunk, untilWorthRetrying } from '../lazy.ts'
 import type { KeeperParts } from '../open-keeper.ts'
-import { Channel } from './channel.ts'
+import { Channel, type OpenSubscription } from './channel.ts'
 import type { Messaging } from './channels-chunk.ts'
 
 /** A page's channels and remote calls. The first use loads their lazy chunk. */
@@ -19,7 +19,16 @@ export class LazyChannels {
     toNodeName('name', name)
     if (this.#parts.backend.connectRelay === undefined)
       throw new KeeperError('Unsupported', 'ZooKeeper servers serve this page, and pass on nothing that pages say.')
-    return new Channel<Message, Shared>(name, async (user) => (await this.#load()).open(`/${name}`, user))
+    const open: OpenSubscription = (opened, failed) =>
+      void this.#load().then(
+        (code) => opened(code.open(`/${name}`)),
+        async (error: Error) => {
+          if (this.#parts.sessions.state === 'closed' || !failed(error)) return
+          await untilWorthRetrying()
+          open(opened, failed)
+        },
+      )
+    return new Channel<Message, Shared>(name, open)
   }
 
   /** For services with functions. */

@@ -9,7 +9,6 @@ import type { Sessions } from '../../client/sessions.ts'
 import { DecodeError, Reader } from '../../jute/reader.ts'
 import type { ByteChannel } from '../../transport/byte-channel.ts'
 import { PulledLinks } from '../../transport/pulled-links.ts'
-import type { ChannelUser } from './channel.ts'
 import { SharedSubscription } from './subscription.ts'
 
 export interface RelayConnectionParts {
@@ -21,6 +20,10 @@ export interface RelayConnectionParts {
   readonly watchView?: (tell: (isHidden: boolean) => void, signal: AbortSignal) => void
   /** Called with a `NoAuth` for each channel that this page may not hear, or not speak in. */
   readonly refused: (error: KeeperError) => void
+  /** True from `pagehide` or `freeze` until the page runs again. */
+  readonly isLeaving?: () => boolean
+  /** See `Backend.goneAfter`. */
+  readonly goneAfter?: number | undefined
 }
 
 /** After how many milliseconds a connection that has failed or ended is tried again. */
@@ -65,16 +68,20 @@ export class RelayConnection {
     return this.#session
   }
 
-  /** The line of this name; `user` hears it until it leaves. */
-  open(name: string, user: ChannelUser): SharedSubscription {
-    let line = this.#lines.get(name)
-    if (line === undefined) {
-      line = new SharedSubscription(name, this)
-      this.#lines.set(name, line)
-      line.users.add(user)
-      this.turn((endpoint) => line?.connected(endpoint))
-    }
-    line.users.add(user)
+  get clock(): Clock {
+    return this.#parts.clock
+  }
+
+  get isLeaving(): boolean {
+    return this.#parts.isLeaving?.() === true
+  }
+
+  /** The subscription of this name. It ends when its last user leaves. */
+  open(name: string): SharedSubscription {
+    const known = this.#lines.get(name)
+    if (known !== undefined) return known
+    const line = new SharedSubscription(name, this)
+    this.#lines.set(name, line)
     return line
   }
 
@@ -87,11 +94,15 @@ export class RelayConnection {
     if (this.#lines.get(line.name) === line) this.#lines.delete(line.name)
   }
 
-  /** Counts bytes that are to be sent. Throws QuotaExceeded if there are too many already. */
-  reserve(bytes: number): void {
-    if (this.#isOver) throw new KeeperError('Closed')
+  /** Throws QuotaExceeded if too many bytes wait to be sent. */
+  checkRoom(): void {
     if (this.#unsent >= UNSENT_BYTES_MAX)
       throw new KeeperError('QuotaExceeded', 'Too much waits to be sent to other pages: send less, or wait a moment.')
+  }
+
+  /** Counts bytes that are to be sent. */
+  reserve(bytes: number): void {
+    if (this.#isOver) throw new KeeperError('Closed')
     this.#unsent += bytes
   }
 
@@ -131,7 +142,10 @@ export class RelayConnection {
    * As `turn`, for what others have sent: it also notifies each channel that its list has changed.
    */
   #heard(act: (endpoint: Endpoint) => void): void {
-    this.turn(act)
+    this.turn((endpoint) => {
+      act(endpoint)
+      if (this.#parts.goneAfter === 0 && endpoint.time.dueAt <= endpoint.time.now) endpoint.ticked()
+    })
     for (const line of [...this.#lines.values()]) line.flush()
   }
 
@@ -185,7 +199,7 @@ export class RelayConnection {
           link.close(`unreadable: ${error.message}`)
         }
       })
-    this.#endpoint = new Endpoint(session, ++this.#connections, replica)
+    this.#endpoint = new Endpoint(session, ++this.#connections, replica, this.#parts.goneAfter)
     this.turn((endpoint) => {
       if (this.#isHidden) endpoint.view(true)
       for (const line of this.#lines.values()) line.connected(endpoint)

@@ -1,40 +1,24 @@
 import { KeeperError } from '../../base/errors.ts'
 import type { SessionId } from '../../base/ids.ts'
+import { TO_ONE_BYTES_MAX } from '../../channels/limits.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { Calls, Functions } from '../../recipes/calls.ts'
 import type { ServiceInstance } from '../../recipes/services.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
+import { type Call, type CallMessage, failureOf, textOnly, thrownBy } from './call-messages.ts'
 import type { ChannelUser } from './channel.ts'
 import type { RelayConnection } from './relay-connection.ts'
 import type { SharedSubscription } from './subscription.ts'
+import { decodeValue, encodeValue } from './values.ts'
 
 /** The name of the line on which pages call each other. Those of channels begin with a slash. */
 const LINE = 'calls'
 
-interface Call {
-  readonly kind: 'call'
-  /** The caller's number for it. */
-  readonly call: number
-  /** The offer. */
-  readonly id: string
-  readonly name: string
-  readonly args: readonly unknown[]
-  /** The positions of AbortSignals among the arguments. */
-  readonly signals: readonly number[]
-}
-
-/** What pages say to each other on that line. */
-type CallMessage =
-  | Call
-  | { readonly kind: 'abort'; readonly call: number; readonly signal: number; readonly reason: unknown }
-  | { readonly kind: 'result'; readonly call: number; readonly value: unknown }
-  /** `code`: that of a KeeperError. */
-  | {
-      readonly kind: 'error'
-      readonly call: number
-      readonly error: unknown
-      readonly code: KeeperError['code'] | null
-    }
+/**
+ * After an abort, the function has so many milliseconds to answer, for example with a partial
+ * result. Then the call rejects with the signal's reason.
+ */
+const ABORT_GRACE = 1000
 
 interface Pending {
   readonly page: SessionId
@@ -50,22 +34,31 @@ type Remote = (...args: unknown[]) => Promise<unknown>
  */
 export class RemoteCalls implements Calls, ChannelUser {
   /** Null where ZooKeeper servers serve the page. */
+  readonly #connection: RelayConnection | null
   readonly #line: SharedSubscription | null
   readonly #offers = new Map<string, Functions>()
   /** Calls of this page that wait for their answers. */
   readonly #pending = new Map<number, Pending>()
-  /** The signals of calls that run here, by page, call and position. */
-  readonly #signals = new Map<string, AbortController>()
+  /** The calls that run here, by page and number, with their signals by position. */
+  readonly #running = new Map<string, ReadonlyMap<number, AbortController>>()
   /** Rung when other pages appear or leave. */
   readonly #waits = new Set<WakeSignal>()
+  /** The sessions under which this page has called itself. A call may outlive its session. */
+  readonly #ownSessions = new Set<SessionId>()
   #next = 1
+  #hasOffered = false
+  /** Keeps the messages of this page to itself in order. */
+  #loopback: Promise<void> = Promise.resolve()
 
   constructor(connection: RelayConnection | null) {
-    this.#line = connection?.open(LINE, this) ?? null
+    this.#connection = connection
+    this.#line = connection?.open(LINE) ?? null
+    this.#line?.enter(this)
   }
 
   offer(id: string, functions: Functions): () => void {
     this.#offers.set(id, functions)
+    this.#hasOffered = true
     return () => {
       if (this.#offers.get(id) === functions) this.#offers.delete(id)
     }
@@ -106,11 +99,17 @@ export class RemoteCalls implements Calls, ChannelUser {
   }
 
   tell(event: Parameters<ChannelUser['tell']>[0], about: object): void {
-    if (event === 'message') {
-      const { data, from } = about as { readonly data: CallMessage; readonly from: SessionId }
-      this.#received(data, from)
-    } else if (event === 'leave') this.#left((about as { readonly page: SessionId }).page)
-    else for (const changed of this.#waits) changed.wake()
+    const { data, from, page } = about as { data: CallMessage; from: SessionId; page: SessionId }
+    if (event === 'message') return this.#received(data, from)
+    if (event === 'leave') return this.#left(page)
+    // A page joins again after its messages were lost, and it may not know of the loss.
+    if (event === 'join' && this.#hasOffered) this.#notify(page, { kind: 'recheck' })
+    // An unreadable message may have been a call or an answer of any page.
+    for (const other of event === 'messageerror' ? (this.#line?.others ?? []) : []) {
+      this.#notify(other.page, { kind: 'recheck' })
+      this.#received({ kind: 'recheck' }, other.page)
+    }
+    for (const changed of this.#waits) changed.wake()
   }
 
   /** The node of a service may be here before its page is, and stay for a while after it. */
@@ -131,55 +130,87 @@ export class RemoteCalls implements Calls, ChannelUser {
   }
 
   async #call(page: SessionId, id: string, name: string, args: readonly unknown[]): Promise<unknown> {
-    const line = this.#line
-    if (line === null) throw new KeeperError('Unsupported', NO_CALLS)
+    const connection = this.#connection
+    if (connection === null) throw new KeeperError('Unsupported', NO_CALLS)
     if (!this.#isHere(page)) throw gone()
-    // A page may call itself, too.
-    if (page === line.session) return this.#offered(id, name)(...(args as never[]))
+    if (page === connection.session) this.#ownSessions.add(page)
     const call = this.#next++
     const signals = args.flatMap((arg, at) => (arg instanceof AbortSignal ? [at] : []))
     const sent = args.map((arg) => (arg instanceof AbortSignal ? null : arg))
-    this.#post(page, { kind: 'call', call, id, name, args: sent, signals })
     const over = new AbortController()
     try {
       return await new Promise((resolve, reject) => {
         this.#pending.set(call, { page, resolve, reject })
+        this.#post(page, { kind: 'call', call, id, name, args: sent, signals }).catch(reject)
         for (const at of signals) {
           const signal = args[at] as AbortSignal
-          const abort = (): void => this.#abort(page, call, at, signal.reason)
+          const abort = (): void => {
+            const message = { kind: 'abort', call, signal: at, reason: signal.reason } as const
+            this.#post(page, message).catch(() => this.#notify(page, { ...message, reason: textOnly(signal.reason) }))
+            over.signal.addEventListener(
+              'abort',
+              connection.clock.after(ABORT_GRACE, () => reject(signal.reason)),
+            )
+          }
           if (signal.aborted) abort()
           else signal.addEventListener('abort', abort, { signal: over.signal })
         }
       })
     } finally {
+      this.#pending.delete(call)
       over.abort()
     }
   }
 
-  #abort(page: SessionId, call: number, signal: number, reason: unknown): void {
-    try {
-      this.#post(page, { kind: 'abort', call, signal, reason })
-    } catch {
-      // The reason cannot be sent.
-      this.#post(page, { kind: 'abort', call, signal, reason: new Error(String(reason)) })
+  /**
+   * Queues a message behind all earlier ones. Rejects if it cannot be encoded. A message to this
+   * page is encoded too, so that a call does not depend on which page offers the service.
+   */
+  async #post(to: SessionId, message: CallMessage): Promise<void> {
+    const content = encodeValue('data', message, TO_ONE_BYTES_MAX)
+    if (this.#ownSessions.has(to)) {
+      const read = Promise.all([content, this.#loopback]).then(([bytes]) => {
+        this.#received(decodeValue(bytes) as CallMessage, to)
+      })
+      this.#loopback = Promise.allSettled([read, this.#loopback]).then(() => undefined)
+      return read
     }
+    this.#line?.send(this, content, to)
+    await content
   }
 
-  #post(to: SessionId, message: CallMessage): void {
-    this.#line?.post(this, message, to)
+  /**
+   * For a message that can be encoded. It fails only if the keeper is closed: then this page
+   * leaves.
+   */
+  #notify(to: SessionId, message: CallMessage): void {
+    this.#post(to, message).catch(() => undefined)
   }
 
   #received(message: CallMessage, from: SessionId): void {
-    if (message.kind === 'call') return void this.#run(message, from)
-    if (message.kind === 'abort')
-      return this.#signals.get(`${from} ${message.call} ${message.signal}`)?.abort(message.reason)
-    const pending = this.#pending.get(message.call)
-    // Only the page that was called can answer.
-    if (pending?.page !== from) return
-    this.#pending.delete(message.call)
-    if (message.kind === 'result') return pending.resolve(message.value)
-    const { code, error } = message
-    pending.reject(code === null ? error : new KeeperError(code, (error as Error).message))
+    switch (message.kind) {
+      case 'call':
+        return void this.#run(message, from)
+      case 'abort':
+        return this.#running.get(`${from} ${message.call}`)?.get(message.signal)?.abort(message.reason)
+      case 'recheck': {
+        const calls = [...this.#pending].flatMap(([call, { page }]) => (page === from ? [call] : []))
+        if (calls.length > 0) this.#notify(from, { kind: 'waiting', calls })
+        return
+      }
+      case 'waiting':
+        // If a call was answered meanwhile, that answer arrives first.
+        for (const call of message.calls)
+          if (!this.#running.has(`${from} ${call}`)) this.#notify(from, failureOf(call, gone()))
+        return
+      case 'result':
+      case 'error': {
+        const pending = this.#pending.get(message.call)
+        // Only the page that was called can answer.
+        if (pending?.page !== from) return
+        return message.kind === 'result' ? pending.resolve(message.value) : pending.reject(thrownBy(message))
+      }
+    }
   }
 
   #offered(id: string, name: string): (...args: never[]) => unknown {
@@ -189,41 +220,25 @@ export class RemoteCalls implements Calls, ChannelUser {
   }
 
   async #run({ call, id, name, args, signals }: Call, from: SessionId): Promise<void> {
-    const given: unknown[] = [...args]
-    const keys = signals.map((at) => `${from} ${call} ${at}`)
-    signals.forEach((at, index) => {
-      const controller = new AbortController()
-      this.#signals.set(keys[index] as string, controller)
-      given[at] = controller.signal
-    })
+    const controllers = new Map(signals.map((at) => [at, new AbortController()]))
+    const given = args.map((arg, at) => controllers.get(at)?.signal ?? arg)
+    this.#running.set(`${from} ${call}`, controllers)
     try {
       const value = await this.#offered(id, name)(...(given as never[]))
-      this.#post(from, { kind: 'result', call, value })
+      await this.#post(from, { kind: 'result', call, value })
     } catch (error) {
-      this.#fail(from, call, error)
+      const failure = failureOf(call, error)
+      await this.#post(from, failure).catch(() => this.#notify(from, { ...failure, error: textOnly(error) }))
     } finally {
-      for (const key of keys) this.#signals.delete(key)
+      this.#running.delete(`${from} ${call}`)
     }
   }
 
-  #fail(to: SessionId, call: number, error: unknown): void {
-    const code = error instanceof KeeperError ? error.code : null
-    try {
-      this.#post(to, { kind: 'error', call, error, code })
-    } catch {
-      // What was thrown cannot be sent.
-      this.#post(to, { kind: 'error', call, error: new Error(String(error)), code })
-    }
-  }
-
-  /** Also after a loss: the page joins again at once, but its answers may have been lost. */
+  /** Also after a loss: the page joins again immediately, but its answers may have been lost. */
   #left(page: SessionId): void {
-    for (const [call, pending] of this.#pending) {
-      if (pending.page !== page) continue
-      this.#pending.delete(call)
-      pending.reject(gone())
-    }
-    for (const [key, controller] of this.#signals) if (key.startsWith(`${page} `)) controller.abort(gone())
+    for (const pending of this.#pending.values()) if (pending.page === page) pending.reject(gone())
+    for (const [key, controllers] of this.#running)
+      if (key.startsWith(`${page} `)) for (const controller of controllers.values()) controller.abort(gone())
   }
 }
 

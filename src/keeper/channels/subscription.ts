@@ -23,7 +23,7 @@ interface Waiting {
 /** One name of a channel in this page, for all objects that use it. */
 export class SharedSubscription implements Subscription, StreamListener {
   readonly name: string
-  readonly users = new Set<ChannelUser>()
+  readonly #users = new Set<ChannelUser>()
   readonly #connection: RelayConnection
   /** Null while there is no link. */
   #stream: LocalStream | null = null
@@ -33,7 +33,8 @@ export class SharedSubscription implements Subscription, StreamListener {
   #others: readonly OtherPage<unknown>[] | null = []
   #isListed = false
   #shared: Uint8Array = new Uint8Array(0)
-  #shares = 0
+  /** What each user shares, the latest last. The content is null while its Blobs are read. */
+  readonly #shares = new Map<ChannelUser, { content: Uint8Array | null }>()
   /** Why this page, which has no replica, may not take part. */
   #refusal: KeeperError | null = null
 
@@ -51,9 +52,28 @@ export class SharedSubscription implements Subscription, StreamListener {
     return this.#others ?? [...this.#pages.values()]
   }
 
+  enter(user: ChannelUser): void {
+    this.#users.add(user)
+    // The last user may have left a value behind while its messages were waiting.
+    this.#showShared()
+    this.#connection.turn((endpoint) => {
+      if (this.#stream === null && this.#refusal === null) this.connected(endpoint)
+    })
+    for (const other of this.#pages.values()) user.tell('join', other)
+    if (this.#pages.size > 0) user.tell('change', {})
+    if (this.#refusal !== null) user.tell('state', { error: this.#refusal })
+    else if (this.#isListed) user.tell('state', {})
+  }
+
   post(by: ChannelUser, data: unknown, to: SessionId | null): void {
     if (this.#refusal !== null) throw this.#refusal
     const content = encodeValue('data', data, to === null ? TO_ALL_BYTES_MAX : TO_ONE_BYTES_MAX)
+    this.#connection.checkRoom()
+    this.send(by, content, to)
+  }
+
+  /** Queues an encoded message, however much is waiting already. */
+  send(by: ChannelUser, content: Uint8Array | Promise<Uint8Array>, to: SessionId | null): void {
     const isRead = !(content instanceof Promise)
     this.#connection.reserve(isRead ? content.length : 0)
     const waiting: Waiting = { by, to, content: isRead ? content : null, isRead, isTold: false }
@@ -68,24 +88,36 @@ export class SharedSubscription implements Subscription, StreamListener {
     content.then(read, () => read(null))
   }
 
-  share(value: unknown): void {
+  share(by: ChannelUser, value: unknown): void {
     if (this.#refusal !== null) throw this.#refusal
     const content = encodeValue('value', value, SHARED_BYTES_MAX)
-    const version = ++this.#shares
+    const share = { content: this.#shares.get(by)?.content ?? null }
+    this.#shares.delete(by)
+    this.#shares.set(by, share)
     const show = (read: Uint8Array): void => {
-      // An equal value is no change: components may share theirs each time that they are rendered.
-      if (version !== this.#shares || equalBytes(read, this.#shared)) return
-      this.#shared = read
-      this.#connection.turn((endpoint) => {
-        if (this.#stream !== null) endpoint.share(this.#stream, read)
-      })
+      share.content = read
+      this.#showShared()
     }
+    // It fails if the file has changed or is gone. Then the earlier value stays.
     if (content instanceof Promise) content.then(show, () => undefined)
     else show(content)
   }
 
   leave(by: ChannelUser): void {
-    if (this.users.delete(by)) this.#post()
+    if (!this.#users.delete(by)) return
+    // The `leave` event of the last user carries the value that it has shared.
+    if (this.#shares.delete(by) && this.#users.size > 0) this.#showShared()
+    this.#post()
+  }
+
+  #showShared(): void {
+    const latest = [...this.#shares.values()].findLast(({ content }) => content !== null)?.content ?? new Uint8Array(0)
+    // An equal value is no change: components may share theirs each time that they are rendered.
+    if (equalBytes(latest, this.#shared)) return
+    this.#shared = latest
+    this.#connection.turn((endpoint) => {
+      if (this.#stream !== null) endpoint.share(this.#stream, latest)
+    })
   }
 
   /** Nothing uses it any more, and all that was posted is on its way. */
@@ -109,6 +141,7 @@ export class SharedSubscription implements Subscription, StreamListener {
     this.#isListed = false
     for (const page of [...this.#pages.keys()]) this.left(page)
     this.flush()
+    this.#post()
   }
 
   /** Tells the users if `others` has changed since the last time. */
@@ -137,7 +170,7 @@ export class SharedSubscription implements Subscription, StreamListener {
 
   /** Each user gets its own copy of the value, because it may change that. */
   said(from: SessionId, content: Uint8Array, except: ChannelUser | null = null): void {
-    for (const user of [...this.users]) {
+    for (const user of [...this.#users]) {
       if (user === except) continue
       const read = this.#read(content)
       if (read !== null) user.tell('message', { data: read.value, from })
@@ -147,6 +180,7 @@ export class SharedSubscription implements Subscription, StreamListener {
   listed(): void {
     this.#isListed = true
     this.#post()
+    this.#tell('state', () => ({}))
   }
 
   refused(): void {
@@ -159,6 +193,7 @@ export class SharedSubscription implements Subscription, StreamListener {
       this.#stream = null
     })
     this.#waiting.length = 0
+    this.#tell('state', () => ({ error: this.#refusal }))
     this.#connection.refused(this.#refusal)
   }
 
@@ -178,8 +213,8 @@ export class SharedSubscription implements Subscription, StreamListener {
     }
   }
 
-  #tell(event: 'join' | 'leave' | 'change' | 'messageerror', about: () => object): void {
-    for (const user of [...this.users]) user.tell(event, about())
+  #tell(event: Parameters<ChannelUser['tell']>[0], about: () => object): void {
+    for (const user of [...this.#users]) user.tell(event, about())
   }
 
   /** The other users in this page need not wait for a list of others. */
@@ -189,14 +224,15 @@ export class SharedSubscription implements Subscription, StreamListener {
       if (!isRead) return
       one.isTold = true
       const isForThis = to === null || to === this.session
-      if (!isTold && isForThis && content !== null && this.users.size > 0)
+      if (!isTold && isForThis && content !== null && this.#users.size > 0)
         microtask(() => this.said(this.session, content, by))
     }
   }
 
   #post(): void {
     this.#tellHere()
-    if (!this.#isListed) return
+    // A page that is being left may come back much later, so its messages leave now or never.
+    if (!this.#isListed && !this.#connection.isLeaving) return
     for (let next = this.#waiting[0]; next?.isRead === true; next = this.#waiting[0]) {
       this.#waiting.shift()
       const { by, to, content } = next
@@ -210,6 +246,6 @@ export class SharedSubscription implements Subscription, StreamListener {
       })
       if (!isSent) this.#connection.release(content.length)
     }
-    if (this.users.size === 0 && this.#waiting.length === 0) this.#end()
+    if (this.#users.size === 0 && this.#waiting.length === 0) this.#end()
   }
 }

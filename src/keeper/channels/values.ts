@@ -1,10 +1,10 @@
 import { concat, fromUtf8, utf8 } from '../../base/bytes.ts'
-import { KeeperError } from '../../base/errors.ts'
 import { Reader } from '../../jute/reader.ts'
 import { Writer } from '../../jute/writer.ts'
 import { binaryOf, isBlob, tagOf } from '../../tasks/values/binary.ts'
 import { type Binary, SentFile } from '../../tasks/values/copier.ts'
 import { fromText, toText } from '../../tasks/values/value-text.ts'
+import { checkSize } from './channel.ts'
 
 /*
  * How pages write what they say to each other. The first byte says what follows: JSON, what
@@ -118,12 +118,4 @@ function restored({ as, type = '', name = '', modified = 0 }: PartHead, bytes: U
 function checked(argument: string, bytes: Uint8Array, limit: number): Uint8Array {
   checkSize(argument, bytes.length, limit)
   return bytes
-}
-
-function checkSize(argument: string, size: number, limit: number): void {
-  if (size <= limit) return
-  const remedy = limit < 2 ** 20 ? 'share less of it' : 'send it in pieces, or as the input of a task'
-  throw new KeeperError('TooLarge', `${argument} takes ${size} bytes, over the limit of ${limit}: ${remedy}`, {
-    path: argument,
-  })
 }

@@ -1,4 +1,5 @@
 import type { FileProgress } from '../../files/api.ts'
+import type { KeptFile } from '../../files/host.ts'
 import { BlobChannel, type FileMessage, unreadable } from './blob-channel.ts'
 
 /**
@@ -9,7 +10,7 @@ const KEPT_FOR_MS = 30_000
 
 /** Messages of files/port.ts: from the thin client, and to it. */
 interface FromClient extends FileMessage {
-  readonly call: { readonly kind: 'keep' | 'open' | 'drop' } | null
+  readonly call: { readonly kind: string } | null
 }
 interface ToClient extends FileMessage {
   readonly kind: string
@@ -26,8 +27,8 @@ export function serveThinClientFiles(
   connect: (port: MessagePort) => Promise<unknown>,
 ): () => void {
   const { port1: files, port2 } = new MessageChannel()
-  const calls = new Map<number, 'keep' | 'open' | 'drop'>()
-  /** The ids of files that the client has stored, and that a task may not name yet. */
+  const calls = new Map<number, string>()
+  /** The ids of files that this page's worker has reserved for a client of the previous release. */
   const kept: string[] = []
   let tag = 0
   const channelOfBlobs = new BlobChannel(channel, {
@@ -55,10 +56,11 @@ export function serveThinClientFiles(
     if (progress !== undefined) {
       // The way between the client and this page counts as one half of all bytes.
       const { done, total } = progress
-      return tell({ ...data, progress: { done: call === 'keep' ? total + done : done, total: 2 * total } })
+      return tell({ ...data, progress: { done: call !== 'open' ? total + done : done, total: 2 * total } })
     }
     if (data.kind === 'done' || data.kind === 'failed') calls.delete(data.tag)
-    if (data.kind === 'done' && call === 'keep') kept.push((data.value as { readonly ref: { id: string } }).ref.id)
+    const file = data.kind === 'done' && call === 'keep' ? (data.value as KeptFile) : null
+    if (file?.ops !== undefined) kept.push(file.ref.id)
     tell(data)
   }
   connect(port2).then(

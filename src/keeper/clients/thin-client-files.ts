@@ -2,7 +2,7 @@ import { hasCode, KeeperError } from '../../base/errors.ts'
 import { LIMITS } from '../../base/limits.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { Clock } from '../../client/clock.ts'
-import type { FileKeeper, FileRef, KeepOptions, KeptFile, OpenOptions } from '../../files/api.ts'
+import type { Copy, CopyOptions, FileKeeper, FileRef, OpenOptions, StoredRef, StoreOptions } from '../../files/api.ts'
 import { filesBehind } from '../../files/port.ts'
 import { BlobChannel, unreadable } from './blob-channel.ts'
 
@@ -27,11 +27,29 @@ export class ThinClientFiles implements FileKeeper {
     this.#present = this.#next()
   }
 
-  async keep(content: Blob, owner: string, options: KeepOptions = {}): Promise<KeptFile> {
+  async store(content: Blob, id: string, options: StoreOptions = {}): Promise<StoredRef> {
     const { size } = content
     if (size > LIMITS.fileBytesMax)
       throw new KeeperError('TooLarge', `a file may have 1 GiB, and this has ${size} bytes`)
-    return this.#ask((files) => files.keep(content, owner, options), options.signal)
+    return this.#ask((files) => files.store(content, id, options), options.signal)
+  }
+
+  async copy(ref: FileRef, options: CopyOptions = {}): Promise<Copy | null> {
+    try {
+      return await this.#ask((files) => files.copy(ref, options), options.signal)
+    } catch (error) {
+      // A member of the previous release has taken over, and does not have the file.
+      throw hasCode(error, 'StorageFailed') ? new KeeperError('NoNode', error.message) : error
+    }
+  }
+
+  drop(id: string): Promise<void> {
+    return this.#ask((files) => files.drop(id), undefined)
+  }
+
+  has(ref: FileRef): Promise<boolean> {
+    // A member of the previous release does not know this call.
+    return this.#ask((files) => files.has(ref), undefined).catch(() => false)
   }
 
   open(ref: FileRef, options: OpenOptions = {}): Promise<File> {

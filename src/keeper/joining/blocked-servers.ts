@@ -1,3 +1,4 @@
+import type { SignalServers } from '../../signaling/signal-servers.ts'
 import { wait } from '../page/clock.ts'
 
 /** A page that has no connection after this time asks whether the browser forbids it. */
@@ -24,4 +25,25 @@ export async function reportBlockedServers(
   } catch {
     // The page goes on trying to connect, and says so. Only this reason is missing.
   }
+}
+
+/** Whom a page is linked to, and to whom it is still connecting. */
+export interface LinkStatus {
+  readonly connecting: readonly unknown[]
+  readonly transferred: ReadonlyMap<unknown, unknown>
+}
+
+/** The step on the way to other browsers that has not worked. Null: the voters are really away. */
+export function failedStep(servers: SignalServers | null, { connecting, transferred }: LinkStatus): string | null {
+  const [first] = servers?.status ?? []
+  if (first === undefined) return null
+  if (servers?.status.some(({ open }) => open) !== true) {
+    const why = first.refused
+      ? `refuses this page: ${first.refused}`
+      : 'cannot be reached: it is down, or a filter blocks WebSockets'
+    return `the signaling server ${first.url} ${why}.`
+  }
+  return transferred.size === 0 && connecting.length > 0
+    ? 'a member has answered, but no connection to it has opened yet: a firewall may block UDP.'
+    : null
 }

@@ -4,6 +4,7 @@ import { type EnsembleId, isEnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { ensemblesHere } from '../../member/local-data.ts'
+import type { SignalingSetup } from '../../member/signaling-setup.ts'
 import type { KeeperOpenOptions } from '../api.ts'
 import type { Backend } from '../backend.ts'
 import { type CheckedOptions, checkOpenOptions, checkServer, DEVICE_LENGTH_MAX, warnOfUnused } from '../options.ts'
@@ -51,7 +52,18 @@ const INVITATION: WrongNames<InvitationOptions> = {
 }
 const PREFIX = 'tk1-'
 const PARAMETER = 'tabkeeper'
-const LENGTH_MAX = 8192
+const LENGTH_MAX = 16_384
+const CLOSING_BRACE = 0x7d
+
+/** The invitation that a member with this signaling makes. */
+export function invitationOf(
+  { key, name, urls }: SignalingSetup,
+  id: EnsembleId,
+  role: Invitation['role'],
+): Invitation {
+  const secret = (role === 'client' ? key?.client : key?.root) ?? null
+  return { ensemble: name, id, role, secret, signaling: urls }
+}
 
 /** Gives a text without characters that would be escaped in a link. */
 export function writeInvitation({ ensemble, id, role, secret, signaling, device, server }: Invitation): string {
@@ -79,24 +91,57 @@ export function invitationLink(page: string, invitation: string): string {
   return url.href
 }
 
-/** Reads what `writeInvitation` or `invitationLink` has made. Throws `BadArguments`. */
-export function readInvitation(text: string): Invitation {
-  const encoded = encodedIn(text)
-  const bytes = encoded === null ? null : fromBase64(encoded.replaceAll('-', '+').replaceAll('_', '/'))
-  const read = bytes === null ? null : parse(bytes)
-  if (read === null)
-    throw new KeeperError('BadArguments', 'This is no invitation, or it was cut short.', { path: 'invitation' })
-  return read
+/** Reads the invitation in a text or an address. Throws `BadArguments`. */
+export function readInvitation(text: string | URL): Invitation {
+  const found = findInvitation(text)
+  if (found !== null) return found
+  throw new KeeperError('BadArguments', 'There is no invitation in this text.', { path: 'invitation' })
 }
 
-/** The invitation in a text or a link, without its prefix; null if there is none. */
-function encodedIn(text: unknown): string | null {
-  if (typeof text !== 'string' || text.length > LENGTH_MAX) return null
-  const hash = urlOf(text)?.hash.slice(1) ?? null
-  // If the fragment begins with a route, the invitation follows a `?`.
-  const found = hash === null ? text.trim() : new URLSearchParams(hash.replaceAll('?', '&')).get(PARAMETER)
-  return found?.startsWith(PREFIX) === true ? found.slice(PREFIX.length) : null
+/**
+ * Finds what `writeInvitation` has made anywhere in a text, also after a mail program has
+ * percent-encoded, wrapped or quoted it. Null: there is none. Throws `BadArguments` if there is
+ * only a damaged one.
+ */
+export function findInvitation(given: string | URL): Invitation | null {
+  const text = given instanceof URL ? given.href : given
+  if (typeof text !== 'string' || !/tk1|tabkeeper/.test(text)) return null
+  if (text.length > LENGTH_MAX) throw refuse('invitation', `is in a text of more than ${LENGTH_MAX} characters`)
+  const plain = text
+    .replace(/%(?:25)*([0-7][\da-f])/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
+    .replace(/[\u00ad\u200b-\u200d]|=?[ \t]?\r?\n[> \t]*/g, '')
+  // The JSON of every invitation begins with `{"`, which is `eyJ` in base64.
+  const candidates = [...plain.matchAll(/tk1-(eyJ[\w-]*)/g)].map(([, encoded = '']) => encoded)
+  // A link that was made from another link has the newer invitation last.
+  for (const encoded of candidates.reverse()) {
+    const read = parseStart(encoded)
+    if (read !== null) return read
+  }
+  if (candidates.length === 0 && !plain.includes(`${PARAMETER}=`)) return null
+  throw new KeeperError('BadArguments', 'This invitation was cut short or changed: ask for it again.', {
+    path: 'invitation',
+  })
 }
+
+/**
+ * The words of a mail's next line may stick to an invitation, so this looks for the end of its
+ * JSON.
+ */
+function parseStart(encoded: string): Invitation | null {
+  const whole = encoded.slice(0, encoded.length % 4 === 1 ? -1 : undefined)
+  const bytes = Uint8Array.from(atob(whole.replaceAll('-', '+').replaceAll('_', '/')), (one) => one.charCodeAt(0))
+  for (let end = bytes.indexOf(CLOSING_BRACE); end >= 0; end = bytes.indexOf(CLOSING_BRACE, end + 1)) {
+    const read = parse(bytes.subarray(0, end + 1))
+    if (read !== null) return read
+  }
+  return null
+}
+
+/** The address without the invitation that `invitationLink` has put into it. */
+export const withoutInvitation = (address: string): string =>
+  address.replace(/(#\/?|[?&]|%23|%3F)?tabkeeper(?:=|%3D)[\w-]*(&?)/gi, (_, before = '', after) =>
+    after ? before : '',
+  )
 
 function parse(bytes: Uint8Array): Invitation | null {
   let value: unknown
@@ -139,7 +184,7 @@ export async function invite(
 /**
  * The options of a page that opens an invitation: see `Keeper.join`, which rejects as this does.
  */
-export async function joining(text: string, options: Partial<KeeperOpenOptions>): Promise<CheckedOptions> {
+export async function joining(text: string | URL, options: Partial<KeeperOpenOptions>): Promise<CheckedOptions> {
   const invitation = readInvitation(text)
   const { ensemble, id, role, secret, signaling, server } = invitation
   warnOfUnused(options, ['ensemble', 'role', 'secret', 'create', 'server'], 'the invitation says it')

@@ -7,8 +7,9 @@ import { SeveralSignalings } from '../../signaling/several.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
 import type { MemberSignaling, Signaling } from '../../signaling/signaling.ts'
 import type { CheckedOptions } from '../options.ts'
-import { reportBlockedServers } from './blocked-servers.ts'
+import { failedStep, type LinkStatus, reportBlockedServers } from './blocked-servers.ts'
 import { EnsembleFinder } from './ensemble-finder.ts'
+import type { PageSignaling } from './page-signaling.ts'
 
 // A page loads this only if its ensemble has a secret or may have members in other browsers, or if
 // the option `iceServers` is a function.
@@ -31,7 +32,7 @@ const mediaOf = (signaling: CheckedOptions['signaling']) => ({
 export async function setUpPageSignaling(
   { ensemble: name, secret, signaling }: SignalingOptions,
   notice: (code: 'BadPeer' | 'LinkFailed', message: string) => void,
-): Promise<SignalingSetup & { readonly clients: ClientTopic }> {
+): Promise<SignalingSetup & Pick<PageSignaling, 'clients' | 'failedStep'>> {
   const own =
     signaling === undefined || Array.isArray(signaling) || signaling instanceof BroadcastChannelSignaling
       ? {}
@@ -42,7 +43,8 @@ export async function setUpPageSignaling(
     stop()
     setup.end()
   }
-  return { ...setup, end, clients: await clientTopic(setup.key?.client ?? null, name, setup.openMedium()) }
+  const clients = await clientTopic(setup.key?.client ?? null, name, setup.openMedium())
+  return { ...setup, end, clients, failedStep: (links: LinkStatus) => failedStep(setup.servers, links) }
 }
 
 /** See `setUpClientSignaling`. */

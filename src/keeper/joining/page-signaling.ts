@@ -4,12 +4,15 @@ import { type Exchange, PortExchange } from '../../mesh/port-exchange.ts'
 import { BroadcastChannelSignaling } from '../../signaling/broadcast-channel.ts'
 import { PlainSignaling } from '../../signaling/plain-signaling.ts'
 import { backgroundChunk, networkChunk } from '../lazy.ts'
-import type { CheckedOptions } from '../options.ts'
+import { type CheckedOptions, mayHaveMembersElsewhere } from '../options.ts'
+import type { LinkStatus } from './blocked-servers.ts'
 import type { ClientTopic } from './network-chunk.ts'
 
 /** All by which a page with a replica finds other members, and thin clients find it. */
 export interface PageSignaling extends SignalingSetup {
   readonly clients: ClientTopic
+  /** Why the page has no link to other browsers, if that is known. */
+  readonly failedStep?: (links: LinkStatus) => string | null
   /** Links to other pages of this browser, without a network. */
   readonly exchange: Exchange
   readonly iceServers: MeshOptions['iceServers']
@@ -56,10 +59,6 @@ export async function setUpClientSignaling(
     : await (await networkChunk()).setUpNetworkClient(options, failed)
   return { ...setup, iceServers }
 }
-
-/** Does the option `signaling` lead to pages of other browsers? */
-export const mayHaveMembersElsewhere = ({ signaling }: Pick<SignalingOptions, 'signaling'>): boolean =>
-  signaling !== undefined && !(signaling instanceof BroadcastChannelSignaling)
 
 /** Are all members in this browser, and is there no secret? */
 const isLocal = (options: SignalingOptions): boolean => !options.secret && !mayHaveMembersElsewhere(options)

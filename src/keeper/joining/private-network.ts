@@ -47,7 +47,8 @@ export async function reportPermission(
       // away refuses at once, while a browser that asks its user lets the connection wait. A name
       // may stand for an address of either kind.
       const isPublicPage = !LOOPBACK.test(location.hostname) && !PRIVATE.test(location.hostname)
-      const isAsked = state === 'prompt' && isPrivate && (isPublicPage || connecting)
+      const isAsked =
+        state === 'prompt' && isPrivate && (isPublicPage || (connecting && !LOOPBACK.test(location.hostname)))
       if (signal.aborted || !(state === 'denied' || isAsked)) continue
       const where = isPrivate ? 'has a private address' : 'may have a private address'
       const isCertain = state === 'denied' || isPublicPage

@@ -12,11 +12,17 @@ const NEEDED = {
  * page is to reach members in other browsers.
  */
 export function checkPlatform(role: keyof typeof NEEDED, acrossBrowsers: boolean): void {
-  if ('WorkerGlobalScope' in globalThis)
+  if ('WorkerGlobalScope' in globalThis) {
+    // A service worker may not import the lazy chunk of clients.
+    const server =
+      'registration' in globalThis ? '' : '; or open it here with `server`, as a client of ZooKeeper servers'
     throw new KeeperError(
       'Unsupported',
-      'Keeper.open works in a page, not in a worker: workers have no WebRTC. Open the keeper in the page, and pass on to the worker what it needs; or open it here with `server`, as a client of ZooKeeper servers.',
+      `Keeper.open works in a page, not in a worker: workers have no WebRTC. Open the keeper in the page, and pass on to the worker what it needs${server}.`,
     )
+  }
+  if (role === 'member' && globalThis.origin === 'null' && location.protocol !== 'file:')
+    throw new KeeperError('Unsupported', 'This page has no storage: its sandbox needs allow-same-origin.')
   if (globalThis.isSecureContext === false)
     throw new KeeperError(
       'Unsupported',

@@ -112,10 +112,17 @@ export class ReopeningTab implements Backend {
     removeCopy: (id) => this.#now((tab) => tab.copies.removeCopy(id)),
   }
 
-  readonly files: FileKeeper = {
-    keep: (content, owner, options) =>
-      this.#lasting(async (tab) => (await tab.openFiles()).keep(content, owner, options)),
-    open: (ref, options) => this.#lasting(async (tab) => (await tab.openFiles()).open(ref, options)),
+  get files(): FileKeeper {
+    const call = <T>(act: (files: FileKeeper) => Promise<T>): Promise<T> =>
+      this.#lasting(async (tab) => act(await tab.openFiles()))
+    return {
+      browser: this.#tab.started.browser,
+      store: (...given) => call((files) => files.store(...given)),
+      copy: (...given) => call((files) => files.copy(...given)),
+      drop: (id) => call((files) => files.drop(id)),
+      has: (ref) => call((files) => files.has(ref)),
+      open: (...given) => call((files) => files.open(...given)),
+    }
   }
 
   holdSession(id: string, timeout: number): Promise<void> {

@@ -13,6 +13,7 @@ export const SCRIPT_ADVICE =
 const REASONS = {
   script: "its worker's script is still being loaded, or this machine is busy.",
   long: `its worker's script has not run for ${ADVISE_AFTER_MS / 1000} s. If the network and this machine are not that slow: ${SCRIPT_ADVICE}`,
+  prerendered: 'it is prerendered, and opens when it is shown.',
   tab: 'another tab of this browser is opening it first, and may be frozen: show that tab, or close it.',
   storage: 'its log is being read, and the disk is slow, or this machine is busy.',
 } as const
@@ -22,10 +23,13 @@ const REASONS = {
  * function that ends this.
  */
 export function reportWait(ensemble: string, waitsFor: () => WaitReason, tell: (message: string) => void): () => void {
-  const began = performance.now()
+  let began = performance.now()
   let reported = ''
   const timer = setInterval(() => {
-    const what = waitsFor()
+    const what = (globalThis.document as { prerendering?: boolean } | undefined)?.prerendering
+      ? 'prerendered'
+      : waitsFor()
+    if (what === 'prerendered') began = performance.now()
     const reason = REASONS[what === 'script' && performance.now() - began >= ADVISE_AFTER_MS ? 'long' : what]
     if (reason === reported) return
     reported = reason

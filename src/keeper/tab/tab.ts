@@ -17,13 +17,12 @@ import type { Invitation } from '../joining/invitation.ts'
 import { lazyWebRtc } from '../joining/lazy-webrtc.ts'
 import type { PageSignaling } from '../joining/page-signaling.ts'
 import { backgroundChunk, clientFilesChunk } from '../lazy.ts'
-import { type CheckedOptions, checkVoters } from '../options.ts'
+import type { CheckedOptions } from '../options.ts'
 import { pageClock } from '../page/clock.ts'
 import { watchVisibility } from '../page/lifecycle.ts'
 import { HeldSession } from './held-session.ts'
 import { LastState } from './last-state.ts'
 import { watchLock } from './page-locks.ts'
-import { keepStorage } from './persistence.ts'
 import { forgetSessions } from './session-marks.ts'
 import { noticeCode, type WorkerHost } from './worker-host.ts'
 
@@ -35,8 +34,6 @@ export interface TabListener {
 
 /** After how many milliseconds a page asks again whether its replica serves. */
 const RETRY_MS = 1000
-/** How long another member may take to lead, in milliseconds. */
-const STEP_DOWN_MS = 8000
 
 /** One page's part in its ensemble: its worker, its membership, and the lock of its session. */
 export class Tab implements Backend {
@@ -129,7 +126,6 @@ export class Tab implements Backend {
       if (!this.#closing) host.vanished()
     })
     addEventListener('pagehide', this.#leave, { signal: this.#over.signal })
-    if (options.persist !== false) void keepStorage(options.persist === true)
     watchVisibility((hidden) => void host.replica.pageHidden(hidden), this.#over.signal)
   }
 
@@ -138,7 +134,10 @@ export class Tab implements Backend {
     const yet = `No session with the ensemble "${this.#options.ensemble}" yet: `
     if (this.#state.now?.role !== 'looking')
       return { code: 'Starting', message: `${yet}this page is taking up its data.` }
-    const general = { code: 'NoQuorum', message: `${yet}too few of its voters are here to decide anything.` } as const
+    const general = {
+      code: 'NoQuorum',
+      message: `${yet}${this.#signaling.failedStep?.(this.#member.mesh.status()) ?? 'too few of its voters are here to decide anything.'}`,
+    } as const
     return this.#vote?.late(general) ?? general
   }
 
@@ -220,6 +219,7 @@ export class Tab implements Backend {
   }
 
   async reconfig(voters: readonly ReplicaId[]): Promise<void> {
+    const { checkVoters } = await backgroundChunk()
     checkVoters(voters)
     await this.#host.replica.reconfig(voters)
   }
@@ -231,20 +231,17 @@ export class Tab implements Backend {
   }
 
   async invitation(role: Invitation['role']): Promise<Invitation> {
-    const { key, name, urls } = this.#signaling
     if (role === 'member') this.#vote?.vote.expectOthers()
-    const secret = (role === 'client' ? key?.client : key?.root) ?? null
-    return { ensemble: name, id: this.started.ensemble, role, secret, signaling: urls }
+    return (await backgroundChunk()).invitationOf(this.#signaling, this.started.ensemble, role)
   }
 
   async stepDown(): Promise<void> {
-    const leader = this.#state.now?.leader ?? null
-    if (leader === null) throw new KeeperError('Timeout', 'No member leads at the moment.')
-    const other = this.#state.until((state) => state.leader !== null && state.leader !== leader, STEP_DOWN_MS)
-    other.catch(() => undefined)
-    if (leader === this.started.replica) await this.#host.replica.stepDown('asked by its page')
-    else this.#member.mesh.tell({ kind: 'stepDown', to: leader })
-    await other
+    const { stepDown } = await backgroundChunk()
+    await stepDown(this.#state, (leader) =>
+      leader === this.started.replica
+        ? this.#host.replica.stepDown('asked by its page')
+        : this.#member.mesh.tell({ kind: 'stepDown', to: leader }),
+    )
   }
 
   /** Hands over the lead if this replica has it, says goodbye, and ends. Idempotent. */

@@ -17,7 +17,11 @@ export const serverFolder = (path: string): Folder => ({
     const found = await stat(join(path, name)).catch(ifMissing(null))
     if (found === null) return null
     const content = await openAsBlob(join(path, name))
-    return { content, read: async (from, to) => new Uint8Array(await content.slice(from, to).arrayBuffer()) }
+    return {
+      size: content.size,
+      content: async (to) => content.slice(0, to),
+      read: async (from, to) => new Uint8Array(await content.slice(from, to).arrayBuffer()),
+    }
   },
   async open(name) {
     await mkdir(path, { recursive: true })

@@ -113,6 +113,8 @@ class Shell {
     this.#lines.once('close', () => {
       this.#over = true
     })
+    // The reader of the output may go away, as `head` does.
+    options.output.once('error', () => this.#lines.close())
     this.#context = { client, print: (line) => this.#print(line), interactive: true, notice: options.notice }
     client.onState(({ state, reason }) => {
       if (state === 'suspended' || state === 'lost') this.#print(`WATCHER the session is ${state}: ${reason}`)

@@ -1,17 +1,28 @@
 import { KeeperError } from '../../base/errors.ts'
 
-/** Splits a line into words. Quotes of both kinds and backslashes keep blanks within a word. */
+/**
+ * Splits a line into words. As in zkCli.sh, a word that does not begin with a quote keeps its
+ * quotes and backslashes, so that JSON and Windows paths are stored as they were typed. The
+ * exception is a backslash before a blank, which keeps the blank in the word. A word that begins
+ * with a quote is read as in sh.
+ */
 export function tokenize(line: string): string[] {
+  if (line.includes('\0'))
+    throw new KeeperError('BadArguments', 'this line has NUL bytes, as text in UTF-16 has: save the input as UTF-8')
   const words: string[] = []
   let word: string | null = null
+  let isQuoted = false
   let quote = ''
   for (let i = 0; i < line.length; i++) {
     const c = line[i] as string
-    if (c === '\\' && quote !== "'" && i + 1 < line.length) word = (word ?? '') + line[++i]
+    const next = line[i + 1]
+    if (word === null) isQuoted = c === '"' || c === "'"
+    const escapes = c === '\\' && next !== undefined && quote !== "'" && (isQuoted || /\s/.test(next))
+    if (escapes) word = (word ?? '') + line[++i]
     else if (quote !== '') {
       if (c === quote) quote = ''
       else word = (word ?? '') + c
-    } else if (c === '"' || c === "'") {
+    } else if (isQuoted && (c === '"' || c === "'")) {
       quote = c
       word ??= ''
     } else if (/\s/.test(c)) {

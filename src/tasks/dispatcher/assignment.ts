@@ -1,5 +1,5 @@
 import type { TaskFacts } from '../task-facts.ts'
-import { canDo, chooseWorker, type WorkerLoad } from './choose-worker.ts'
+import { canDo, chooseWorker, distanceOf, type WorkerLoad } from './choose-worker.ts'
 import type { Forecast, Timeline } from './forecast.ts'
 import { Heap } from './heap.ts'
 import { type DemandQueue, isBefore, type QueueHead } from './ready-tasks.ts'
@@ -32,6 +32,8 @@ export interface AssignParts {
   readonly now: number
   /** Called with each assignment, before the next one is chosen. */
   readonly onAssign: (assign: Assign) => void
+  /** Called with a time at which to assign again. Null: this dispatcher has no such timer. */
+  readonly wakeAt: ((at: number) => void) | null
 }
 
 interface Strategy {
@@ -58,19 +60,38 @@ const ASSIGN_BATCH = 32
  */
 const AVOID_FOR = 10_000
 
+/**
+ * True in the browser that has got the copy. The one that has added the task has tasks of its own.
+ */
+const hasFiles = (worker: WorkerLoad, { near }: TaskFacts): boolean => distanceOf(worker, near) === 0
+
+/**
+ * Delay scheduling: a new task waits for a busy worker that has its files, for as long as it would
+ * take to send them to another one. Otherwise that one would miss its own task in turn.
+ */
+function waitsForHolder({ workers, now, wakeAt }: AssignParts, task: TaskFacts, demand: DemandQueue): boolean {
+  if (wakeAt === null || now >= task.nearUntil) return false
+  for (const worker of workers.all()) {
+    if (!hasFiles(worker, task) || !canDo(worker, demand)) continue
+    wakeAt(task.nearUntil)
+    return true
+  }
+  return false
+}
+
 /** Assigns waiting tasks while a suitable worker has a free slot. */
 export function assignToFree(parts: AssignParts): readonly Assign[] {
   const { tasks, workers, tail, speculating, now } = parts
   const choose: Strategy['choose'] = (task, demand) => {
-    const { affinity } = task
+    const { affinity, near } = task
     const avoid = now < task.due + AVOID_FOR ? task.failedAt : ''
     const isSlow = (one: WorkerLoad): boolean => affinity === '' && avoid === '' && tail.isTooSlow(one, demand)
     const isBusy = (one: WorkerLoad): boolean => one.used + (speculating.get(one.wid) ?? 0) >= one.slots || isSlow(one)
     const chooseWithout = (skips: (one: WorkerLoad) => boolean): WorkerLoad | null =>
-      chooseWorker(workers.all(), demand, { affinity, avoid, now, skips }, workers.open())
+      chooseWorker(workers.all(), demand, { affinity, near, avoid, now, skips }, workers.open())
     // A speculative run loses its slot only if no other worker is free.
     const worker = chooseWithout(isBusy) ?? (speculating.size > 0 ? chooseWithout(isSlow) : null)
-    if (worker !== null) return worker.wid
+    if (worker !== null) return hasFiles(worker, task) || !waitsForHolder(parts, task, demand) ? worker.wid : null
     if (demand.unfit.length > 0 && !demand.isStranded && ![...workers.all()].some((one) => canDo(one, demand))) {
       demand.isStranded = true
       tasks.ready.stranded.push(task)
@@ -85,14 +106,18 @@ export function prefetch(parts: AssignParts): readonly Assign[] {
   const { workers, forecast, tail } = parts
   const reserved = new Set<Timeline>()
   const choose: Strategy['choose'] = (task, demand) => {
+    let first: string | null = null
     for (const line of forecast.due) {
       const worker = workers.get(line.wid)
       if (worker === undefined || reserved.has(line) || !canDo(worker, demand)) continue
       // Such a task needs a free slot, which it would never get if later tasks were prefetched.
       if (!task.mayPrefetch) reserved.add(line)
-      else if (!worker.failures.get(demand.name)?.row && !tail.isTooSlow(worker, demand)) return line.wid
+      else if (!worker.failures.get(demand.name)?.row && !tail.isTooSlow(worker, demand)) {
+        if (task.near === undefined || hasFiles(worker, task)) return line.wid
+        first ??= line.wid
+      }
     }
-    return null
+    return first === null || waitsForHolder(parts, task, demand) ? null : first
   }
   return assignBatch(parts, { isPrefetched: true, hasRoom: () => forecast.due.size > 0, choose })
 }

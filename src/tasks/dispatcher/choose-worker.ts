@@ -11,6 +11,7 @@ export interface WorkerLoad {
   readonly names: ReadonlySet<string>
   /** See WorkerRecord. */
   readonly edition: number
+  readonly browser?: string | undefined
   /** Leases in its mailbox. */
   readonly used: number
   /** Its measured speed: 1 is the mean of all workers, 2 is twice as fast. */
@@ -46,12 +47,20 @@ export const canDo = (worker: WorkerLoad, demand: Demand): boolean =>
 interface Wishes {
   /** '': none. */
   readonly affinity?: string
+  /** The browsers that have the task's files, the preferred one first. */
+  readonly near?: readonly string[] | undefined
   /** The worker that gets the task only if there is no other one; '': none. */
   readonly avoid?: string
   /** Milliseconds on the leader's clock. */
   readonly now?: number
   /** True for a worker that is not to get the task although it has a free slot. */
   readonly skips?: (worker: WorkerLoad) => boolean
+}
+
+/** Lower for a worker that has the task's files; infinite for one that must fetch them. */
+export function distanceOf({ browser }: Pick<WorkerLoad, 'browser'>, near: Wishes['near']): number {
+  const at = browser === undefined ? -1 : (near?.indexOf(browser) ?? -1)
+  return at < 0 ? Number.POSITIVE_INFINITY : at
 }
 
 const NO_FAILURES = { row: 0, restsUntil: 0 }
@@ -65,15 +74,16 @@ const COMPARED_MAX = 64
 /**
  * The worker for a task, or null if none is free. Tasks of one `affinity` go to the suitable worker
  * with the highest hash of affinity and worker (rendezvous hashing). Other tasks, and those for
- * which that worker has no free slot, go to the worker with the most free slots, weighted by speed
- * and by failures in a row, and among equals to the one that has waited longest. A worker that
- * rests after its failures, or that the task avoids, gets it only if there is no other one, be that
- * free or not. `open`: at least those of the workers that have a free slot.
+ * which that worker has no free slot, go to a worker that has their files, else to the one with the
+ * most free slots, weighted by speed and by failures in a row, and among equals to the one that has
+ * waited longest. A worker that rests after its failures, or that the task avoids, gets it only if
+ * there is no other one, be that free or not. `open`: at least those of the workers that have a
+ * free slot.
  */
 export function chooseWorker<W extends WorkerLoad>(
   workers: Iterable<W>,
   demand: Demand,
-  { affinity = '', avoid = '', now = 0, skips }: Wishes = {},
+  { affinity = '', near, avoid = '', now = 0, skips }: Wishes = {},
   open = workers,
 ): W | null {
   const failuresOf = ({ failures }: W) => failures.get(demand.name) ?? NO_FAILURES
@@ -84,6 +94,7 @@ export function chooseWorker<W extends WorkerLoad>(
   }
   let best: W | null = null
   let bestScore = 0
+  let bestDistance = Number.POSITIVE_INFINITY
   let preferred: W | null = null
   let preferredHash = -1
   let compared = 0
@@ -108,8 +119,11 @@ export function chooseWorker<W extends WorkerLoad>(
       }
     }
     if (free < 1 || skips?.(worker)) continue
-    if (score > bestScore || (score === bestScore && worker.served <= (best?.served ?? 0))) {
+    const distance = distanceOf(worker, near)
+    const isBetter = score > bestScore || (score === bestScore && worker.served <= (best?.served ?? 0))
+    if (distance < bestDistance || (distance === bestDistance && isBetter)) {
       best = worker
+      bestDistance = distance
       bestScore = score
     }
     if (++compared === COMPARED_MAX && affinity === '') break

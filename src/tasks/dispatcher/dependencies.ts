@@ -3,8 +3,10 @@ import type { RecordState } from '../records/task-record.ts'
 /** Whether a task may run, as far as the tasks that it waits for are concerned. */
 export type Readiness =
   | { readonly kind: 'ready' }
-  /** `unknown`: the tasks among them whose records must be read. */
-  | { readonly kind: 'blocked'; readonly unknown: readonly string[] }
+  /**
+   * `unknown`: the tasks among them whose records must be read. `last`: the last one that is open.
+   */
+  | { readonly kind: 'blocked'; readonly unknown: readonly string[]; readonly last: string }
   | { readonly kind: 'failed'; readonly dependency: string; readonly how: string }
 
 interface Waiter {
@@ -73,15 +75,15 @@ export class Dependencies {
     stateOf: (id: string) => RecordState | null,
   ): Readiness {
     const unknown: string[] = []
-    let blocked = false
+    let last = ''
     for (const dependency of after) {
       const state = stateOf(dependency)
       if (state === 'done') continue
       if (state === 'wait' || (state === null && !this.#missing.has(dependency))) {
-        blocked = true
+        last = dependency
         if (state === null) unknown.push(dependency)
       } else if (onDepFail === 'fail') return { kind: 'failed', dependency, how: state ?? 'gone' }
     }
-    return blocked ? { kind: 'blocked', unknown } : { kind: 'ready' }
+    return last !== '' ? { kind: 'blocked', unknown, last } : { kind: 'ready' }
   }
 }

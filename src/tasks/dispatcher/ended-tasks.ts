@@ -47,8 +47,7 @@ export class EndedTasks {
   /** The task waits again, or was deleted. */
   remove({ id, bytes }: TaskFacts): void {
     this.#count--
-    this.#bytes -= bytes
-    this.#needed.delete(id)
+    if (!this.#needed.delete(id)) this.#bytes -= bytes
   }
 
   /** The task may no longer be needed, and can be deleted as any other. */
@@ -56,6 +55,7 @@ export class EndedTasks {
     const entry = this.#needed.get(id)
     if (entry === undefined) return
     this.#needed.delete(id)
+    this.#bytes += entry.facts.bytes
     this.#inOrder.push(entry)
   }
 
@@ -80,6 +80,7 @@ export class EndedTasks {
       if (isKept) this.#kept.push(facts)
       if (!isKept && !isNeeded(facts.id)) return facts
       this.#needed.set(facts.id, first)
+      this.#bytes -= facts.bytes
     }
     return null
   }

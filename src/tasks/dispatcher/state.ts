@@ -107,8 +107,8 @@ export class DispatcherState {
   readonly #forecast = new Forecast()
   readonly speculations: Speculations = new Speculations(this.#tasks, this.#workers, this.#forecast)
   readonly #plansAhead: boolean
-  /** When a slow worker that was passed over must be considered again. */
-  #tailAt = Number.POSITIVE_INFINITY
+  /** When a worker that was passed over, as slow or as lacking files, must be considered again. */
+  #reconsiderAt = Number.POSITIVE_INFINITY
   readonly #deadlines = new Deadlines((ending) => this.#isOpen(ending))
   readonly #schedules = new ScheduleIndex()
   readonly #keep: number | null
@@ -443,6 +443,10 @@ export class DispatcherState {
     if (!this.#isConfigKnown) return []
     const [tasks, workers, forecast, now] = [this.#tasks, this.#workers, this.#forecast, this.#now]
     const tail = new TailRule(workers, forecast, tasks.waiting, now)
+    let holderAt = Number.POSITIVE_INFINITY
+    const wakeAt = (at: number): void => {
+      holderAt = Math.min(holderAt, at)
+    }
     const parts = {
       tasks,
       workers,
@@ -451,10 +455,11 @@ export class DispatcherState {
       speculating: this.speculations.byWorker(),
       now,
       onAssign: this.#onAssign,
+      wakeAt: this.#plansAhead ? wakeAt : null,
     }
     const toFree = assignToFree(parts)
     const assigns = toFree.length === 0 && this.#mayPlanAhead ? prefetch(parts) : toFree
-    this.#tailAt = tail.nextAt
+    this.#reconsiderAt = Math.min(holderAt, tail.nextAt > now ? tail.nextAt : holderAt)
     return assigns
   }
 
@@ -484,7 +489,12 @@ export class DispatcherState {
       speculations: search?.found ?? [],
       aborts: this.speculations.takeObsolete(),
       nextAt:
-        soonest(recallAt, search?.nextAt ?? null, prefetchAt, this.#tailAt > this.#now ? this.#tailAt : null) ?? 0,
+        soonest(
+          recallAt,
+          search?.nextAt ?? null,
+          prefetchAt,
+          this.#reconsiderAt > this.#now ? this.#reconsiderAt : null,
+        ) ?? 0,
     }
   }
 

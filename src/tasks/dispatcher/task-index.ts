@@ -18,6 +18,8 @@ interface Task {
   stamp: number
   /** An attempt has ended, and another one will follow. */
   isBetween: boolean
+  /** If it is blocked, a task that it waits for. */
+  blockedBy?: string
 }
 
 interface Entry {
@@ -135,6 +137,9 @@ export class TaskIndex {
       const task = this.#tasks.get(user)
       if (task === undefined) continue
       const { stage } = task
+      // A task that waits for thousands is not checked after each of them.
+      const isStillBlocked = this.get(id)?.state === 'done' && this.get(task.blockedBy ?? '')?.state === 'wait'
+      if (stage === 'blocked' && isStillBlocked) continue
       const isFree = stage === 'waiting' || stage === 'delayed'
       if (stage === 'blocked' || (isRevived && isFree)) this.#place(task, false)
     }
@@ -189,6 +194,7 @@ export class TaskIndex {
     const newer = replacedBy(facts)
     const readiness = this.#readiness(facts)
     this.#hopeless.delete(id)
+    task.blockedBy = readiness.kind === 'blocked' ? readiness.last : ''
     if (newer !== null) {
       this.#setStage(task, 'blocked')
       this.#hopeless.set(id, { id, kind: 'Replaced', detail: newer })

@@ -85,6 +85,7 @@ export class WorkerIndex {
       labels: record.labels,
       names: new Set(record.names),
       edition: record.edition ?? 0,
+      browser: record.browser,
       failures: known?.failures ?? new Map(),
       version,
       used,

@@ -1,4 +1,4 @@
-import { KeeperError } from '../../base/errors.ts'
+import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { CallOptions } from '../../client/api.ts'
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions } from '../../client/known-options.ts'
@@ -6,12 +6,16 @@ import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
 import { readNodes } from '../../recipes/nodes.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
+import type { ItemResult } from '../jobs/job-types.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { readRecord } from '../records/task-record.ts'
 import type { AddOptions, TaskHandle } from '../task-types.ts'
 import { ITEM, idOf } from './new-task.ts'
-import { StoredTask } from './task-handle.ts'
+import { type FollowTasks, resultStream } from './result-stream.ts'
+import { saveResults } from './saved-results.ts'
+import { noTask, StoredTask } from './task-handle.ts'
+import { waitForEnd } from './wait-for-end.ts'
 
 /** How many tasks of a batch are in which state. */
 export interface BatchProgress {
@@ -33,9 +37,16 @@ export type Batch<Out> = TaskHandle<Out>[] & {
   /**
    * The results of all tasks, in the order of the items. Rejects with the first TaskFailedError or
    * TaskCancelledError, while the other tasks go on; with Timeout or Aborted; with SessionExpired
-   * or Closed if there is no further session; with NoNode if a task ended long ago and was deleted.
+   * or Closed if there is no further session; with NoNode if a task ended long ago and was deleted,
+   * and the batch could not save its result: it saves up to 128 MiB of unread results while its
+   * page is awake.
    */
   result(options?: WaitOptions): Promise<Out[]>
+  /**
+   * The results as they finish, each with the index of its item. After the last one it throws the
+   * first TaskFailedError or TaskCancelledError, if there is one.
+   */
+  results(options?: CallOptions): AsyncGenerator<ItemResult<Out>, void, undefined>
   /** How many tasks are in which state now. */
   progress(): Promise<BatchProgress>
   /**
@@ -124,7 +135,21 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
     }
   }
 
-  const more = { result, progress: async () => progressOf(await readStates()), events }
+  const follow: FollowTasks = async (onEnd, signal) => {
+    const signalOf = signalsFor(signal)
+    const wait = async ({ id }: TaskHandle<Out>, first: number): Promise<void> => {
+      const record = await waitForEnd(context, paths.record(id), { signal: signalOf(first) }, () => noTask(id)).catch(
+        (error: unknown) => (hasCode(error, 'NoNode') ? null : Promise.reject(error)),
+      )
+      onEnd({ id, record, first, isBatch: false, handle: tasks[first] })
+    }
+    await Promise.all(tasks.map(wait))
+  }
+  const results = (options: CallOptions = {}): AsyncGenerator<ItemResult<Out>, void, undefined> =>
+    resultStream(context, paths, follow, checkWait(options, SIGNAL))
+
+  saveResults(context, paths, handles)
+  const more = { result, results, progress: async () => progressOf(await readStates()), events }
   const hidden = Object.entries(more).map(([name, value]) => [name, { value, enumerable: false }] as const)
   return Object.defineProperties(handles, Object.fromEntries(hidden)) as Batch<Out>
 }

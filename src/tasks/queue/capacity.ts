@@ -5,7 +5,7 @@ import type { QueueStats } from '../dispatcher/state.ts'
 import { ensureQueue, findBuckets, readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
-import { readConfig } from '../records/queue-config.ts'
+import { type QueueConfig, readConfig } from '../records/queue-config.ts'
 import { QueueFullError } from '../task-error.ts'
 
 /** The statistics of a queue that has none yet. */
@@ -54,6 +54,8 @@ const READ_EVERY = 500
 export class QueueCapacity {
   readonly #context: QueueContext
   readonly #paths: QueuePaths
+  /** The queue's configuration as `admitTask` has read it last. */
+  config: QueueConfig = {}
   #reading: Promise<void> | null = null
   #readAt = 0
   #max = Number.POSITIVE_INFINITY
@@ -96,7 +98,8 @@ export class QueueCapacity {
     // Here, because the first tasks would otherwise be refused, and could lose their order.
     if (node === null) await ensureQueue(client, this.#paths)
     await findBuckets(client, this.#paths)
-    const { maxPending } = readConfig(node?.data ?? null)
+    this.config = readConfig(node?.data ?? null)
+    const { maxPending } = this.config
     this.#max = maxPending ?? Number.POSITIVE_INFINITY
     if (maxPending === undefined) return
     const { stats, version } = await readStats(this.#context, this.#paths)

@@ -1,5 +1,5 @@
 import { hasCode, KeeperError } from '../../base/errors.ts'
-import { abortError, unlessAborted } from '../../client/abort.ts'
+import { unlessAborted } from '../../client/abort.ts'
 import type { Op } from '../../client/api.ts'
 import { settleOutcome } from '../../recipes/retry.ts'
 import { needBuckets, REPAIRS_MAX, readNode, repairQueue } from '../nodes.ts'
@@ -7,8 +7,6 @@ import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { encodeRecord, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { type FailedOp, failedOp, submit } from '../transitions.ts'
-import { storeFiles, type TransferOptions } from '../values/files.ts'
-import type { OutgoingValue } from '../values/outgoing.ts'
 import { type DedupRule, planKey } from './deduplication.ts'
 import type { Turn } from './write-order.ts'
 
@@ -22,11 +20,12 @@ export interface GuardedTask {
   readonly dedup: DedupRule | null
   /** If a task with the same id and name exists: join that one? Otherwise `add` rejects. */
   readonly joinsSameId: boolean
-  /** Operations that are committed with the task, or not at all. */
+  /** The operations that make the task a user of its files. */
   readonly also?: readonly Op[]
 }
 
-const FILES_LOST = 'the session ended while files were sent: nothing was added, so add the task again'
+/** A file of the task has been deleted, and must be stored again. Nothing was added. */
+export class FilesGone extends Error {}
 
 const taken = (id: string): KeeperError =>
   new KeeperError('NodeExists', `another task has the id ${id}`, { path: 'id' })
@@ -38,7 +37,7 @@ const noDependency = (id: string): KeeperError =>
  * For a task whose files take long to send: the id of the task that it would join now, or null.
  * Rejects as `submitGuarded` would.
  */
-async function wouldJoin(context: QueueContext, paths: QueuePaths, task: GuardedTask): Promise<string | null> {
+export async function wouldJoin(context: QueueContext, paths: QueuePaths, task: GuardedTask): Promise<string | null> {
   const { client } = context
   const { id, record, dedup, joinsSameId } = task
   const read = (one: string) => readNode(client, paths.record(one))
@@ -92,38 +91,11 @@ export async function submitGuarded(
     // What was refused follows from the order of the operations above.
     const { index, code } = failed
     if (index < checks.length && code === 'NoNode') throw noDependency(record.after[index] ?? '')
-    // The reservation of a file has ended with the session that made it.
-    if (index > checks.length + plan.ops.length && code === 'NoNode')
-      throw new KeeperError('SessionExpired', FILES_LOST)
+    if (index > checks.length + plan.ops.length && code === 'NoNode') throw new FilesGone()
     if (index === checks.length && code === 'NodeExists') {
       if (found?.name === record.name && task.joinsSameId) return id
       if (node !== null) throw taken(id)
     } else if (code === 'NoNode' && ++repairs <= REPAIRS_MAX) await repairQueue(client, paths)
     else if (code !== 'BadVersion' && code !== 'NodeExists') throw new KeeperError(code)
-  }
-}
-
-/**
- * Adds a task whose input has files. Enough browsers store them before the one transaction that
- * writes the task. If that never happens, for example after a crash, nothing is left behind.
- * Resolves with the id of the task, or of the one that it joins. If that one is there before the
- * call, no file is sent.
- */
-export async function submitWithFiles(
-  context: QueueContext,
-  paths: QueuePaths,
-  task: GuardedTask,
-  input: OutgoingValue,
-  options: TransferOptions,
-): Promise<string> {
-  const joined = await unlessAborted(wouldJoin(context, paths, task), options.signal)
-  if (joined !== null) return joined
-  const { value, ops, settle } = await storeFiles(context, input, paths.record(task.id), options)
-  try {
-    if (options.signal?.aborted) throw abortError(options.signal)
-    return await submitGuarded(context, paths, { ...task, record: { ...task.record, value }, also: ops })
-  } finally {
-    // Not awaited. If this page ends before, its reservations end with it.
-    settle().catch(() => undefined)
   }
 }

@@ -2,12 +2,13 @@ import { Opaque } from '../../base/opaque.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import { isSignal } from '../../client/arguments.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
+import type { Job, MapOptions } from '../jobs/job-types.ts'
 import { checkWord } from '../names.ts'
 import type { ScheduleTimes } from '../records/schedule.ts'
 import type { AddOptions, Handlers, TaskHandle, TaskItem, TaskMap, TaskReport, WorkerOptions } from '../task-types.ts'
 import { CopiedInput } from '../values/copier.ts'
+import type { HandlerModule } from '../worker/pool-worker.ts'
 import type { TaskWorker } from '../worker/task-worker.ts'
-import type { HandlerModule } from '../worker/worker-pool.ts'
 import type { Batch } from './batch.ts'
 import { copyOptions, copyTask } from './copy-options.ts'
 import { eventTargetOf, type QueueEventTarget } from './queue-event-target.ts'
@@ -54,6 +55,8 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
   readonly deadLetters = this.#later('deadLetters')
   readonly retryDeadLetters = this.#later('retryDeadLetters')
   readonly delete = this.#later('delete')
+  readonly job = this.#later('job')
+  readonly jobs = this.#later('jobs')
   readonly schedules = this.#later('schedules')
   readonly unschedule = this.#later('unschedule')
 
@@ -97,6 +100,16 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
     if (this.#queue !== null) return this.#queue.addAll(items)
     const copied = Array.isArray(items as unknown) ? items.map((item) => copyTask(item)) : items
     return (await this.#opened()).addAll(copied)
+  }
+
+  async map<K extends keyof M & string>(
+    name: K,
+    inputs: Iterable<M[K]['in']> | AsyncIterable<M[K]['in']>,
+    options?: MapOptions,
+  ): Promise<Job<M[K]['out']>> {
+    if (this.#queue !== null) return this.#queue.map(name, inputs, options)
+    const [listed, copied] = [Array.isArray(inputs) ? [...inputs] : inputs, copyOptions(options)]
+    return (await this.#opened(copied)).map(name, listed, copied)
   }
 
   async schedule(id: string, times: ScheduleTimes, task: Parameters<TaskQueue<M>['schedule']>[2]): Promise<void> {
@@ -163,6 +176,8 @@ class LazyHandle<Out> extends Opaque implements TaskHandle<Out> {
   readonly state = this.#later('state')
   readonly report = this.#later('report')
   readonly retry = this.#later('retry')
+  readonly runNow = this.#later('runNow')
+  readonly preview = this.#later('preview')
   readonly cancel = this.#later('cancel')
 
   constructor(id: string, handle: (options?: unknown) => Promise<TaskHandle<Out>>) {

@@ -1,5 +1,5 @@
 import { refuse } from '../../client/arguments.ts'
-import { checkOptions, type WrongNames } from '../../client/known-options.ts'
+import { checkOptions, type WrongNames, warnOnce } from '../../client/known-options.ts'
 import { checkCallback, checkWait } from '../../recipes/arguments.ts'
 import { checkInteger, checkLabels, checkNumber, checkTaskName, checkWord } from '../names.ts'
 import { markNonce } from '../records/capabilities.ts'
@@ -7,7 +7,6 @@ import { checkRetry } from '../records/retry-policy.ts'
 import type { OnDepFail, TaskRecord } from '../records/task-record.ts'
 import type { AddOptions, DedupOptions } from '../task-types.ts'
 import type { Value } from '../values/value.ts'
-import { warnOnce } from '../warn-once.ts'
 import { checkDedup } from './deduplication.ts'
 
 /** The options of `add`, each with wrong names for it that callers may try. */
@@ -109,7 +108,6 @@ export function checkTemplateOptions(options: AddOptions = {}): AddOptions {
 }
 
 const DAYS_3650: number = 3650 * 24 * 3600 * 1000
-const AFTER_MAX = 64
 
 /** The record of a new task. Throws BadArguments, which names what is wrong. */
 export const newRecord = (name: string, value: Value, nonce: string, options: AddOptions): TaskRecord => ({
@@ -159,9 +157,7 @@ export const idOf = (one: string | { readonly id: string }): string => (typeof o
 
 function checkAfter(after: AddOptions['after']): readonly string[] {
   if (after === undefined) return []
-  if (!Array.isArray(after) || after.length > AFTER_MAX) {
-    throw refuse('after', `must be a list of at most ${AFTER_MAX} tasks`)
-  }
+  if (!Array.isArray(after)) throw refuse('after', 'must be a list of tasks or jobs, such as [job]')
   const ids = after.map((one: string | { readonly id: string }) => checkWord('after', idOf(one)))
   return [...new Set(ids)]
 }

@@ -1,6 +1,7 @@
 import { checkObject, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { checkInteger, checkTaskName } from '../names.ts'
+import type { ValueLimit } from '../values/outgoing.ts'
 import type { StandardSchema } from './schemas.ts'
 import type { TaskQueueOptions } from './task-queue.ts'
 
@@ -21,7 +22,7 @@ const QUEUE: WrongNames<Unchecked> = {
 interface CheckedQueueOptions {
   /** The names of the tasks that may be added; null: any. */
   readonly names: ReadonlySet<string> | null
-  readonly valueBytesMax: number
+  readonly valueLimit: ValueLimit
   readonly schemas: Schemas
 }
 
@@ -30,7 +31,10 @@ export function checkQueueOptions(options: Unchecked): CheckedQueueOptions {
   const { names, valueBytesMax, schemas } = checkOptions(options, QUEUE)
   return {
     names: checkNames(names),
-    valueBytesMax: checkInteger('valueBytesMax', valueBytesMax ?? VALUE_BYTES_DEFAULT, 1, VALUE_BYTES_MAX),
+    valueLimit: {
+      bytes: checkInteger('valueBytesMax', valueBytesMax ?? VALUE_BYTES_DEFAULT, 1, VALUE_BYTES_MAX),
+      spills: (valueBytesMax ?? null) === null,
+    },
     schemas: checkSchemas(checkObject(schemas ?? {}, 'schemas')),
   }
 }

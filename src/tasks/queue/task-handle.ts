@@ -1,13 +1,14 @@
-import { fromUtf8 } from '../../base/bytes.ts'
+import { equalBytes, fromUtf8 } from '../../base/bytes.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { Opaque } from '../../base/opaque.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { Op, Stat } from '../../client/api.ts'
 import type { WrongNames } from '../../client/known-options.ts'
+import { warnOnce } from '../../client/known-options.ts'
 import { acrossSessions } from '../../recipes/across-sessions.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { WAIT, type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
-import { untilChange, untilGone } from '../../recipes/node-change.ts'
+import { untilChange, untilTrue, type Watch } from '../../recipes/node-change.ts'
 import { dataOrNull, readNodes } from '../../recipes/nodes.ts'
 import { untilAnswered, untilConnected } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
@@ -18,19 +19,35 @@ import { decodeRecord, encodeRecord, isTerminal, readRecord, type TaskRecord } f
 import { TaskCancelledError, TaskFailedError } from '../task-error.ts'
 import type { ResultOptions, TaskHandle, TaskReport, TaskState } from '../task-types.ts'
 import { cancelledByHand, isRetryable, revive, revivedRecord } from '../transitions.ts'
-import { fetchValue, type TransferOptions } from '../values/files.ts'
+import { unreachableFile } from '../values/file-holders.ts'
+import type { FilePart } from '../values/file-part.ts'
+import { fetchValue, missingFileMessage, type TransferOptions } from '../values/files.ts'
+import { previewOf } from '../values/preview.ts'
 import { fromValue, UnfetchedValue, type Value } from '../values/value.ts'
 import { keyHolder } from './deduplication.ts'
 import { checkOnProgress } from './new-task.ts'
 import { QueueFacts, reportOf } from './task-report.ts'
 import { waitForEnd } from './wait-for-end.ts'
 
-const noTask = (id: string): KeeperError =>
+export const noTask = (id: string): KeeperError =>
   new KeeperError(
     'NoNode',
     `there is no task ${id}: it was never added, or it ended long ago and its result was dropped (see keep in queue.configure)`,
     { path: 'id' },
   )
+
+/** The result of an ended task, or an UnfetchedValue. Throws if it has none. */
+export function resultOf(id: string, record: TaskRecord): unknown {
+  const failure = record.failure ?? { name: 'Error', message: '' }
+  if (record.state === 'failed') throw new TaskFailedError(id, failure)
+  if (record.state === 'cancelled') throw new TaskCancelledError(id, failure.message)
+  return fromValue(record.value)
+}
+
+/** Results that a batch has saved for its handles, in case the queue deletes their tasks. */
+export const savedResults = new WeakMap<object, () => unknown>()
+/** The handles whose result the page has got. They need no saving. */
+export const readHandles = new WeakSet<object>()
 
 /**
  * A handle of a task by its id. It keeps nothing open. If the result has files, it gives an
@@ -51,7 +68,7 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
   }
 
   async result(options: WaitOptions = {}): Promise<Out> {
-    return this.#resultOf(await waitForEnd(this.#context, this.#path, options, () => noTask(this.id)))
+    return resultOf(this.id, await waitForEnd(this.#context, this.#path, options, () => noTask(this.id))) as Out
   }
 
   /**
@@ -75,13 +92,6 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
       )
     }
     return found
-  }
-
-  #resultOf(record: TaskRecord): Out {
-    const failure = record.failure ?? { name: 'Error', message: '' }
-    if (record.state === 'failed') throw new TaskFailedError(this.id, failure)
-    if (record.state === 'cancelled') throw new TaskCancelledError(this.id, failure.message)
-    return fromValue(record.value) as Out
   }
 
   async #read(): Promise<Known> {
@@ -116,6 +126,18 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
     }
   }
 
+  async preview(): Promise<string> {
+    return previewOf((await this.#read()).record.value)
+  }
+
+  runNow(): Promise<boolean> {
+    const isDue = ({ delay, runAt, attempt }: TaskRecord): boolean => delay === 0 && (runAt === 0 || attempt > 0)
+    return this.#rewrite(({ record, stat: { version } }) => {
+      if (isTerminal(record) || isDue(record)) return null
+      return [{ op: 'setData', path: this.#path, data: encodeRecord({ ...record, delay: 0, runAt: 0 }), version }]
+    }, isDue)
+  }
+
   async cancel(reason = ''): Promise<'cancelled' | 'already-finished'> {
     const cancelled = await this.#rewrite(
       ({ record, stat: { version } }) => {
@@ -143,7 +165,10 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
    */
   retryWith(others: ReadonlySet<string>): Promise<boolean> {
     return this.#rewrite(
-      ({ record, stat }) => (isRetryable(record) ? this.#reviveOps(record, stat.version, others) : null),
+      async ({ record, stat }) => {
+        const isResultLost = record.input !== undefined && (await unreachableFile(this.#context, record.value)) !== null
+        return isResultLost || isRetryable(record) ? this.#reviveOps(record, stat.version, others) : null
+      },
       ({ attempt }, before) => attempt > before.attempt,
     )
   }
@@ -198,7 +223,7 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
    * before, whether they were committed.
    */
   async #rewrite(
-    plan: (known: Known) => readonly Op[] | null | Promise<readonly Op[]>,
+    plan: (known: Known) => readonly Op[] | null | Promise<readonly Op[] | null>,
     isCommitted: (record: TaskRecord, before: TaskRecord) => boolean,
   ): Promise<boolean> {
     const { client } = this.#context
@@ -241,40 +266,62 @@ export class QueuedTask<Out> extends StoredTask<Out> {
   }
 
   override async result(options: ResultOptions = {}): Promise<Out> {
+    try {
+      const result = await this.#result(options)
+      readHandles.add(this)
+      return result
+    } catch (error) {
+      const saved = savedResults.get(this)
+      if (saved === undefined || !hasCode(error, 'NoNode')) throw error
+      return saved() as Out
+    }
+  }
+
+  async #result(options: ResultOptions): Promise<Out> {
     const { onProgress, signal, timeout } = checkWait(options, RESULT)
     checkOnProgress(options)
     const { clock } = this.#context
     const began = clock.now()
-    const result: unknown = await super.result({ signal, timeout })
-    if (!(result instanceof UnfetchedValue)) return result as Out
-    const left = timeout === undefined ? timeout : Math.max(0, timeout - (clock.now() - began))
-    using wait = waitSignal(clock, { signal, timeout: left })
-    return (await this.#fetch(result.value, { signal: wait.signal, onProgress })) as Out
+    const left = (): number | undefined => timeout && Math.max(0, timeout - (clock.now() - began))
+    for (let limit = timeout; ; limit = left()) {
+      const result: unknown = await super.result({ signal, timeout: limit })
+      if (!(result instanceof UnfetchedValue)) return result as Out
+      using wait = waitSignal(clock, { signal, timeout: left() })
+      const fetched = await this.#fetch(result.value, { signal: wait.signal, onProgress })
+      if (fetched !== null) return fetched.result as Out
+    }
   }
 
   /**
-   * Fetches the files of the result. They are deleted with the task's record, and would then never
-   * arrive: so this ends when the record is gone.
+   * Fetches the files of the result. Null: the task runs again or was deleted, so they may never
+   * arrive.
    */
   async #fetch(
     value: Value,
     { signal, onProgress }: { readonly signal: AbortSignal } & TransferOptions,
-  ): Promise<unknown> {
-    const recordGone = new AbortController()
-    const deleted = new KeeperError('NoNode', `the files of task ${this.id} are gone: the task was deleted`, {
-      path: 'id',
-    })
-    untilGone(this.#context.client, this.#path, recordGone.signal).then(
-      () => recordGone.abort(deleted),
+  ): Promise<{ readonly result: unknown } | null> {
+    const { client } = this.#context
+    const replaced = new AbortController()
+    const isReplaced = async (watch: Watch): Promise<boolean> => {
+      const record = readRecord((await dataOrNull(client, this.#path, { watch }))?.data ?? null)
+      return record === null || !equalBytes(record.value.bytes, value.bytes)
+    }
+    // Without a session the files may still arrive.
+    untilTrue(client, isReplaced, replaced.signal).then(
+      () => replaced.abort(),
       () => undefined,
     )
+    const onWaiting = ([file]: readonly FilePart[]): void => {
+      if (file !== undefined) warnOnce(`the result of task ${this.id} waits: ${missingFileMessage(file)}`)
+    }
     try {
-      return await fetchValue(this.#context, value, {
-        signal: AbortSignal.any([signal, recordGone.signal]),
-        onProgress,
-      })
+      const either = AbortSignal.any([signal, replaced.signal])
+      return { result: await fetchValue(this.#context, value, { signal: either, onProgress, onWaiting }) }
+    } catch (error) {
+      if (replaced.signal.aborted) return null
+      throw error
     } finally {
-      recordGone.abort()
+      replaced.abort()
     }
   }
 }

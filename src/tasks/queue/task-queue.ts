@@ -4,40 +4,48 @@
  *
  * Begin here. `add` makes a record from its options (new-task.ts), and writes it when its turn has
  * come (write-order.ts). Most tasks share a transaction (submitter.ts). One with `after`, `dedup`
- * or `onDuplicate: 'reject'` is written with its conditions, and one with files after these are
- * stored (guarded-submit.ts).
+ * or `onDuplicate: 'reject'` is written with its conditions (guarded-submit.ts), and one with files
+ * after these are stored (file-submitter.ts).
  *
- * task-handle.ts waits for results. QueueAdmin has what concerns the queue as a whole. A page loads
- * this code when it first uses a queue; until then lazy-queue.ts takes its calls.
+ * task-handle.ts waits for results, and ../jobs has what `map` makes. QueueAdmin has what concerns
+ * the queue as a whole. A page loads this code when it first uses a queue; until then lazy-queue.ts
+ * takes its calls.
  */
 import { KeeperError } from '../../base/errors.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
 import { checkObject, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
+import { pinSession } from '../../recipes/across-sessions.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { nonce } from '../../recipes/context.ts'
 import { COLLECT_AFTER } from '../dispatcher/state.ts'
+import { StoredJob } from '../jobs/job.ts'
+import type { Job, MapOptions } from '../jobs/job-types.ts'
+import { startJob } from '../jobs/start-job.ts'
 import { checkInteger, checkLabels, checkTaskName, checkWord, type Labels } from '../names.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { QueuePaths } from '../queue-paths.ts'
 import { nonceOfCall } from '../records/call-order.ts'
-import { offerFilesLabel, requireFilesLabel } from '../records/capabilities.ts'
+import { offerFilesLabel, requireFilesLabel, requireRevisionLabel } from '../records/capabilities.ts'
+import { limitsOf } from '../records/queue-config.ts'
 import type { MissedTimes, OverlapRule, ScheduleTimes } from '../records/schedule.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { SLOTS_MAX } from '../records/worker-record.ts'
 import type { AddOptions, Handler, Handlers, TaskHandle, TaskItem, TaskMap, WorkerOptions } from '../task-types.ts'
-import { type OutgoingValue, toOutgoing } from '../values/outgoing.ts'
+import { type OutgoingValue, toOutgoing, type ValueLimit } from '../values/outgoing.ts'
 import { NO_VALUE } from '../values/value.ts'
 import { machineCores } from '../worker/core-share.ts'
-import { withFiles } from '../worker/file-handler.ts'
 import { handlersOf } from '../worker/handlers.ts'
+import type { HandlerModule } from '../worker/pool-worker.ts'
 import { openedUnlessAborted, TaskWorker } from '../worker/task-worker.ts'
-import { type HandlerModule, WorkerPool } from '../worker/worker-pool.ts'
+import { WorkerPool } from '../worker/worker-pool.ts'
 import { type Batch, batchOf, dependenciesOf, sortByDependencies } from './batch.ts'
 import { QueueCapacity } from './capacity.ts'
 import { copyOptions, copyTask } from './copy-options.ts'
 import { checkDedup } from './deduplication.ts'
-import { submitGuarded, submitWithFiles } from './guarded-submit.ts'
+import { FileSubmitter } from './file-submitter.ts'
+import { GroupOrder } from './group-order.ts'
+import { submitGuarded } from './guarded-submit.ts'
 import { checkAddOptions, checkTemplateOptions, idOf, newRecord, SCHEDULED_TASK } from './new-task.ts'
 import { QueueAdmin } from './queue-admin.ts'
 import { checkQueueOptions, type Schemas } from './queue-options.ts'
@@ -51,7 +59,9 @@ export interface TaskQueueOptions<M extends TaskMap<M>> {
   /** The names of the tasks that this page may add. Default: any. */
   readonly names?: readonly string[]
   /**
-   * How many bytes an input or output may take, without its files: 1 to 262 144. Default 32 768.
+   * How many bytes an input or output may take, without its files: 1 to 262 144. A larger one is
+   * refused with TooLarge. By default, one of more than 32 768 bytes travels as a file, up to 64
+   * MiB.
    */
   readonly valueBytesMax?: number
   /** Schemas by which this page checks inputs and outputs. Default: none. */
@@ -66,6 +76,8 @@ const WORKER: WrongNames<WorkerOptions> = {
   labels: 'tags requires',
   whenHidden: 'hidden onHidden',
   speculative: 'speculate speculation backups hedge',
+  renewAfter: 'maxTasks maxTasksPerChild recycle',
+  loadTimeout: 'startTimeout timeout',
 }
 
 /**
@@ -77,10 +89,12 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   readonly #context: QueueContext
   readonly #paths: QueuePaths
   readonly #names: ReadonlySet<string> | null
-  readonly #valueBytesMax: number
+  readonly #valueLimit: ValueLimit
   readonly #schemas: Schemas
   readonly #submitter: Submitter
+  readonly #fileSubmitter: FileSubmitter
   readonly #capacity: QueueCapacity
+  readonly #groups = new GroupOrder()
   readonly #turns = new WriteOrder(() => this.#submitter.flush())
   readonly #workers = new Set<TaskWorker>()
   readonly #series: string
@@ -102,9 +116,10 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     this.#capacity = new QueueCapacity(context, paths)
     const checked = checkQueueOptions(options)
     this.#names = checked.names
-    this.#valueBytesMax = checked.valueBytesMax
+    this.#valueLimit = context.files === undefined ? { ...checked.valueLimit, spills: false } : checked.valueLimit
     this.#schemas = checked.schemas
     this.#submitter = new Submitter(context, this.#paths)
+    this.#fileSubmitter = new FileSubmitter(context, this.#paths)
     this.#series = nonce(context.random)
   }
 
@@ -125,7 +140,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     options: AddOptions = {},
   ): Promise<TaskHandle<M[K]['out']>> {
     this.#checkOpen()
-    const { record, value } = this.#draft(name, input, checkAddOptions(options))
+    const { record, value } = this.#draft(name, input, checkAddOptions(options), this.#valueLimit)
     const id = options.id === undefined ? this.#nextId() : checkWord('id', options.id)
     const joinsSameId = checkOnDuplicate(options.onDuplicate) === 'join'
     const dedup = options.dedup === undefined ? null : checkDedup(options)
@@ -135,22 +150,34 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     // What is read after this was copied by now, because the caller may change its objects.
     const { signal, id: givenId, onProgress } = options
     const isGuarded = record.after.length > 0 || dedup !== null || !joinsSameId
-    // Files may take minutes, so later calls do not wait for them.
+    const place = this.#groups.enter(record.group, value.files.length > 0)
+    // Files may take minutes, so later calls of other groups do not wait for them.
     const turn = value.files.length > 0 ? null : this.#turns.take(!isGuarded)
     try {
       // The first call creates the queue.
       const admitted = checkInput(this.#schemas, name, input, value).then(() => this.#capacity.admitTask(givenId))
       await unlessAborted(admitted, signal)
       const task = { id, record: this.#keptForRepeats(record), dedup, joinsSameId }
+      const isOrdered = place !== null && limitsOf(this.#capacity.config, record.group).ordered === true
+      const after = isOrdered ? place.after : undefined
       if (turn === null) {
-        const transfer = { signal, onProgress }
-        return this.handle(name, await submitWithFiles(this.#context, this.#paths, task, value, transfer))
+        const hasConditions = isGuarded || givenId !== undefined
+        // A task that starts early cannot be taken back without a trace.
+        const mayStartEarly = !hasConditions && !isOrdered && signal === undefined
+        const terms = { signal, onProgress, hasConditions, mayStartEarly, after }
+        return this.handle(name, await this.#fileSubmitter.submit(task, value, terms))
+      }
+      if (after !== undefined) {
+        turn.end()
+        await unlessAborted(after, signal)
+        return this.handle(name, await submitGuarded(this.#context, this.#paths, task, { signal }))
       }
       if (isGuarded) return this.handle(name, await submitGuarded(this.#context, this.#paths, task, { turn, signal }))
       await turn.write(() => this.#submitter.submit(id, task.record), signal)
       return this.handle(name, id)
     } finally {
       turn?.end()
+      place?.leave()
     }
   }
 
@@ -173,16 +200,65 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     name: string,
     input: unknown,
     options: AddOptions,
+    limit: ValueLimit,
   ): { readonly record: TaskRecord; readonly value: OutgoingValue } {
+    this.#checkName(name)
+    const value = toOutgoing('input', input, limit)
+    const hasFiles = value.files.length > 0
+    const callNonce = nonceOfCall(this.#series, this.#calls++)
+    const record = newRecord(name, hasFiles ? NO_VALUE : value.value(), callNonce, options)
+    const requires = hasFiles ? requireFilesLabel(record.requires) : record.requires
+    const isNew = value.isSpilled || options.after?.some((one) => one instanceof StoredJob) === true
+    return {
+      record: hasFiles || isNew ? { ...record, requires: isNew ? requireRevisionLabel(requires) : requires } : record,
+      value,
+    }
+  }
+
+  #checkName(name: string): void {
     checkTaskName('name', name)
     if (this.#names !== null && !this.#names.has(name)) {
       throw new KeeperError('BadArguments', `this queue has no task ${name}`, { path: 'name' })
     }
-    const value = toOutgoing('input', input, this.#valueBytesMax)
-    const hasFiles = value.files.length > 0
-    const callNonce = nonceOfCall(this.#series, this.#calls++)
-    const record = newRecord(name, hasFiles ? NO_VALUE : value.value(), callNonce, options)
-    return { record: hasFiles ? { ...record, requires: requireFilesLabel(record.requires) } : record, value }
+  }
+
+  /**
+   * Starts a job that runs the task `name` for each input. Resolves when the job and its `shared`
+   * are stored. The inputs are then read with backpressure, and `job.added` resolves when all are
+   * stored. Short items share tasks. Rejects as `add` does, and with NodeExists if the id belongs
+   * to a task, or to a job of another name.
+   *
+   * @example
+   * const job = await queue.map('convert', files, { id: 'holiday', shared: { quality: 80 } })
+   * for await (const { index, value } of job) show(index, value)
+   */
+  async map<K extends keyof M & string>(
+    name: K,
+    inputs: Iterable<M[K]['in']> | AsyncIterable<M[K]['in']>,
+    options: MapOptions = {},
+  ): Promise<Job<M[K]['out']>> {
+    this.#checkOpen()
+    this.#checkName(name)
+    const parts = {
+      context: pinSession(this.#context),
+      lasting: this.#context,
+      paths: this.#paths,
+      capacity: this.#capacity,
+      fileSubmitter: this.#fileSubmitter,
+      schemas: this.#schemas,
+      valueLimit: this.#valueLimit,
+    }
+    return startJob(parts, name, inputs, options)
+  }
+
+  /** The job with this id, whichever page has started it. Null: there is none. */
+  async job<Out = M[keyof M & string]['out']>(id: string): Promise<Job<Out> | null> {
+    return StoredJob.find(this.#context, this.#paths, checkWord('id', id))
+  }
+
+  /** All jobs that have an item, by their ids. It reads the ids of all tasks. */
+  jobs(): Promise<Job<unknown>[]> {
+    return StoredJob.all(this.#context, this.#paths)
   }
 
   /**
@@ -239,7 +315,8 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   ): Promise<void> {
     this.#checkOpen()
     checkOptions(checkObject(task, 'task'), SCHEDULED_TASK)
-    const { record, value } = this.#draft(task.name, task.input, checkTemplateOptions(task.options))
+    const limit = { ...this.#valueLimit, spills: false }
+    const { record, value } = this.#draft(task.name, task.input, checkTemplateOptions(task.options), limit)
     const [file] = value.files
     if (file !== undefined) throw refuse('input', `does not go with a schedule: ${file.place} ${WHY_NO_FILES}`)
     const [copiedTimes, { missed, overlap }] = [copyOptions(times), task]
@@ -266,8 +343,15 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     this.#checkOpen()
     const { signal } = checkWait(options, WORKER)
     if (signal?.aborted) throw abortError(signal)
-    if (!(handlers instanceof URL) && typeof handlers !== 'function') return this.#offer(handlersOf(handlers), options)
-    const pool = await WorkerPool.open(handlers, this.#context.clock, signal)
+    const isModule = handlers instanceof URL || typeof handlers === 'function'
+    const limitOf = (option: 'renewAfter' | 'loadTimeout'): number => {
+      if (options[option] === undefined) return Number.POSITIVE_INFINITY
+      if (!isModule) throw refuse(option, 'is for handlers in Web Workers, and these run in the page')
+      return checkInteger(option, options[option], 1, 2 ** 31 - 1)
+    }
+    const limits = { renewAfter: limitOf('renewAfter'), loadTimeout: limitOf('loadTimeout') }
+    if (!isModule) return this.#offer(handlersOf(handlers), options)
+    const pool = await WorkerPool.open(handlers, this.#context.clock, signal, limits)
     try {
       const worker = await this.#offer(new Map(pool.names.map((name) => [name, pool.handler(name)])), options, pool)
       const close = (): void => pool.close()
@@ -293,19 +377,20 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
       ...(speculative ? { speculative } : {}),
       labels: this.#labels(options),
       names: [...byName.keys()],
+      browser: this.#context.files?.browser,
     }
     if (whenHidden !== 'keep' && whenHidden !== 'pause' && whenHidden !== 'return') {
       throw refuse('whenHidden', 'must be keep, pause or return')
     }
     const handlerOf = (name: string): Handler<unknown, unknown> | null => {
       const handler = byName.get(name)
-      if (handler === undefined) return null
-      return withFiles(this.#context, this.#paths, this.#valueBytesMax, withSchemas(this.#schemas, name, handler))
+      return handler === undefined ? null : withSchemas(this.#schemas, name, handler)
     }
     const opening = TaskWorker.open(this.#context, this.#paths, record, {
       handlerOf,
+      hasSchema: (name) => this.#schemas.has(name),
       sharesCores,
-      valueBytesMax: this.#valueBytesMax,
+      valueLimit: this.#valueLimit,
       whenHidden,
       pool,
     })
@@ -344,7 +429,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
 
   /**
    * Closes the workers of this queue object, and resolves when the running tasks have ended. From
-   * the call on, `add`, `addAll`, `schedule` and `worker` reject with Closed. Idempotent.
+   * the call on, `add`, `addAll`, `map`, `schedule` and `worker` reject with Closed. Idempotent.
    */
   async close(): Promise<void> {
     this.#closed = true

@@ -1,12 +1,12 @@
 import type { SessionId } from '../../base/ids.ts'
 import type { Stat, ZnodeClient } from '../../client/api.ts'
-import { decodeRecord as decodeFileRecord, recordPath } from '../../files/records.ts'
-import { childrenOf, readNodes } from '../../recipes/nodes.ts'
+import { childrenOf } from '../../recipes/nodes.ts'
 import { isSuitable } from '../dispatcher/choose-worker.ts'
+import { JOB_OPEN } from '../jobs/job-records.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, parseLease, type QueuePaths, type TaskLease } from '../queue-paths.ts'
-import { hasFilesLabel, hasValuesLabel, ownLabels } from '../records/capabilities.ts'
+import { hasFilesLabel, hasRevisionLabel, hasValuesLabel, ownLabels } from '../records/capabilities.ts'
 import { limitsOf, type QueueConfig, readConfig } from '../records/queue-config.ts'
 import { replacedBy } from '../records/replaced.ts'
 import { attemptOf, isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
@@ -15,8 +15,10 @@ import { readWorker, type WorkerRecord } from '../records/worker-record.ts'
 import { awaited, dueAt, inTerm } from '../task-facts.ts'
 import type { TaskReport, TaskState } from '../task-types.ts'
 import { isPrefetched } from '../transitions.ts'
-import { partsOf } from '../values/files.ts'
-import { displayPart, hasFiles, type Value } from '../values/value.ts'
+import { holdersOf, unreachableFile } from '../values/file-holders.ts'
+import type { FilePart } from '../values/file-part.ts'
+import { missingFileMessage, partsOf } from '../values/files.ts'
+import { displayPart, hasFiles } from '../values/value.ts'
 import { lacksFiles } from '../worker/file-handler.ts'
 import { dispatcherTime } from './dispatcher-time.ts'
 import { isAwaited } from './wait-for-end.ts'
@@ -59,6 +61,7 @@ export async function reportOf(
     failed: states.flatMap(({ one, state }) => (state === 'wait' || state === 'done' ? [] : [one])),
     due: time === null ? 0 : dueAt(record, inTerm(time.term, stat)),
     now: time?.now ?? 0,
+    unreachable: record.state === 'done' ? await unreachableFile(context, record.value) : null,
     awaitedBy: waits && isAwaited(client, paths.record(id)) ? await runsHere(client, facts) : [],
   })
   const attempt = attemptOf(record)
@@ -67,18 +70,9 @@ export async function reportOf(
   const progress = displayPart(record.progress)
   const labels = worker === null ? undefined : (await facts.workers()).find(({ wid }) => wid === worker)?.labels
   const workerLabels = labels === undefined ? null : ownLabels(labels)
-  const copies = open && hasFiles(record.value) ? await copiesOf(client, record.value) : null
+  const holders = open && hasFiles(record.value) ? await holdersOf(client, partsOf(record.value)) : null
+  const copies = holders && Math.min(...holders.map(({ length }) => length))
   return { id, name, state, reason, attempt, worker, fails, crashes, progress, log, failure, workerLabels, copies }
-}
-
-/** In how many browsers each file of the value is stored at least. */
-async function copiesOf(client: ZnodeClient, value: Value): Promise<number> {
-  let least = Number.POSITIVE_INFINITY
-  const nodes = partsOf(value).map(({ id }) => recordPath(id))
-  await readNodes(client, nodes, (_, node) => {
-    least = Math.min(least, decodeFileRecord(node?.data ?? null)?.holders.length ?? 0)
-  })
-  return least
 }
 
 /** What the state of an open task depends on, apart from its record. */
@@ -96,6 +90,8 @@ interface TaskConditions {
    * If this page waits for the task's result: the tasks that run here, of which one may do that.
    */
   readonly awaitedBy: readonly string[]
+  /** A file of its result that no open browser has. */
+  readonly unreachable?: FilePart | null
 }
 
 interface KnownWorker extends WorkerRecord {
@@ -125,7 +121,11 @@ const listOf = (ids: readonly string[]): string =>
  */
 export function stateOf(record: TaskRecord, about: TaskConditions): StateWithReason {
   const { state, failure } = record
-  if (state === 'done') return { state, reason: 'done' }
+  if (state === 'done') {
+    if (!about.unreachable) return { state, reason: 'done' }
+    const remedy = record.input === undefined ? '' : '; retry() runs the task again'
+    return { state, reason: `done, but ${missingFileMessage(about.unreachable)}${remedy}` }
+  }
   if (state !== 'wait') return { state, reason: failure === null ? state : `${failure.name}: ${failure.message}` }
   const newer = replacedBy(record)
   if (about.lease !== null) {
@@ -137,10 +137,14 @@ export function stateOf(record: TaskRecord, about: TaskConditions): StateWithRea
   if (about.failed.length > 0 && record.onDepFail === 'fail') {
     return { state: 'blocked', reason: `will fail, since ${listOf(about.failed)} did not succeed` }
   }
+  if (failure?.name === JOB_OPEN && record.delay > 0) return { state: 'blocked', reason: failure.message }
   if (lacksFiles(record))
     return { state: about.due > about.now ? 'delayed' : 'waiting', reason: failure?.message ?? '' }
   if (about.due > about.now) {
-    const why = record.fails > 0 && failure !== null ? `, after ${failure.name}: ${failure.message}` : ''
+    const why =
+      (record.fails > 0 || failure?.name === 'RetryAfter') && failure !== null
+        ? `, after ${failure.name}: ${failure.message}`
+        : ''
     return { state: 'delayed', reason: `due at ${new Date(about.due).toISOString()}${why}` }
   }
   return { state: 'waiting', reason: waitingFor(record, about) }
@@ -162,6 +166,9 @@ function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaited
   }
   if (hasFilesLabel(record.requires) && !fitting.some(({ labels }) => hasFilesLabel(labels))) {
     return `${noWorker} can fetch its files: they are clients of ZooKeeper servers`
+  }
+  if (hasRevisionLabel(record.requires) && !fitting.some(({ labels }) => hasRevisionLabel(labels))) {
+    return `${noWorker} can run it: they run the previous release, so reload their pages`
   }
   const suitable = fitting.filter(({ names, labels }) => isSuitable({ names: new Set(names), labels }, record))
   if (suitable.every(({ slots }) => slots === 0))

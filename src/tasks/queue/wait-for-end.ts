@@ -23,6 +23,9 @@ function waitsOf(client: ZnodeClient): Set<StateListener> {
   return listeners
 }
 
+/** The waits that the library has begun by itself. */
+const inBackground = new WeakSet<object>()
+
 /**
  * The waits of one client by the path of the task's record. All watches have the same callback. So
  * a watch that an earlier wait has left behind serves the next one, and none is set twice.
@@ -35,7 +38,7 @@ class RecordWatches {
   }
 
   has(path: string): boolean {
-    return this.#waits.has(path)
+    return [...(this.#waits.get(path) ?? [])].some((changed) => !inBackground.has(changed))
   }
 
   add(path: string, changed: (event: WatchEvent) => void): void {
@@ -71,6 +74,7 @@ export function waitForEnd(
   path: string,
   options: WaitOptions,
   missing: () => KeeperError,
+  isBackground = false,
 ): Promise<TaskRecord> {
   return new Promise((resolve, reject) => {
     let isOver = false
@@ -103,6 +107,7 @@ export function waitForEnd(
           if (isLost && context.renewed !== undefined) context.renewed(options.signal).then(begin, fail)
           else fail(error)
         },
+        isBackground,
       )
     }
     begin()
@@ -123,6 +128,7 @@ function waitInSession(
   path: string,
   found: (record: TaskRecord | null) => void,
   failed: (error: unknown, isLost: boolean) => void,
+  isBackground: boolean,
 ): () => void {
   const records = watchesOf(client)
   const listeners = waitsOf(client)
@@ -167,6 +173,7 @@ function waitInSession(
       .then((node) => take(node, withWatch))
       .catch(fail)
   }
+  if (isBackground) inBackground.add(onEvent)
   records.add(path, onEvent)
   listeners.add(onState)
   read(true)

@@ -19,6 +19,21 @@ const VALUES_LABEL = 'tabkeeper:values'
 const FILES_LABEL = 'tabkeeper:files'
 
 /**
+ * Workers of the previous release lack this label. A task requires it if it belongs to a job or
+ * waits for one, or if its input is a text that is stored as a file.
+ */
+const REVISION_LABEL = 'tabkeeper:revision2'
+
+export const hasRevisionLabel = (labels: Labels): boolean => Object.hasOwn(labels, REVISION_LABEL)
+
+/** Throws BadArguments if the labels leave no space for REVISION_LABEL and VALUES_LABEL. */
+export function requireRevisionLabel(requires: Labels): Labels {
+  if (Object.keys(requires).length + 2 <= LABELS_MAX) return { ...requires, [REVISION_LABEL]: true }
+  const message = `requires may have at most ${LABELS_MAX - 3} labels for this task`
+  throw new KeeperError('BadArguments', message, { path: 'requires' })
+}
+
+/**
  * The labels of a worker that can fetch files. If its own labels leave no space for FILES_LABEL and
  * VALUES_LABEL, it gets no tasks whose input has files.
  */
@@ -38,11 +53,13 @@ export function requireFilesLabel(requires: Labels): Labels {
 }
 
 /**
- * Returns a worker's labels with VALUES_LABEL. If its own labels leave no space, it only gets tasks
- * whose values are JSON or bytes.
+ * Returns a worker's labels with VALUES_LABEL and REVISION_LABEL, as far as its own labels leave
+ * space. Without the first it only gets tasks whose values are JSON or bytes.
  */
-export const offerValuesLabel = (labels: Labels): Labels =>
-  Object.keys(labels).length < LABELS_MAX ? { ...labels, [VALUES_LABEL]: true } : labels
+export function offerValuesLabel(labels: Labels): Labels {
+  const offered = [VALUES_LABEL, REVISION_LABEL].slice(0, Math.max(0, LABELS_MAX - Object.keys(labels).length))
+  return { ...labels, ...Object.fromEntries(offered.map((label) => [label, true])) }
+}
 
 export const hasValuesLabel = (labels: Labels): boolean => Object.hasOwn(labels, VALUES_LABEL)
 
@@ -61,7 +78,7 @@ export function requireValuesLabel(requires: Labels, isBeyondJson: boolean): Lab
 
 /** The labels without those that this library adds. */
 export function ownLabels(labels: Labels): Labels {
-  const { [VALUES_LABEL]: _, [FILES_LABEL]: __, ...own } = labels
+  const { [VALUES_LABEL]: _, [FILES_LABEL]: __, [REVISION_LABEL]: ___, ...own } = labels
   return own
 }
 

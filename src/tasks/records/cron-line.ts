@@ -113,7 +113,7 @@ class CronLine {
 const messageOf = (error: unknown): string =>
   (error instanceof Error ? error.message : String(error))
     .replace(/^Cron(Pattern)?: /, '')
-    .replace(/(?<=for (?:day|month): )\d+$/, (value) => String(Number(value) + 1))
+    .replace(/(?<=for (?:day|month): )-?\d+$/, (value) => String(Number(value) + 1))
 
 /** Does this device know the time zone? */
 export function isZone(tz: unknown): tz is string {

@@ -26,6 +26,10 @@ interface Budget {
 /** What a handler has thrown, as it is stored. Never throws, even if reading the value does. */
 export const failureOf = (thrown: unknown): TaskFailure => toFailure(thrown, 0, { left: TEXT_MAX })
 
+/** True if no further attempt may follow this error. */
+export const isFinal = (thrown: unknown): boolean =>
+  isInstance(thrown, NonRetryable) || failureOf(thrown).name === 'NonRetryable'
+
 function toFailure(thrown: unknown, depth: number, budget: Budget): TaskFailure {
   budget.left -= FRAME
   if (!isObject(thrown)) return { name: 'Error', message: cut(textOf(thrown), MESSAGE_MAX, budget) }

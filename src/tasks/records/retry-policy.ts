@@ -1,7 +1,6 @@
 import { refuse } from '../../client/arguments.ts'
-import { checkOptions, type WrongNames } from '../../client/known-options.ts'
+import { checkOptions, type WrongNames, warnOnce } from '../../client/known-options.ts'
 import { checkInteger, checkNumber } from '../names.ts'
-import { warnOnce } from '../warn-once.ts'
 
 /** How failed attempts are repeated. */
 export interface RetryOptions {

@@ -130,6 +130,8 @@ function timesOf(times: ScheduleTimes): Pick<Schedule, 'cron' | 'tz' | 'every'> 
     return { cron: '', tz: '', every: interval, start: start === undefined ? 0 : from || interval }
   }
   if (typeof cron !== 'string' || cron.trim() === '') throw refuse('cron', 'must be a line such as 0 9 * * 1-5')
+  const mistake = mistakeIn(cron.trim())
+  if (mistake !== null) throw refuse('cron', `${cron} ${mistake}`)
   if (every !== undefined) throw refuse('every', 'does not go with cron: give one of them')
   if (tz !== undefined && timezone !== undefined && tz !== timezone) {
     throw refuse('timezone', 'and tz are the same option: give one of them')
@@ -137,6 +139,21 @@ function timesOf(times: ScheduleTimes): Pick<Schedule, 'cron' | 'tz' | 'every'> 
   const zone = tz ?? timezone ?? 'UTC'
   if (isZone(zone)) return { cron, tz: zone, every: 0, start: from }
   throw refuse(tz === undefined ? 'timezone' : 'tz', 'must be a time zone such as Europe/Vienna')
+}
+
+/** Names a spelling of another scheduler, which would be misread or refused for a wrong reason. */
+function mistakeIn(cron: string): string | null {
+  const fields = cron.split(/\s+/)
+  const example = 'write five fields, such as 0 9 * * 1 for Mondays at 09:00'
+  // AWS has a year last and a `?` for one of the days. With seconds first, these are an hour and a
+  // month.
+  if (fields.length === 6 && (fields[2] === '?' || fields[4] === '?'))
+    return 'is in the spelling of AWS: leave out the year, and count weekdays from 0 for Sunday'
+  if (/,\s|\s,/.test(cron)) return 'has a blank beside a comma: write a list as 9,17'
+  if (/^\d{1,2}([./-])\d{1,2}\1\d{2,4}\b.*:/.test(cron) && !/^\d{1,2}\/\d/.test(cron))
+    return 'is an ambiguous date: write it as 2099-02-01T09:00'
+  if (/^(\d{1,2}:\d\d(:\d\d)?|[a-z]+)$/i.test(cron)) return `is no cron line: ${example}`
+  return null
 }
 
 function timeOf(argument: string, value: unknown): number {

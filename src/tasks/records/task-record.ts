@@ -117,6 +117,17 @@ export interface TaskRecord {
   readonly by: string | null
   /** The task was cancelled by hand, and still has its input. Earlier builds do not keep that. */
   readonly hasInput?: boolean | undefined
+  /**
+   * The browsers that had the files of its input when it was added; the last one has added it. The
+   * dispatcher prefers their workers in this order.
+   */
+  readonly near?: readonly string[] | undefined
+  /** The milliseconds that the second copy of its files has taken, or its share of these. */
+  readonly copyTime?: number | undefined
+  /**
+   * The input of a task that is done, kept because the files of its result may become unreachable.
+   */
+  readonly input?: Value | undefined
   /** The input; once the task is done, the output; nothing if it was cancelled. */
   readonly value: Value
 }
@@ -125,6 +136,17 @@ export const isTerminal = (record: { readonly state: RecordState }): boolean => 
 
 /** The number of the attempt that runs or comes next. Leases that never started do not count. */
 export const attemptOf = ({ attempt, unstarted = 0 }: TaskRecord): number => attempt - unstarted
+
+/** Text stays text, because a file is kept for as long as the record contains its id. */
+const inputAsJson = ({ kind, bytes }: Value): object => ({
+  kind,
+  text: kind === 'bytes' ? btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')) : fromUtf8(bytes),
+})
+
+function readInput(fields: Fields): Value {
+  const [kind, text] = [fields.oneOf('kind', ['none', 'json', 'bytes']), fields.text('text')]
+  return { kind, bytes: kind === 'bytes' ? Uint8Array.from(atob(text), (char) => char.charCodeAt(0)) : utf8(text) }
+}
 
 /** Four bytes with the length of the header, the header in JSON, and the bytes of the value. */
 export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
@@ -165,6 +187,9 @@ export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
     unfit: record.unfit,
     by: record.by,
     hasInput: record.hasInput,
+    near: record.near,
+    copyTime: record.copyTime,
+    input: record.input && inputAsJson(record.input),
     value: value.kind,
   }
   const headerBytes = utf8(JSON.stringify(header))
@@ -232,6 +257,9 @@ export function decodeRecord(bytes: Uint8Array | null): TaskRecord {
       : undefined,
     by: fields.isNull('by') ? null : fields.text('by'),
     hasInput: fields.any('hasInput') === true || undefined,
+    near: fields.has('near') ? fields.texts('near') : undefined,
+    copyTime: fields.has('copyTime') ? fields.amount('copyTime') : undefined,
+    input: fields.has('input') ? readInput(fields.fields('input')) : undefined,
     value: { kind: fields.oneOf('value', ['none', 'json', 'bytes']), bytes: bytes.subarray(4 + length) },
   }
 }

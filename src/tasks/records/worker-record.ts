@@ -19,13 +19,15 @@ export interface WorkerRecord {
   readonly pace?: WorkerPace | undefined
   /** Its handlers are idempotent, so two such workers may run one attempt concurrently. */
   readonly speculative?: boolean
+  /** The browser whose files it can read without a transfer. */
+  readonly browser?: string | undefined
 }
 
 /** What a worker has measured lately, in milliseconds. */
 export interface WorkerPace {
   /** How long a handler takes; at least 1. */
   readonly duration: number
-  /** How long a write takes. So long a slot would be idle between two tasks without prefetch. */
+  /** How long a write and the files take. Without prefetch a slot is idle so long between tasks. */
   readonly lag: number
 }
 
@@ -66,7 +68,7 @@ export function readWorker(bytes: Uint8Array | null): WorkerRecord {
 export function decodeWorker(bytes: Uint8Array | null): WorkerRecord {
   try {
     const read = JSON.parse(fromUtf8(bytes ?? new Uint8Array(0))) as Partial<WorkerRecord>
-    const { slots, labels, names, edition, pace, speculative } = read
+    const { slots, labels, names, edition, pace, speculative, browser } = read
     const areSlotsValid = Number.isSafeInteger(slots) && (slots as number) >= 0 && (slots as number) <= SLOTS_MAX
     const areNamesValid = Array.isArray(names) && names.every((name) => typeof name === 'string')
     if (areSlotsValid && areNamesValid && isLabels(labels)) {
@@ -76,6 +78,7 @@ export function decodeWorker(bytes: Uint8Array | null): WorkerRecord {
         names,
         ...(Number.isSafeInteger(edition) ? { edition } : {}),
         ...(speculative === true ? { speculative } : {}),
+        ...(typeof browser === 'string' ? { browser } : {}),
         ...readPace(pace),
       }
     }

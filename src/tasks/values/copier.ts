@@ -35,8 +35,8 @@ export type Binary = Blob | ArrayBuffer | ArrayBufferView
  */
 export type TakeBinary = (content: Binary, place: () => string) => unknown
 
-/** No value can hold a longer list, because it has at most 256 KiB. */
-const ITEMS_MAX = 262_144
+/** A longer list would block the page for seconds, and is most probably a sparse one. */
+const ITEMS_MAX = 4_194_304
 /**
  * Takes the place of -0 while JSON is written: `JSON.stringify` writes 0, although `JSON.parse`
  * reads -0.

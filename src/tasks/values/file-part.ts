@@ -8,7 +8,12 @@ export interface FilePart extends FileRef {
   readonly as: string
   /** When a File was last changed, in milliseconds since 1970; 0 for other kinds. */
   readonly modified: number
+  /** The name of the device that has stored it, if it has one. */
+  readonly device?: string | undefined
 }
+
+/** The kind of the last file of a value whose text has no room in the record: it is that text. */
+export const TEXT_FILE = 'Text'
 
 /** Throws MarshallingError if another page wrote something else. */
 export function readPart(part: unknown): FilePart {
@@ -22,6 +27,7 @@ export function readPart(part: unknown): FilePart {
     name: field.isNull('name') ? null : field.text('name'),
     as: field.text('as'),
     modified: field.amount('modified'),
+    device: field.has('device') ? field.text('device') : undefined,
   }
 }
 
@@ -36,6 +42,7 @@ export async function restoreFile(
 ): Promise<unknown> {
   if (as === 'File') return new File([content], name ?? '', { type, lastModified: modified })
   if (as === 'Blob') return content.slice(0, content.size, type)
+  if (as === TEXT_FILE) return content.text()
   const buffer = await content.arrayBuffer()
   const bytes = binaryOf(as, buffer)
   if (bytes === null) throw malformed(`a ${as}`)
@@ -44,24 +51,6 @@ export async function restoreFile(
 
 /** False for bytes that are only stored as a file because the record has no room for them. */
 export const isFileKind = (as: string): boolean => as === 'File' || as === 'Blob'
-
-/** In bytes. A larger file is read from the store as it is used. */
-const COPIED_MAX: number = 64 * 1024 * 1024
-const COPY_CONCURRENCY: number = 8 * 1024 * 1024
-
-/**
- * The store deletes a file with its task, and a Blob that it has given can no longer be read then.
- * The page may want the content for longer, so it gets a copy, which the browser keeps like any
- * Blob.
- */
-export async function durableCopy(content: Blob): Promise<Blob> {
-  if (content.size > COPIED_MAX) return content
-  const pieces: Blob[] = []
-  for (let at = 0; at < content.size; at += COPY_CONCURRENCY) {
-    pieces.push(new Blob([await content.slice(at, at + COPY_CONCURRENCY).arrayBuffer()]))
-  }
-  return new Blob(pieces)
-}
 
 /** How messages name the file. */
 export const fileName = ({ name, type, size }: FileRef): string =>

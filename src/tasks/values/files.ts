@@ -1,15 +1,10 @@
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { abortError } from '../../client/abort.ts'
-import type { Op } from '../../client/api.ts'
-import type { FileProgress, KeptFile } from '../../files/api.ts'
-import { settleOutcome } from '../../recipes/retry.ts'
-import { readNode } from '../nodes.ts'
+import type { FileKeeper, FileProgress, KeepOptions } from '../../files/api.ts'
 import type { QueueContext } from '../queue-context.ts'
-import { readRecord } from '../records/task-record.ts'
-import { durableCopy, type FilePart, fileName, isFileKind, readPart, restoreFile } from './file-part.ts'
-import type { OutgoingValue, UnstoredFile } from './outgoing.ts'
+import { type FilePart, fileName, isFileKind, readPart, restoreFile } from './file-part.ts'
+import { type UnstoredFile, withFiles } from './outgoing.ts'
 import { fromValue, hasFiles, splitFiles, type Value } from './value.ts'
-import { fromText } from './value-text.ts'
 
 export interface TransferOptions {
   readonly signal?: AbortSignal | undefined
@@ -17,80 +12,50 @@ export interface TransferOptions {
   readonly onProgress?: ((progress: FileProgress) => void) | undefined
 }
 
-/** A value whose files are stored in this browser, and in another one if there is one. */
-interface StoredValue {
-  readonly value: Value
-  /** They must be part of the transaction that writes the value into its record. */
-  readonly ops: readonly Op[]
-  /**
-   * To be called after that transaction, whatever its outcome. Deletes the files if the record does
-   * not name them.
-   */
-  settle(): Promise<void>
-}
-
-const PLAIN = { ops: [], settle: async (): Promise<void> => undefined }
+/** The store for these files. Throws Unsupported or TooLarge if the page has none. */
+export const storeFor = (context: QueueContext, [first]: readonly UnstoredFile[]): FileKeeper =>
+  context.files ?? refuseToStore(first as UnstoredFile)
 
 /**
- * Stores the files of a value for the record at `owner`. Rejects with the first refusal, which says
- * where in the value the file is; what was stored is then deleted in the background.
+ * Takes the files of a value through the steps of their upload, and reports these as one transfer.
  */
-export async function storeFiles(
-  context: QueueContext,
-  sent: OutgoingValue,
-  owner: string,
-  { signal, onProgress }: TransferOptions,
-): Promise<StoredValue> {
-  const { files } = sent
-  const [first] = files
-  if (first === undefined) return { value: sent.value(), ...PLAIN }
-  const keeper = context.files ?? refuseToStore(first)
-  const kept: KeptFile[] = []
-  const dropAll = async (): Promise<void> => {
-    await Promise.all(kept.map((file) => file.drop()))
-  }
-  const progressOf = totalProgress(
-    files.map(({ content }) => content.size),
-    onProgress,
-  )
-  const keep = async ({ content, place }: UnstoredFile, at: number, stop: AbortSignal): Promise<KeptFile> => {
-    try {
-      const report = progressOf(at)
-      const file = await keeper.keep(content, owner, { signal: stop, onProgress: report })
-      kept.push(file)
-      report(ALL)
-      return file
-    } catch (error) {
-      if (!(error instanceof KeeperError)) throw error
-      const [argument] = place.split(/[.[]/, 1)
-      throw new KeeperError(error.code, `${place}: ${error.message}`, { path: argument, cause: error })
-    }
-  }
-  try {
-    const refs = (await mapConcurrently(files, signal, keep)).map(({ ref }) => ref)
-    return {
-      value: sent.value(refs),
-      ops: kept.flatMap(({ ops }) => ops),
-      settle: async () => {
-        if (!(await isNamed(context, owner, (refs[0] as FilePart).id))) await dropAll()
+export class FileSteps {
+  /** Called with each progress. The copy counts as the second half of all bytes. */
+  onBytesLeft: (bytes: number) => void = () => undefined
+  readonly #files: readonly UnstoredFile[]
+  readonly #progressOf: ReturnType<typeof totalProgress>
+
+  constructor(files: readonly UnstoredFile[], onProgress?: TransferOptions['onProgress']) {
+    this.#files = files
+    this.#progressOf = totalProgress(
+      files.map(({ content }) => content.size),
+      (progress) => {
+        this.onBytesLeft(progress.total - progress.done)
+        onProgress?.(progress)
       },
-    }
-  } catch (error) {
-    // Not awaited, so that the caller gets the error at once.
-    dropAll().catch(() => undefined)
-    throw error
+    )
   }
-}
 
-/**
- * Does the record name this file? It names all files of a value, or none, so one file is enough to
- * ask for.
- */
-async function isNamed({ client }: QueueContext, owner: string, file: string): Promise<boolean> {
-  await settleOutcome(client, owner)
-  const node = await readNode(client, owner)
-  const record = readRecord(node?.data ?? null)
-  return record !== null && hasFiles(record.value) && partsOf(record.value).some(({ id }) => id === file)
+  /** Rejects with the first refusal, which says where in the value the file is. */
+  each<R>(
+    signal: AbortSignal | undefined,
+    step: (at: number, options: Required<KeepOptions>) => Promise<R>,
+  ): Promise<readonly R[]> {
+    return mapConcurrently(this.#files, signal, async ({ place }, at, stop) => {
+      try {
+        return await step(at, { signal: stop, onProgress: this.#progressOf(at) })
+      } catch (error) {
+        if (!(error instanceof KeeperError)) throw error
+        const [argument] = place.split(/[.[]/, 1)
+        throw new KeeperError(error.code, `${place}: ${error.message}`, { path: argument, cause: error })
+      }
+    })
+  }
+
+  /** Reports that all bytes are stored. */
+  finish(): void {
+    for (const at of this.#files.keys()) this.#progressOf(at)(ALL)
+  }
 }
 
 function refuseToStore({ place, as, content }: UnstoredFile): never {
@@ -140,12 +105,10 @@ export async function fetchValue(context: QueueContext, value: Value, options: F
     })
     if (missing.delete(part)) onWaiting?.([...missing])
     report(ALL)
-    // A File or Blob may outlive the stored file, so it gets a copy. Bytes are read into memory
-    // anyway.
-    return restoreFile(part, isFileKind(part.as) ? await durableCopy(content) : content, part.type)
+    return restoreFile(part, content, part.type)
   }
   try {
-    return fromText(splitFiles(value).text, await mapConcurrently(parts, signal, open))
+    return withFiles(splitFiles(value).text, await mapConcurrently(parts, signal, open))
   } catch (error) {
     const [file] = missing
     if (file === undefined || !hasCode(error, 'Timeout', 'Aborted')) throw error
@@ -153,7 +116,8 @@ export async function fetchValue(context: QueueContext, value: Value, options: F
   }
 }
 
-export const missingFileMessage = (file: FilePart): string => `no browser that has ${fileName(file)} can be reached`
+export const missingFileMessage = (file: FilePart): string =>
+  `no browser that has ${fileName(file)} can be reached${file.device === undefined ? '' : `: it is on ${file.device}`}`
 
 function refuseToFetch(): never {
   const why =
@@ -187,7 +151,7 @@ async function mapConcurrently<T, R>(
 
 const ALL: FileProgress = { done: 1, total: 1 }
 
-/** Reports several transfers as one. `sizes`: their bytes. */
+/** Reports several transfers as one, which never goes back. `sizes`: their bytes. */
 function totalProgress(
   sizes: readonly number[],
   onProgress: TransferOptions['onProgress'],
@@ -196,7 +160,7 @@ function totalProgress(
   const parts = sizes.map(() => 0)
   return (at) => (progress) => {
     const part = progress.total === 0 ? 1 : progress.done / progress.total
-    if (onProgress === undefined || part === parts[at]) return
+    if (onProgress === undefined || part <= (parts[at] as number)) return
     parts[at] = part
     const done = sizes.reduce((sum, size, i) => sum + size * (parts[i] as number), 0)
     try {

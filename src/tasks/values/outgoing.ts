@@ -3,9 +3,18 @@ import { KeeperError } from '../../base/errors.ts'
 import type { FileRef } from '../../files/api.ts'
 import { isBlob, tagOf } from './binary.ts'
 import { type Binary, CopiedInput, SentFile } from './copier.ts'
-import { type FilePart, restoreFile } from './file-part.ts'
-import { checkSize, fromValue, textValue, toValue, type Value, valueWithFiles } from './value.ts'
-import { fromText, toText } from './value-text.ts'
+import { type FilePart, restoreFile, TEXT_FILE } from './file-part.ts'
+import {
+  checkSize,
+  fromMarkedText,
+  fromValue,
+  markedText,
+  tooLarge,
+  toValue,
+  type Value,
+  valueWithFiles,
+} from './value.ts'
+import { fromText, type SentText, toText } from './value-text.ts'
 
 /** A file that is not stored yet: its content is with the sender. */
 export interface UnstoredFile extends Pick<FilePart, 'as' | 'modified'> {
@@ -18,6 +27,16 @@ export interface UnstoredFile extends Pick<FilePart, 'as' | 'modified'> {
 const PART_BYTES = 250
 /** Bytes below this size would save no space as a file. */
 const FILE_BYTES_MIN = 1024
+/** The text of a value is in memory several times while it is written and read. */
+const TEXT_BYTES_MAX: number = 64 * 1024 * 1024
+
+/** How large an input or a result may be. */
+export interface ValueLimit {
+  /** In the record, without its files. */
+  readonly bytes: number
+  /** A longer text becomes a file, and is not refused. */
+  readonly spills: boolean
+}
 
 /**
  * An input or a result that is to be written into a record. Its files must be stored before that.
@@ -34,10 +53,17 @@ export class OutgoingValue {
     this.#text = text
   }
 
-  /** The value as the record has it. `refs`: the stored files. */
-  value(refs: readonly FileRef[] = []): Value {
+  /** Its text is its last file. */
+  get isSpilled(): boolean {
+    return this.files.at(-1)?.as === TEXT_FILE
+  }
+
+  /** The value as the record has it. `refs`: the files that `device` has stored. */
+  value(refs: readonly FileRef[] = [], device?: string): Value {
     if (this.#plain !== null) return this.#plain
-    const parts = this.files.map(({ as, modified }, at): FilePart => ({ ...(refs[at] as FileRef), as, modified }))
+    const parts = this.files.map(
+      ({ as, modified }, at): FilePart => ({ ...(refs[at] as FileRef), as, modified, device }),
+    )
     return valueWithFiles(parts, this.#text)
   }
 
@@ -45,18 +71,22 @@ export class OutgoingValue {
   async arriving(): Promise<unknown> {
     if (this.#plain !== null) return fromValue(this.#plain)
     const files = this.files.map((file) => restoreFile({ ...file, name: nameOf(file.content) }, file.content))
-    return fromText(this.#text, await Promise.all(files))
+    return withFiles(this.#text, await Promise.all(files))
   }
 }
+
+/** The value from its text in the record and its restored files. An empty text is in the last. */
+export const withFiles = (text: string, files: readonly unknown[]): unknown =>
+  text === '' ? fromMarkedText(String(files.at(-1)), files) : fromText(text, files)
 
 const nameOf = (content: Partial<File>): string | null => content.name ?? null
 
 /**
  * Takes Blobs out of a value, which travel as files, and also bytes if the value would take more
- * than `limit` bytes with them. All is copied now, because the caller may continue to write to its
+ * than the limit with them. All is copied now, because the caller may continue to write to its
  * bytes. Throws as `toValue` does.
  */
-export function toOutgoing(argument: string, original: unknown, limit: number): OutgoingValue {
+export function toOutgoing(argument: string, original: unknown, { bytes: limit, spills }: ValueLimit): OutgoingValue {
   const value = original instanceof CopiedInput ? original.copy : original
   const isSmall = value === undefined || (value instanceof Uint8Array && value.length <= limit)
   if (isSmall) return new OutgoingValue(toValue(argument, value, limit))
@@ -70,17 +100,29 @@ export function toOutgoing(argument: string, original: unknown, limit: number): 
     files.push(fileOf(content, place()))
     return new SentFile(files.length)
   }
-  let sent = toText(argument, value, 'whole', takeLarger(limit))
+  const whole = toText(argument, value, 'whole', takeLarger(limit))
+  const wholeFiles = [...files]
+  let sent = whole
   if (canShrink && sizeOf(sent.text, files) > limit) {
     // Smaller bytes become files, too. Those that are files already keep their numbers.
     const places = files.map((_, at) => new SentFile(at + 1))
     sent = toText(argument, fromText(sent.text, places), 'whole', takeLarger(FILE_BYTES_MIN))
   }
-  if (files.length === 0) return new OutgoingValue(textValue(argument, sent, limit))
-  const size = sizeOf(sent.text, files)
-  if (size > limit && sizeOf(sent.text, []) <= limit) throw tooMany(argument, files.length, limit)
-  checkSize(argument, size, limit)
-  return new OutgoingValue(null, files, sent.text)
+  const plain = files.length === 0 ? utf8(markedText(sent)) : null
+  const size = plain?.length ?? sizeOf(sent.text, files)
+  if (size <= limit) return new OutgoingValue(plain && { kind: 'json', bytes: plain }, files, sent.text)
+  if (spills) return spill(argument, whole, wholeFiles, limit)
+  if (files.length > 0 && sizeOf(sent.text, []) <= limit) throw tooMany(argument, files.length, limit)
+  throw tooLarge(argument, size, limit)
+}
+
+/** Makes the text of a value one more of its files. */
+function spill(argument: string, sent: SentText, files: readonly UnstoredFile[], limit: number): OutgoingValue {
+  const content = new Blob([markedText(sent)])
+  checkSize(argument, content.size, TEXT_BYTES_MAX)
+  const all = [...files, { content, as: TEXT_FILE, place: argument, modified: 0 }]
+  if (sizeOf('', all) > limit) throw tooMany(argument, files.length, limit)
+  return new OutgoingValue(null, all)
 }
 
 const tooMany = (argument: string, count: number, limit: number): KeeperError => {

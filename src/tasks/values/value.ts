@@ -2,8 +2,9 @@
  * How inputs, results, checkpoints and progress are written into records, and read again.
  *
  * Begin here. A value is written as JSON where JSON can express it, and otherwise by value-text.ts.
- * copier.ts makes the copy that is written, and refuses what cannot be sent. Blobs and large bytes
- * travel as files: outgoing.ts takes them out of the value, and files.ts stores and fetches them.
+ * copier.ts makes the copy that is written, and refuses what cannot be sent. Blobs, large bytes
+ * and long texts travel as files: outgoing.ts takes them out of the value, and files.ts stores and
+ * fetches them.
  */
 
 import { EMPTY, fromUtf8, utf8 } from '../../base/bytes.ts'
@@ -36,16 +37,22 @@ const FILES_BYTE = 0x46
  */
 export function toValue(argument: string, value: unknown, limit: number): Value {
   if (value instanceof CopiedInput) return toValue(argument, value.copy, limit)
-  if (value instanceof PreparedResult) return value.value
   if (value === undefined) return NO_VALUE
   // A copy, because the caller may continue to write to its bytes, or transfer them.
   if (value instanceof Uint8Array) return { kind: 'bytes', bytes: new Uint8Array(checkedBytes(argument, value, limit)) }
   return textValue(argument, toText(argument, value), limit)
 }
 
-export const textValue = (argument: string, { text, isJson }: SentText, limit: number): Value => ({
+/** The text as a record or a file has it. */
+export const markedText = ({ text, isJson }: SentText): string => (isJson ? text : MARK + text)
+
+/** Reads what `markedText` has returned. `files` replace the SentFiles. */
+export const fromMarkedText = (text: string, files: readonly unknown[] = []): unknown =>
+  parseStored(() => (text.startsWith(MARK) ? fromText(text.slice(MARK.length), files) : JSON.parse(text)))
+
+const textValue = (argument: string, sent: SentText, limit: number): Value => ({
   kind: 'json',
-  bytes: checkedBytes(argument, utf8(isJson ? text : MARK + text), limit),
+  bytes: checkedBytes(argument, utf8(markedText(sent)), limit),
 })
 
 function checkedBytes(argument: string, bytes: Uint8Array, limit: number): Uint8Array {
@@ -54,14 +61,17 @@ function checkedBytes(argument: string, bytes: Uint8Array, limit: number): Uint8
 }
 
 /** Checkpoints and progress cannot have files. They can only be made shorter. */
-const canHaveFiles = (argument: string): boolean => argument === 'input' || argument === 'result'
+const canHaveFiles = (argument: string): boolean => argument !== 'checkpoint' && argument !== 'progress'
 
 /** Throws TooLarge with the remedy if `size` is over `limit`, both in bytes. */
 export function checkSize(argument: string, size: number, limit: number): void {
-  if (size <= limit) return
+  if (size > limit) throw tooLarge(argument, size, limit)
+}
+
+export function tooLarge(argument: string, size: number, limit: number): KeeperError {
   const remedy = canHaveFiles(argument) ? 'put what is large into a Blob, which travels as a file' : 'shorten it'
   const message = `${argument} takes ${size} bytes, over the limit of ${limit}: ${remedy}`
-  throw new KeeperError('TooLarge', message, { path: argument })
+  return new KeeperError('TooLarge', message, { path: argument })
 }
 
 /** Returns true if the value is text that JSON cannot express. */
@@ -101,10 +111,7 @@ export function fromValue(value: Value): unknown {
   // A copy, because the receiver may write to it or transfer it, and the next attempt needs the
   // record.
   if (value.kind === 'bytes') return new Uint8Array(value.bytes)
-  return parseStored(() => {
-    const text = fromUtf8(value.bytes)
-    return text.startsWith(MARK) ? fromText(text.slice(MARK.length)) : JSON.parse(text)
-  })
+  return fromMarkedText(parseStored(() => fromUtf8(value.bytes)))
 }
 
 function parseStored<T>(parse: () => T): T {
@@ -160,15 +167,6 @@ export function storedText(part: unknown): string | null {
 /** A value whose files have not been fetched yet. */
 export class UnfetchedValue {
   readonly value: Value
-  constructor(value: Value) {
-    this.value = value
-  }
-}
-
-/** A result that can be written into the record: its files are stored. */
-export class PreparedResult {
-  readonly value: Value
-
   constructor(value: Value) {
     this.value = value
   }

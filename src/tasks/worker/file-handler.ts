@@ -1,5 +1,8 @@
 import { backoff } from '../../base/backoff.ts'
+import { equalBytes } from '../../base/bytes.ts'
 import { hasCode } from '../../base/errors.ts'
+import type { Op } from '../../client/api.ts'
+import { Upload } from '../../files/upload.ts'
 import { sleep } from '../../recipes/deadline.ts'
 import { untilGone } from '../../recipes/node-change.ts'
 import { untilConnected } from '../../recipes/retry.ts'
@@ -7,13 +10,12 @@ import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
-import type { Handler, TaskContext } from '../task-types.ts'
+import type { TaskContext } from '../task-types.ts'
 import { failedOp, givenBackRecord, settleRun } from '../transitions.ts'
 import type { FilePart } from '../values/file-part.ts'
-import { fetchValue, missingFileMessage, partsOf, storeFiles } from '../values/files.ts'
-import { toOutgoing } from '../values/outgoing.ts'
-import { hasFiles, PreparedResult, UnfetchedValue, type Value } from '../values/value.ts'
-import { isPlainJson } from '../values/value-text.ts'
+import { FileSteps, fetchValue, missingFileMessage, storeFor } from '../values/files.ts'
+import type { OutgoingValue } from '../values/outgoing.ts'
+import { fromValue, hasFiles, type Value } from '../values/value.ts'
 import { UnfitError } from './unfit-error.ts'
 
 /*
@@ -22,57 +24,37 @@ import { UnfitError } from './unfit-error.ts'
  * whose browser has no room for the task's files. This uses up none of the task's attempts.
  */
 
-/**
- * Lets a handler have inputs and results with files. The handler gets the files themselves, and the
- * files of its result are stored in enough browsers before the completion is written. `bytesMax`:
- * how many bytes a result may take, without its files.
- */
-export function withFiles(
-  queueContext: QueueContext,
-  paths: QueuePaths,
-  bytesMax: number,
-  handler: Handler<unknown, unknown>,
-): Handler<unknown, unknown> {
-  return async (given, context) => {
-    const input =
-      given instanceof UnfetchedValue
-        ? await giveBackIfFull(queueContext, paths, context, fetchFiles(queueContext, paths, given, context))
-        : given
-    const output = await handler(input, context)
-    // Most results obviously have no files.
-    if (typeof output !== 'object' || output === null || isPlainJson(output)) return output
-    return giveBackIfFull(queueContext, paths, context, keepResult(queueContext, paths, bytesMax, output, context))
-  }
+/** The run whose files are fetched or stored. */
+export interface FileRun {
+  readonly queue: QueueContext
+  readonly paths: QueuePaths
+  readonly task: Pick<TaskContext, 'id' | 'worker' | 'token' | 'signal'>
+}
+
+/** A result whose files are stored in enough browsers. */
+export interface StoredResult {
+  readonly value: Value
+  /** They must be committed with the completion. */
+  readonly ops: readonly Op[]
+  /** Neither a gateway nor the browser that has added the task has the files. */
+  readonly mayBecomeUnreachable: boolean
 }
 
 /**
- * Begins to fetch the files of an input while its task waits for a slot. `signal` is called only if
- * there are files. Never rejects, because the run fetches the files itself and reports a failure.
+ * Keeps failures of the library from counting as the task's. The task is given back if this browser
+ * has no room for its files, or cannot handle any now: another one may.
  */
-export async function prefetchFiles({ files }: QueueContext, input: Value, signal: () => AbortSignal): Promise<void> {
-  const fetchAll = async (): Promise<unknown> =>
-    Promise.all(partsOf(input).map((part) => files?.open(part, { signal: signal() })))
-  if (hasFiles(input)) await fetchAll().catch(() => undefined)
-}
-
-/**
- * Gives the task back if this browser has no room for its files, or cannot store any now: another
- * one may.
- */
-async function giveBackIfFull<T>(
-  queueContext: QueueContext,
-  paths: QueuePaths,
-  context: TaskContext,
-  files: Promise<T>,
-): Promise<T> {
+async function withoutBlame<T>(run: FileRun, files: Promise<T>): Promise<T> {
   try {
     return await files
   } catch (error) {
     if (hasCode(error, 'QuotaExceeded')) {
-      await giveBackAfter(queueContext, paths, context, `the worker had no room: ${error.message}`, context.signal, 0)
+      await giveBackAfter(run, `the worker had no room: ${error.message}`, run.task.signal, 0)
+      throw error
     }
-    if (hasCode(error, 'StorageFailed')) throw new UnfitError(`its files cannot be stored: ${error.message}`, true)
-    throw error
+    // The value is at fault, or the run has ended.
+    if (hasCode(error, 'TooLarge', 'BadArguments', 'Unsupported') || run.task.signal.aborted) throw error
+    throw new UnfitError(`its files cannot be stored: ${(error as Error).message}`, true)
   }
 }
 
@@ -80,45 +62,60 @@ async function giveBackIfFull<T>(
  * Fetches the files of an input. If no open browser has one of them, the task is given back after a
  * while, and this waits for the end of the run.
  */
-async function fetchFiles(
-  queueContext: QueueContext,
-  paths: QueuePaths,
-  { value }: UnfetchedValue,
-  context: TaskContext,
-): Promise<unknown> {
+export async function fetchInput(run: FileRun, value: Value): Promise<unknown> {
+  if (!hasFiles(value)) return fromValue(value)
   let waiting = new AbortController()
   const onWaiting = ([missing]: readonly FilePart[]): void => {
     waiting.abort()
     waiting = new AbortController()
     if (missing === undefined) return
     // If that is refused, or the file has come meanwhile, the run continues.
-    giveBackAfter(queueContext, paths, context, missingFileMessage(missing), waiting.signal).catch(() => undefined)
+    giveBackAfter(run, missingFileMessage(missing), waiting.signal).catch(() => undefined)
   }
   try {
-    return await fetchValue(queueContext, value, { signal: context.signal, onWaiting })
+    return await withoutBlame(run, fetchValue(run.queue, value, { signal: run.task.signal, onWaiting }))
   } finally {
     waiting.abort()
   }
 }
 
-async function keepResult(
-  queueContext: QueueContext,
-  paths: QueuePaths,
-  bytesMax: number,
-  output: unknown,
-  context: TaskContext,
-): Promise<unknown> {
-  const sent = toOutgoing('result', output, bytesMax)
-  if (sent.files.length === 0) return new PreparedResult(sent.value())
-  const { value, ops, settle } = await storeFiles(queueContext, sent, paths.record(context.id), {
-    signal: context.signal,
+/** Stores the files of a result. `origin`, the browser that has added the task, gets the copy. */
+export async function storeResult(
+  run: FileRun,
+  sent: OutgoingValue,
+  origin: string | undefined,
+): Promise<StoredResult> {
+  const { queue, paths, task } = run
+  const { client, random, device } = queue
+  const parts = { client, random, files: storeFor(queue, sent.files) }
+  const owner = paths.record(task.id)
+  const uploads: Upload[] = []
+  const dropAll = (): Promise<unknown> => Promise.all(uploads.map((upload) => upload.drop()))
+  const storing = new FileSteps(sent.files).each(task.signal, async (at, { signal }) => {
+    const upload = await Upload.store(parts, sent.files[at]?.content as Blob, { signal })
+    uploads[at] = upload
+    await upload.copy({ signal, prefer: origin === undefined ? [] : [origin] })
   })
-  context.alsoCommit(ops)
-  // The lease is deleted with the completion, or was lost before.
-  untilGone(queueContext.client, context.token.path)
-    .then(settle)
+  storing.catch(dropAll)
+  await withoutBlame(run, storing)
+  const value = sent.value(
+    uploads.map(({ ref }) => ref),
+    device,
+  )
+  const dropUnlessWritten = async (): Promise<void> => {
+    const record = readRecord((await readNode(client, owner))?.data ?? null)
+    if (record === null || !equalBytes(record.value.bytes, value.bytes)) await dropAll()
+  }
+  // The lease is deleted with the completion, or was lost before. If the session ends first, so do
+  // the reservations.
+  untilGone(client, task.token.path)
+    .then(dropUnlessWritten)
     .catch(() => undefined)
-  return new PreparedResult(value)
+  return {
+    value,
+    ops: uploads.flatMap((upload) => upload.ownedBy(owner)),
+    mayBecomeUnreachable: uploads.some(({ isLasting, holders }) => !isLasting && !holders.includes(origin ?? '')),
+  }
 }
 
 /**
@@ -152,9 +149,7 @@ function waitingRecord(record: TaskRecord, message: string): TaskRecord {
  * lease is gone, as it does when the dispatcher takes it.
  */
 async function giveBackAfter(
-  { client, clock }: QueueContext,
-  paths: QueuePaths,
-  { id, worker, token }: Pick<TaskContext, 'id' | 'worker' | 'token'>,
+  { queue: { client, clock }, paths, task: { id, worker, token } }: FileRun,
   why: string,
   signal: AbortSignal,
   wait: number = WAIT_FOR_FILE,

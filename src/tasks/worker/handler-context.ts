@@ -1,10 +1,11 @@
 import type { Op, Stat } from '../../client/api.ts'
 import type { TaskContext } from '../task-types.ts'
+import type { RunContext } from './attempt.ts'
 import type { RunEnding } from './run-ending.ts'
 import type { RunJournal } from './run-journal.ts'
 
 /**
- * What a handler gets in addition to its input, but for the checkpoint. `path` and `stat` are those
+ * The part of a handler's context that follows from its lease. `path` and `stat` are those
  * of its lease. What the handler wants committed with its result is added to `also`.
  */
 export function handlerContext(
@@ -14,7 +15,7 @@ export function handlerContext(
   ending: RunEnding,
   journal: RunJournal,
   also: Op[],
-): Omit<TaskContext, 'checkpoint'> {
+): RunContext {
   return {
     id,
     attempt,

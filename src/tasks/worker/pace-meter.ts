@@ -8,6 +8,8 @@ const CHANGE_MIN = 2
 const PUBLISH_EVERY = 1000
 /** The lag is the median of so many of the latest writes. */
 const LAG_SAMPLES = 9
+/** The time that files take counts towards the lag with at most so many milliseconds. */
+const TRANSFERS_MAX = 300
 
 const differs = (a: number, b: number): boolean => Math.max(a, b) > CHANGE_FACTOR * Math.min(a, b) + CHANGE_MIN
 
@@ -18,6 +20,7 @@ export class PaceMeter {
   readonly #clock: Clock
   readonly #lags: number[] = []
   #duration: number | null = null
+  #transfers = 0
   #publishedAt = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock) {
@@ -29,15 +32,20 @@ export class PaceMeter {
     if (this.#lags.push(ms) > LAG_SAMPLES) this.#lags.shift()
   }
 
-  /** A handler has returned after so many milliseconds. Returns true if `pace` has changed. */
-  ran(ms: number): boolean {
+  /**
+   * A handler has returned after so many milliseconds, and its files have taken `transfers`.
+   * Returns true if `pace` has changed.
+   */
+  ran(ms: number, transfers = 0): boolean {
+    const files = Math.min(transfers, TRANSFERS_MAX)
+    this.#transfers = this.#duration === null ? files : this.#transfers + (files - this.#transfers) / 4
     const mean = this.#duration ?? ms
     // The sample is capped, because one long task says little about the next ones.
     this.#duration = mean + (Math.min(ms, 3 * mean + 1) - mean) / 4
     const now = this.#clock.now()
     if (now - this.#publishedAt < PUBLISH_EVERY) return false
     const duration = Math.round(this.#duration)
-    const lag = Math.round(this.#lags.toSorted((a, b) => a - b)[(this.#lags.length - 1) >> 1] ?? 0)
+    const lag = Math.round(this.#transfers + (this.#lags.toSorted((a, b) => a - b)[(this.#lags.length - 1) >> 1] ?? 0))
     const { pace = { duration: 0, lag: 0 } } = this
     if (!differs(pace.duration, duration) && !differs(pace.lag, lag)) return false
     this.#publishedAt = now

@@ -2,6 +2,27 @@ import type { Op } from '../../client/api.ts'
 import type { FencingToken } from '../../recipes/hold.ts'
 import type { TaskFailure } from '../records/task-record.ts'
 import type { RunEnd } from '../task-error.ts'
+import type { Items } from './run-items.ts'
+
+/** How many lines of the log are kept, and how many characters of each. */
+export const LOG_LINES = 50
+export const LOG_LINE = 300
+export const PROGRESS_DROPPED =
+  'a progress value of more than 4 KiB was dropped: report less, or put it into the result'
+/** A page and each of its Web Workers keep the `shared` of so many jobs. */
+export const SHARED_KEPT = 4
+
+/** What a run needs of its job. */
+export interface PoolJob {
+  /** Names the job's `shared`, which is only sent to a Web Worker that does not have it. */
+  readonly key: string
+  readonly shared?: { readonly value: unknown }
+  /** The key of a `shared` that is not needed any more. */
+  readonly forget?: string | undefined
+  readonly index: number
+  /** Replaces `input`, and makes the output a list. */
+  readonly items?: Items | undefined
+}
 
 /** Messages of a page to a Web Worker of its pool, which has one run at a time. */
 export type ToPool =
@@ -15,11 +36,15 @@ export type ToPool =
       readonly worker?: string
       /** True: the page accepts `files` with a result. Missing if it has an earlier build. */
       readonly takesFiles?: true
+      /** True: the page answers `after`. */
+      readonly knowsAfter?: true
       readonly token: FencingToken
       readonly checkpoint: unknown
+      readonly job?: PoolJob | undefined
     }
   | { readonly kind: 'abort'; readonly code: RunEnd; readonly message: string }
-  | { readonly kind: 'saved'; readonly call: number; readonly failure: TaskFailure | null }
+  /** The answer to `save` or `after`. */
+  | { readonly kind: 'saved'; readonly call: number; readonly failure: TaskFailure | null; readonly value?: unknown }
 
 /**
  * `isText`: `toPageText` has written the value. Web Workers of earlier builds post the value
@@ -35,7 +60,13 @@ interface MayBeText {
  * do not.
  */
 export type FromPool =
-  | { readonly kind: 'ready'; readonly names: readonly string[]; readonly tellsEnd?: boolean }
+  | {
+      readonly kind: 'ready'
+      readonly names: readonly string[]
+      readonly tellsEnd?: boolean
+      readonly knowsJobs?: boolean
+    }
+  | { readonly kind: 'after'; readonly call: number }
   | { readonly kind: 'closes' }
   | ({ readonly kind: 'progress'; readonly value: unknown } & MayBeText)
   | { readonly kind: 'log'; readonly line: string }
@@ -46,12 +77,22 @@ export type FromPool =
       readonly also: readonly Op[]
       /** The Blobs and bytes of the output. Its text refers to them by number. */
       readonly files?: readonly unknown[]
+      /** The item that has ended a batch. */
+      readonly failed?: PoolFailure & { readonly checkpoint: unknown }
     } & MayBeText)
-  | { readonly kind: 'failed'; readonly failure: TaskFailure; readonly isFinal?: boolean }
+  | ({ readonly kind: 'failed' } & PoolFailure)
+
+export interface PoolFailure {
+  readonly failure: TaskFailure
+  readonly isFinal?: boolean
+}
 
 /** What is needed of the global scope of a Web Worker. */
 export interface PoolScope {
   postMessage(message: FromPool): void
   close(): void
+  readonly performance: { now(): number }
+  setTimeout(act: () => void, ms: number): unknown
+  addEventListener(type: 'unhandledrejection', listener: (event: { readonly reason: unknown }) => void): void
   addEventListener(type: 'message', listener: (event: { readonly data: unknown }) => void): void
 }

@@ -1,13 +1,13 @@
+import { hasCode } from '../../base/errors.ts'
 import type { Clock } from '../../client/clock.ts'
+import { warnOnce } from '../../client/known-options.ts'
 import { textOf } from '../records/failure.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { toJsonPart } from '../values/value.ts'
+import { LOG_LINE, LOG_LINES, PROGRESS_DROPPED } from './pool-message.ts'
 
 const PROGRESS_BYTES: number = 4 * 1024
-const CHECKPOINT_BYTES: number = 16 * 1024
-/** How many lines of the log are kept, and how many characters of each. */
-const LOG_LINES = 50
-const LOG_LINE = 300
+export const CHECKPOINT_BYTES: number = 16 * 1024
 /**
  * The least time between two writes of progress and log, in milliseconds. A checkpoint does not
  * wait, and both are written with it.
@@ -47,7 +47,12 @@ export class RunJournal {
   }
 
   progress(value: unknown): void {
-    this.#progress = toJsonPart('progress', value, PROGRESS_BYTES)
+    try {
+      this.#progress = toJsonPart('progress', value, PROGRESS_BYTES)
+    } catch (error) {
+      if (!hasCode(error, 'TooLarge')) throw error
+      return warnOnce(PROGRESS_DROPPED)
+    }
     this.#writeSoon()
   }
 

@@ -1,15 +1,39 @@
 import type { Op } from '../../client/api.ts'
+import { warnOnce } from '../../client/known-options.ts'
 import { errorOf, failureOf, isInstance, textOf } from '../records/failure.ts'
-import { NonRetryable, RunEndedError } from '../task-error.ts'
+import { NonRetryable, NotOnThisDevice, RunEndedError } from '../task-error.ts'
 import type { AnyTasks, Handlers, TaskContext, TaskMap } from '../task-types.ts'
 import { copyBinary, isBlob } from '../values/binary.ts'
 import { SentFile, type TakeBinary } from '../values/copier.ts'
 import { toPageText } from '../values/value-text.ts'
 import { handlersOf } from './handlers.ts'
-import type { FromPool, PoolScope, ToPool } from './pool-message.ts'
+import {
+  type FromPool,
+  LOG_LINE,
+  type PoolFailure,
+  type PoolScope,
+  PROGRESS_DROPPED,
+  type ToPool,
+} from './pool-message.ts'
+import { ReportLimiter } from './report-limiter.ts'
+import { runItems } from './run-items.ts'
 
 /** Fewer bytes are sent within the text. */
 const SEPARATE_BYTES_MIN = 1024
+/** A longer text of a progress value is certainly too large, and is not even sent. */
+const PROGRESS_TEXT_MAX: number = 32 * 1024
+/**
+ * A run fails if it neither ends nor reports within so many milliseconds of an unhandled rejection,
+ * because its handler probably waits for what has failed.
+ */
+const STUCK_AFTER = 5000
+
+type Answer = Extract<ToPool, { readonly kind: 'saved' }>
+
+const poolFailure = (error: unknown): PoolFailure => ({
+  failure: failureOf(error),
+  isFinal: isInstance(error, NonRetryable),
+})
 
 /**
  * Puts Blobs, and copies of bytes, into the list, because browsers pass these on without making
@@ -33,25 +57,49 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
   const byName = handlersOf(handlers)
   let abort = new AbortController()
   let calls = 0
-  const saving = new Map<number, { readonly resolve: () => void; readonly reject: (error: Error) => void }>()
+  /** The calls that wait for the page, by their numbers. */
+  const waiting = new Map<number, { readonly isSave: boolean; readonly settle: (answer: Answer) => void }>()
+  const sharedValues = new Map<string, unknown>()
+  let onRejection = (_: unknown): void => undefined
+  const ask = <T>(isSave: boolean, send: (call: number) => void): Promise<T> => {
+    const answered = new Promise<T>((resolve, reject) => {
+      const call = calls++
+      send(call)
+      waiting.set(call, {
+        isSave,
+        settle: ({ failure, value }) => (failure ? reject(errorOf(failure)) : resolve(value as T)),
+      })
+    })
+    // A handler that does not wait for this must not cause an unhandled rejection.
+    answered.catch(() => {})
+    return answered
+  }
   const run = async (request: Extract<ToPool, { readonly kind: 'run' }>): Promise<void> => {
-    const { name, input, id, attempt, worker = '', token, checkpoint } = request
+    const { name, input, id, attempt, worker = '', token, checkpoint, job } = request
     abort = new AbortController()
     const { signal } = abort
     const also: Op[] = []
-    // Something that the handler has started may still report after its end. The page would take
-    // that for reports of the next run.
+    const reports = new ReportLimiter(scope)
     let isOver = false
-    const report = (message: FromPool): void => {
-      if (!isOver) scope.postMessage(message)
-    }
     const finish = (message: FromPool): void => {
+      if (isOver) return
+      reports.close()
       scope.postMessage(message)
       isOver = true
+    }
+    const checkRunning = (): void => {
+      if (isOver) throw signal.reason ?? new RunEndedError('LeaseLost', 'this attempt has ended')
+    }
+    onRejection = (reason) => {
+      const { count } = reports
+      const failure = { name: 'UnhandledRejection', message: failureOf(reason).message, cause: failureOf(reason) }
+      scope.setTimeout(() => reports.count === count && finish({ kind: 'failed', failure }), STUCK_AFTER)
     }
     const isText = request.worker !== undefined
     const encode = (argument: string, value: unknown, take?: TakeBinary): unknown =>
       isText ? toPageText(argument, value, take) : value
+    if (job?.shared) sharedValues.set(job.key, job.shared.value)
+    sharedValues.delete(job?.forget ?? '')
     const context: TaskContext = {
       id,
       attempt,
@@ -59,50 +107,64 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
       token,
       checkpoint,
       signal,
+      index: job?.index,
+      shared: sharedValues.get(job?.key ?? ''),
+      after: () =>
+        ask(false, (call) => {
+          checkRunning()
+          // A page of the previous release would never answer.
+          if (request.knowsAfter !== true) throw new NotOnThisDevice('its page runs the previous release')
+          scope.postMessage({ kind: 'after', call })
+        }),
       guard: () => ({ op: 'check', path: token.path, version: -1 }),
       alsoCommit: (ops) => {
         also.push(...ops.map((op) => ({ ...op })))
       },
-      progress: (value) => report({ kind: 'progress', value: encode('progress', value), isText }),
-      log: (line) => report({ kind: 'log', line: textOf(line) }),
-      saveCheckpoint: (state) => {
-        const saved = new Promise<void>((resolve, reject) => {
-          if (isOver) return reject(signal.reason ?? new RunEndedError('LeaseLost', 'this attempt has ended'))
-          const call = calls++
-          scope.postMessage({ kind: 'save', call, state: encode('checkpoint', state), isText })
-          saving.set(call, { resolve, reject })
-        })
-        // A handler that does not wait for this must not cause an unhandled rejection.
-        saved.catch(() => {})
-        return saved
+      progress: (given) => {
+        const value = encode('progress', given)
+        if (isText && String(value).length > PROGRESS_TEXT_MAX) warnOnce(PROGRESS_DROPPED)
+        else reports.report({ kind: 'progress', value, isText })
       },
+      log: (line) => reports.report({ kind: 'log', line: textOf(line).slice(0, LOG_LINE) }),
+      saveCheckpoint: (state) =>
+        ask(true, (call) => {
+          checkRunning()
+          reports.report({ kind: 'save', call, state: encode('checkpoint', state), isText })
+        }),
     }
     try {
       const handler = byName.get(name)
       if (handler === undefined) throw new Error(`this Worker has no handler for ${name}`)
-      const output = await handler(input, context)
+      const batch = job?.items && (await runItems(handler, job.items, context, () => scope.performance.now()))
+      const output = batch?.values ?? (await handler(input, context))
+      const failed = batch?.failed && {
+        failed: { ...poolFailure(batch.failed.error), checkpoint: batch.failed.checkpoint },
+      }
       const files: unknown[] = []
       const take = request.takesFiles === true ? collectBinary(files) : undefined
-      finish({ kind: 'done', output: encode('result', output, take), isText, files, also })
+      finish({ kind: 'done', output: encode('result', output, take), isText, files, also, ...failed })
     } catch (error) {
-      finish({ kind: 'failed', failure: failureOf(error), isFinal: isInstance(error, NonRetryable) })
+      finish({ kind: 'failed', ...poolFailure(error) })
     }
   }
   scope.addEventListener('message', ({ data }) => {
     const message = data as ToPool
-    if (message.kind === 'run') void run(message)
-    else if (message.kind === 'abort') abort.abort(new RunEndedError(message.code, message.message))
-    else {
-      const call = saving.get(message.call)
-      saving.delete(message.call)
-      if (message.failure === null) call?.resolve()
-      else call?.reject(errorOf(message.failure))
+    if (message.kind === 'run') return void run(message)
+    if (message.kind === 'abort') return abort.abort(new RunEndedError(message.code, message.message))
+    // A checkpoint also answers for earlier ones, which it may have replaced.
+    const isSave = waiting.get(message.call)?.isSave
+    for (const [call, one] of waiting) {
+      if (call > message.call) break
+      if (call < message.call && !(isSave && one.isSave)) continue
+      waiting.delete(call)
+      one.settle(message)
     }
   })
+  scope.addEventListener('unhandledrejection', ({ reason }) => onRejection(reason))
   const { close } = scope
   scope.close = () => {
     scope.postMessage({ kind: 'closes' })
     close.call(globalThis)
   }
-  scope.postMessage({ kind: 'ready', names: [...byName.keys()], tellsEnd: true })
+  scope.postMessage({ kind: 'ready', names: [...byName.keys()], tellsEnd: true, knowsJobs: true })
 }

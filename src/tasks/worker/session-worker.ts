@@ -16,6 +16,7 @@ import { encodeWorker, gainsByPrefetch, type WorkerPace, type WorkerRecord } fro
 import * as transitions from '../transitions.ts'
 import { shareCores } from './core-share.ts'
 import { GroupCommit } from './group-commit.ts'
+import { SharedValues } from './job-runs.ts'
 import { PaceMeter } from './pace-meter.ts'
 import { RunRight } from './run-right.ts'
 import { Slots } from './slots.ts'
@@ -35,7 +36,7 @@ interface LeavingPage {
 
 type WhenHidden = 'keep' | 'pause' | 'return'
 
-export interface WorkerPlan extends Pick<RunPlan, 'handlerOf' | 'valueBytesMax' | 'pool' | 'offer'> {
+export interface WorkerPlan extends Pick<RunPlan, 'handlerOf' | 'hasSchema' | 'valueLimit' | 'pool' | 'offer'> {
   /** Its slots are a share of the machine's cores. */
   readonly sharesCores: boolean
   readonly whenHidden: WhenHidden
@@ -101,8 +102,9 @@ export class SessionWorker implements AsyncDisposable {
       right,
       nextTurn,
       slots: new Slots(clock, right),
+      sharedValues: new SharedValues(),
       commits: new GroupCommit({ clock, nextTurn, multi, isUrgent: () => this.#givesBack }),
-      onResult: (duration) => this.#onResult(duration),
+      onResult: (duration, transfers) => this.#onResult(duration, transfers),
       isClosing: () => this.#closing !== null,
       isOffered: () => this.#writingOffer,
       leaving: () => this.#leaving?.() ?? null,
@@ -193,9 +195,9 @@ export class SessionWorker implements AsyncDisposable {
     this.#shareCores(false)
   }
 
-  #onResult(duration: number): void {
+  #onResult(duration: number, transfers: number): void {
     const meter = this.#meter
-    if (this.#offeredSlots === 0 || !meter.ran(duration) || meter.pace === undefined) return
+    if (this.#offeredSlots === 0 || !meter.ran(duration, transfers) || meter.pace === undefined) return
     void this.#writeOffer()
     if (gainsByPrefetch(meter.pace) || this.#record.speculative) this.#runPlan.right.keepFresh()
   }

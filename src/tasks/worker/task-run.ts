@@ -8,15 +8,16 @@ import { sessionIsOver, untilAnswered, untilConnected } from '../../recipes/retr
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, type QueuePaths, type TaskLease } from '../queue-paths.ts'
-import { failureOf, isInstance } from '../records/failure.ts'
+import { failureOf, isFinal, isInstance } from '../records/failure.ts'
 import { attemptOf, isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { thisEdition } from '../records/unfit.ts'
-import { NonRetryable, type RunEnd } from '../task-error.ts'
-import type { Handler, TaskContext } from '../task-types.ts'
+import type { RunEnd } from '../task-error.ts'
+import type { Handler } from '../task-types.ts'
 import * as transitions from '../transitions.ts'
 import { failedOp } from '../transitions.ts'
-import { fromJsonPart, fromValue, toValue } from '../values/value.ts'
-import { prefetchFiles } from './file-handler.ts'
+import { fetchValue } from '../values/files.ts'
+import { fromJsonPart, fromValue, hasFiles, type Value } from '../values/value.ts'
+import { Attempt, type AttemptPlan, type RunContext } from './attempt.ts'
 import type { GroupCommit } from './group-commit.ts'
 import { handlerContext } from './handler-context.ts'
 import type { Offer } from './offer.ts'
@@ -24,8 +25,7 @@ import { RunEnding, runEnded } from './run-ending.ts'
 import { RunJournal } from './run-journal.ts'
 import type { RunRight } from './run-right.ts'
 import type { Preempt, Slots } from './slots.ts'
-import { GivenBackError, isLoadFailure, UnfitError } from './unfit-error.ts'
-import type { WorkerPool } from './worker-pool.ts'
+import { GivenBackError, UnfitError, unfitOf } from './unfit-error.ts'
 import { GIVEN_BACK, type Outcome, UNSTARTED, writeOutcome } from './write-outcome.ts'
 
 /** What a run knows of its lease. */
@@ -42,23 +42,15 @@ export interface RunOrder {
 }
 
 /** What all runs of a worker share. */
-export interface RunPlan {
+export interface RunPlan extends AttemptPlan {
   /** The worker's id. If the lease has another one, the run is speculative. */
   readonly wid: string
   readonly slots: Slots
   readonly right: RunRight
   readonly commits: GroupCommit
   readonly nextTurn: (act: () => void) => void
-  /** Called with the milliseconds that a handler has taken for its result. */
-  readonly onResult: (duration: number) => void
-  /**
-   * The handler of a task's name, wrapped so that schemas are checked, and files are fetched and
-   * stored.
-   */
+  /** The handler of a task's name, wrapped so that schemas are checked. */
   readonly handlerOf: (name: string) => Handler<unknown, unknown> | null
-  readonly valueBytesMax: number
-  /** The Web Workers that run the handlers; null: the page does. */
-  readonly pool: WorkerPool | null
   readonly offer: Offer
   /** Resolves when the worker's node says what `offer` does. */
   readonly isOffered: () => Promise<void>
@@ -118,6 +110,8 @@ export class TaskRun {
   #needsRight = false
   /** Set while the run waits for a slot or for its turn. Ends that wait. */
   #stopWaiting: (() => void) | null = null
+  /** The input with its files, if they have arrived while the run waited for a slot. */
+  #fetched: { readonly input: unknown } | null = null
   /** Set while the run has a slot. */
   #releaseSlot: (() => void) | null = null
 
@@ -246,7 +240,7 @@ export class TaskRun {
   #waitForSlot(record: TaskRecord): Promise<void> | null {
     const { slots, commits, nextTurn } = this.#plan
     if (this.#ending.aborted !== null) return null
-    void prefetchFiles(this.#context, record.value, () => this.#ending.signal)
+    if (hasFiles(record.value)) void this.#fetchAhead(record.value)
     return new Promise((resolve) => {
       const proceed = (): void => {
         this.#stopWaiting = null
@@ -265,6 +259,14 @@ export class TaskRun {
       this.#stopWaiting = () => slots.withdraw(request)
       slots.request(request)
     })
+  }
+
+  async #fetchAhead(value: Value): Promise<void> {
+    try {
+      this.#fetched = { input: await fetchValue(this.#context, value, { signal: this.#ending.signal }) }
+    } catch {
+      // The run fetches the files again, and handles the failure.
+    }
   }
 
   /** A queued run has got its slot. A speculative one must leave it when a lease needs it. */
@@ -362,14 +364,18 @@ export class TaskRun {
   }
 
   /** Never rejects. */
-  async #call(record: TaskRecord, context: Omit<TaskContext, 'checkpoint'>, also: readonly Op[]): Promise<Outcome> {
-    const { handlerOf, pool, valueBytesMax, right, offer, onResult } = this.#plan
+  async #call(record: TaskRecord, context: RunContext, also: readonly Op[]): Promise<Outcome> {
+    const { handlerOf, pool, right, offer } = this.#plan
     let release = (): void => {}
     try {
       const handler = handlerOf(record.name)
       if (handler === null) throw new UnfitError(`it has no handler for ${record.name}`)
       const { input, checkpoint } = readParts(record)
-      if (pool) release = await pool.take(context, record.timeout > 0)
+      const attempt = new Attempt(this.#context, this.#paths, this.#plan, context, record, this.#by)
+      const check = attempt.withoutHandler()
+      const early = check && (await check)
+      if (early !== null) return early
+      if (pool) release = await pool.take(context, record.timeout > 0, record.crashes > 0)
       // The turn lets the worker take the events that have come with the reply.
       if (this.#needsRight && !right.isThere) await right.obtain().then(() => new Promise<void>(this.#plan.nextTurn))
       while (this.#checkingStop !== null) await this.#checkingStop
@@ -377,11 +383,11 @@ export class TaskRun {
       if (this.#ending.aborted !== null || offer.isPaused || (this.#needsRight && !right.isThere)) return UNSTARTED
       if (record.timeout > 0) this.#ending.limit(record.timeout)
       this.#ending.isHandling = true
-      const since = this.#context.clock.now()
-      const output = await handler(input, Object.assign(context, { checkpoint }))
-      onResult(this.#context.clock.now() - since)
-      const value = toValue('result', output, valueBytesMax)
-      return { record: (before) => transitions.doneRecord(before, this.#by, value), also: [...also], isResult: true }
+      return await attempt.call(handler, { input: this.#fetched?.input ?? input, checkpoint }, also, () => {
+        release()
+        release = () => {}
+        this.#releaseSlot?.()
+      })
     } catch (error) {
       return await this.#outcomeOfError(error, record)
     } finally {
@@ -395,11 +401,7 @@ export class TaskRun {
     this.#ending.isHandling = false
     this.#ending.stopTimer()
     const { offer, isOffered, wid } = this.#plan
-    let unfit = isInstance(error, UnfitError) ? error : null
-    const failure = failureOf(error)
-    if (unfit === null && isLoadFailure(failure, record.value)) {
-      unfit = new UnfitError(`its code could not be loaded: ${failure.message}`, true)
-    }
+    const unfit = unfitOf(error, record.value)
     if (unfit === null && !isInstance(error, GivenBackError)) {
       await this.#untilPageStays()
       return this.#failure(error)
@@ -431,7 +433,7 @@ export class TaskRun {
 
   #failure(error: unknown): Outcome {
     const failure = failureOf(error)
-    const final = isInstance(error, NonRetryable) || failure.name === 'NonRetryable'
+    const final = isFinal(error)
     const random = randomFraction(this.#context.random)
     return {
       record: (before) => transitions.failedRecord(before, this.#by, failure, final, random),

@@ -3,8 +3,9 @@
  *
  * Begin here. A TaskWorker lives until it is closed, and has a SessionWorker in each session
  * (session-worker.ts). That watches its mailbox, and starts a TaskRun for each lease that it gets
- * there (task-run.ts). Prefetched leases wait in slots.ts. Handlers run in the page, or in Web
- * Workers: worker-pool.ts starts these, and serve-tasks.ts offers the handlers there.
+ * there (task-run.ts), whose handler attempt.ts calls. Prefetched leases wait in slots.ts. Handlers
+ * run in the page, or in Web Workers: worker-pool.ts starts these, and serve-tasks.ts offers the
+ * handlers there.
  */
 
 import { hasCode } from '../../base/errors.ts'

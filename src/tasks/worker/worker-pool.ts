@@ -1,27 +1,13 @@
-import { KeeperError } from '../../base/errors.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { Clock } from '../../client/clock.ts'
 import { sleep } from '../../recipes/deadline.ts'
+import { WakeSignal } from '../../recipes/wake-signal.ts'
 import { errorOf, failureOf } from '../records/failure.ts'
-import { RunEndedError } from '../task-error.ts'
 import type { Handler, TaskContext } from '../task-types.ts'
-import { fromText } from '../values/value-text.ts'
-import type { FromPool, ToPool } from './pool-message.ts'
+import { decode, failed, type HandlerModule, PoolWorker } from './pool-worker.ts'
+import type { Items, ItemsOutcome } from './run-items.ts'
 import { GivenBackError, UnfitError } from './unfit-error.ts'
 
-/**
- * The URL of a module that calls `serveTasks`, or a function that starts a Worker with it, so that
- * bundlers find the module.
- */
-export type HandlerModule = URL | (() => Worker)
-
-/**
- * Milliseconds that a handler has to end after its signal has aborted. Then its Web Worker is
- * terminated. A Web Worker that closes itself has as long to send its result.
- */
-const ABORT_GRACE = 250
-/** Milliseconds that a Web Worker has to load its module. */
-const START_MAX = 30_000
 /**
  * Milliseconds for which an attempt waits for a new Web Worker: with a timeout, and without. The
  * dispatcher counts them for the attempt, and ends it 2000 ms after its timeout.
@@ -30,175 +16,14 @@ const LOAD_WAIT_TIMED = 1000
 const LOAD_WAIT = 10_000
 /** Milliseconds after which an idle Web Worker ends, unless it is the only idle one. */
 const IDLE_MAX = 60_000
-/**
- * Milliseconds without a message after which a run is taken for dead if its Web Worker does not
- * tell when it closes itself: it has the code of an earlier build.
- */
-const SILENT_MAX: number = 30 * 60_000
 
-type RunDone = Extract<FromPool, { readonly kind: 'done' }>
-
-/** Throws if the Web Worker belongs to a later build that writes values in another way. */
-function decode(value: unknown, isText = false, files: readonly unknown[] = []): unknown {
-  if (!isText) return value
-  try {
-    return fromText(String(value), files)
-  } catch (error) {
-    throw new UnfitError(`its Web Worker has the code of another release: ${failureOf(error).message}`)
-  }
+/** Numbers of tasks and of milliseconds; infinite: no limit. See WorkerOptions. */
+export interface PoolLimits {
+  readonly renewAfter: number
+  readonly loadTimeout: number
 }
 
-const failed = (why: string): KeeperError => new KeeperError('WorkerFailed', `a Worker with task handlers ${why}`)
-
-/** A Web Worker with at most one run at a time. */
-class PoolWorker {
-  readonly #worker: Worker
-  readonly #clock: Clock
-  readonly #terminate: () => void
-  /** Rejects with WorkerFailed if the module does not load. */
-  readonly names: Promise<readonly string[]>
-  #onMessage: (message: FromPool) => void = () => {}
-  #fail: (error: Error) => void = () => {}
-  #tellsEnd = false
-  isLoaded = false
-  /** It has ended, or is about to. */
-  isDead = false
-  /** How many runs it has had. */
-  runs = 0
-  /** When its latest run ended, in milliseconds. */
-  idleSince = 0
-
-  constructor(module: HandlerModule, clock: Clock) {
-    const worker = module instanceof URL ? new Worker(module, { type: 'module' }) : module()
-    this.#worker = worker
-    this.#clock = clock
-    this.#terminate = worker.terminate.bind(worker)
-    // The application may end the Worker that it has started. No event tells that.
-    worker.terminate = () => {
-      this.#terminate()
-      this.#closed('was terminated by the page')
-    }
-    this.names = new Promise((resolve, reject) => {
-      const late = `did not call serveTasks within ${START_MAX / 1000} s`
-      const stopTimer = clock.after(START_MAX, () => this.end(failed(late)))
-      this.#fail = (error) => {
-        stopTimer()
-        reject(error)
-      }
-      this.#onMessage = (message) => {
-        if (message.kind !== 'ready') return
-        stopTimer()
-        this.isLoaded = true
-        this.#tellsEnd = message.tellsEnd === true
-        resolve(message.names)
-      }
-    })
-    this.names.catch(() => {})
-    worker.addEventListener('message', ({ data }) => {
-      const message = data as FromPool
-      if (message.kind !== 'closes') return this.#onMessage(message)
-      // It may still send the result of the code that has closed it.
-      this.isDead = true
-      clock.after(ABORT_GRACE, () => this.#closed('has closed itself'))
-    })
-    worker.addEventListener('messageerror', () => this.end(failed('sent a message that this page cannot read')))
-    worker.addEventListener('error', (event) => {
-      event.preventDefault()
-      const error = failed(`failed: ${event.message ?? 'its module could not be loaded'}`)
-      this.end(this.runs > 1 ? new GivenBackError(error.message) : error)
-    })
-  }
-
-  /**
-   * It has ended without an error. If it had other runs before, something that they have left
-   * behind may have closed it.
-   */
-  #closed(why: string): void {
-    const { message } = failed(why)
-    this.end(this.runs > 1 ? new GivenBackError(message) : this.isLoaded ? new UnfitError(message) : failed(why))
-  }
-
-  /** Ends it. Its run, if there is one, or the wait for its module rejects with the error. */
-  end(error: Error): void {
-    this.isDead = true
-    this.#terminate()
-    this.#fail(error)
-    this.#fail = () => {}
-  }
-
-  async run(name: string, input: unknown, context: TaskContext): Promise<RunDone> {
-    const { id, attempt, worker, token, checkpoint, signal } = context
-    const post = (message: ToPool): void => this.#worker.postMessage(message)
-    if (this.isDead) throw new GivenBackError()
-    this.runs++
-    return new Promise<RunDone>((resolve, reject) => {
-      let grace = (): void => {}
-      let silence = (): void => {}
-      const abort = (): void => {
-        const reason: unknown = signal.reason
-        const code = reason instanceof RunEndedError ? reason.code : 'LeaseLost'
-        post({ kind: 'abort', code, message: String((reason as Error).message) })
-        grace = this.#clock.after(ABORT_GRACE, () =>
-          this.end(failed('was terminated: its run did not end after its signal had aborted')),
-        )
-      }
-      const listen = (): void => {
-        silence()
-        if (!this.#tellsEnd) silence = this.#clock.after(SILENT_MAX, () => this.#closed('does not answer'))
-      }
-      const cleanUp = (): void => {
-        grace()
-        silence()
-        signal.removeEventListener('abort', abort)
-      }
-      this.#fail = (error) => {
-        cleanUp()
-        reject(error)
-      }
-      this.#onMessage = (message) => {
-        listen()
-        if (message.kind === 'done' || message.kind === 'failed') {
-          cleanUp()
-          this.#fail = () => {}
-        }
-        if (message.kind === 'done') resolve(message)
-        else if (message.kind === 'failed') reject(errorOf(message.failure, message.isFinal))
-        else if (message.kind === 'save') this.#save(message, context, post)
-        else this.#report(message, context)
-      }
-      listen()
-      post({ kind: 'run', name, input, id, attempt, worker, token, checkpoint, takesFiles: true })
-      if (signal.aborted) abort()
-      else signal.addEventListener('abort', abort)
-    })
-  }
-
-  /**
-   * A value that is too large, or cannot be sent, fails the run. In the page the handler could
-   * catch the error; here its Web Worker is terminated.
-   */
-  #report(message: FromPool, context: TaskContext): void {
-    try {
-      if (message.kind === 'progress') context.progress(decode(message.value, message.isText))
-      else if (message.kind === 'log') context.log(message.line)
-    } catch (error) {
-      const why = `reported a value that cannot be stored: ${failureOf(error).message}`
-      this.end(error instanceof UnfitError ? error : failed(why))
-    }
-  }
-
-  #save(
-    { call, state, isText }: Extract<FromPool, { readonly kind: 'save' }>,
-    context: TaskContext,
-    post: (message: ToPool) => void,
-  ): void {
-    const save = async (): Promise<void> => context.saveCheckpoint(decode(state, isText))
-    save().then(
-      () => post({ kind: 'saved', call, failure: null }),
-      (error: unknown) => post({ kind: 'saved', call, failure: failureOf(error) }),
-    )
-  }
-}
+const NO_LIMITS: PoolLimits = { renewAfter: Number.POSITIVE_INFINITY, loadTimeout: Number.POSITIVE_INFINITY }
 
 /**
  * Web Workers that run the handlers of a module. Each has one run at a time, and is used again. A
@@ -207,6 +32,11 @@ class PoolWorker {
 export class WorkerPool {
   readonly names: readonly string[]
   readonly #module: HandlerModule
+  readonly #limits: PoolLimits
+  /** Set while a task that has crashed a page runs alone, or waits for that. */
+  #alone: WakeSignal | null = null
+  /** How many attempts have a Web Worker, or wait for one to load. */
+  #running = 0
   readonly #clock: Clock
   /** The one that was used last is the last. */
   readonly #idle: PoolWorker[]
@@ -228,7 +58,14 @@ export class WorkerPool {
   /** Called when a Web Worker could not be loaded. No other one is started before `tryAgain`. */
   onFailure: () => void = () => {}
 
-  private constructor(module: HandlerModule, clock: Clock, first: PoolWorker, names: readonly string[]) {
+  private constructor(
+    module: HandlerModule,
+    clock: Clock,
+    limits: PoolLimits,
+    first: PoolWorker,
+    names: readonly string[],
+  ) {
+    this.#limits = limits
     this.#module = module
     this.#clock = clock
     this.names = names
@@ -240,10 +77,15 @@ export class WorkerPool {
    * Starts one Web Worker, to learn the names of its handlers. Rejects with WorkerFailed or
    * Aborted.
    */
-  static async open(module: HandlerModule, clock: Clock, signal?: AbortSignal): Promise<WorkerPool> {
-    const first = new PoolWorker(module, clock)
+  static async open(
+    module: HandlerModule,
+    clock: Clock,
+    signal?: AbortSignal,
+    limits = NO_LIMITS,
+  ): Promise<WorkerPool> {
+    const first = new PoolWorker(module, clock, limits.loadTimeout)
     try {
-      return new WorkerPool(module, clock, first, await unlessAborted(first.names, signal))
+      return new WorkerPool(module, clock, limits, first, await unlessAborted(first.names, signal))
     } catch (error) {
       first.end(failed('was terminated: it is not needed any more'))
       throw error
@@ -252,6 +94,7 @@ export class WorkerPool {
 
   /** How many runs it can have at a time now. */
   get capacity(): number {
+    if (this.#alone !== null) return 1
     const more = this.#loading.size > 0 ? 0 : this.#loadsMax
     if (more === Number.POSITIVE_INFINITY) return more
     let loaded = 0
@@ -269,33 +112,82 @@ export class WorkerPool {
    * part of the attempt, so the task is given back, and this worker offers fewer slots until it is
    * done.
    */
-  async take({ id, token }: Pick<TaskContext, 'id' | 'token'>, hasTimeout: boolean): Promise<() => void> {
-    const poolWorker = this.#free(this.#suspects.has(id)) ?? this.#start()
-    if (!poolWorker.isLoaded) await this.#untilLoaded(poolWorker, hasTimeout)
-    const lease = token.path
-    this.#taken.set(lease, poolWorker)
-    return () => {
-      this.#taken.delete(lease)
-      this.#release(poolWorker)
+  async take(
+    run: Pick<TaskContext, 'id' | 'token' | 'signal'>,
+    hasTimeout: boolean,
+    hasCrashed = false,
+  ): Promise<() => void> {
+    if (this.#alone !== null) throw new GivenBackError()
+    const lease = run.token.path
+    const leave = (): void => {
+      this.#running--
+      this.#alone?.wake()
+      if (!hasCrashed) return
+      this.#alone = null
+      this.onChange()
     }
+    this.#running++
+    try {
+      if (hasCrashed) await this.#untilAlone(run.signal, hasTimeout)
+      const poolWorker = this.#free(this.#suspects.has(run.id)) ?? this.#start()
+      if (!poolWorker.isLoaded) await this.#untilLoaded(poolWorker, hasTimeout)
+      this.#taken.set(lease, poolWorker)
+      return () => {
+        this.#taken.delete(lease)
+        this.#release(poolWorker)
+        leave()
+      }
+    } catch (error) {
+      leave()
+      throw error
+    }
+  }
+
+  /**
+   * A task that runs out of memory takes its whole page with it. So after a crash it runs alone: no
+   * other task takes memory, and another crash counts against no other task.
+   */
+  async #untilAlone(signal: AbortSignal, hasTimeout: boolean): Promise<void> {
+    const alone = new WakeSignal()
+    this.#alone = alone
+    this.onChange()
+    const untilOthersEnd = async (): Promise<void> => {
+      while (this.#running > 1 && this.#alone === alone) await alone.wait()
+    }
+    if (this.#running === 1) return
+    // The dispatcher would count a longer wait towards the timeout.
+    const limit = hasTimeout ? [sleep(this.#clock, LOAD_WAIT_TIMED / 2)] : []
+    await unlessAborted(Promise.race([untilOthersEnd(), ...limit]), signal).catch(() => undefined)
+    if (this.#running > 1) throw new GivenBackError()
   }
 
   /** For attempts that `take` has made ready. */
   handler(name: string): Handler<unknown, unknown> {
-    return async (input, context) => {
-      const { id, token } = context
-      const poolWorker = this.#taken.get(token.path) as PoolWorker
-      // A module that is loaded after a deployment may have other handlers.
-      if (!(await poolWorker.names).includes(name)) throw new UnfitError(`its Web Worker has no handler for ${name}`)
-      this.#suspects.delete(id)
-      try {
-        const { output, isText, files, also } = await poolWorker.run(name, input, context)
-        context.alsoCommit(also)
-        return decode(output, isText, files)
-      } catch (error) {
-        if (error instanceof GivenBackError) this.#suspects.add(id)
-        throw error
-      }
+    return async (input, context) => (await this.#run(name, input, context)).value
+  }
+
+  /** Runs a batch in the Web Worker of an attempt that `take` has made ready. */
+  async runItems(name: string, items: Items, context: TaskContext): Promise<ItemsOutcome> {
+    const { value, failed } = await this.#run(name, undefined, context, items)
+    const values = value as readonly unknown[]
+    return failed
+      ? { values, failed: { error: errorOf(failed.failure, failed.isFinal), checkpoint: failed.checkpoint } }
+      : { values }
+  }
+
+  async #run(name: string, input: unknown, context: TaskContext, items?: Items) {
+    const { id, token } = context
+    const poolWorker = this.#taken.get(token.path) as PoolWorker
+    // A module that is loaded after a deployment may have other handlers.
+    if (!(await poolWorker.names).includes(name)) throw new UnfitError(`its Web Worker has no handler for ${name}`)
+    this.#suspects.delete(id)
+    try {
+      const { output, isText, files, also, failed } = await poolWorker.run(name, input, context, items)
+      context.alsoCommit(also)
+      return { value: decode(output, isText, files), failed }
+    } catch (error) {
+      if (error instanceof GivenBackError) this.#suspects.add(id)
+      throw error
     }
   }
 
@@ -316,7 +208,7 @@ export class WorkerPool {
 
   #start(): PoolWorker {
     try {
-      const poolWorker = new PoolWorker(this.#module, this.#clock)
+      const poolWorker = new PoolWorker(this.#module, this.#clock, this.#limits.loadTimeout)
       this.#all.add(poolWorker)
       return poolWorker
     } catch (error) {
@@ -358,6 +250,7 @@ export class WorkerPool {
   }
 
   #release(poolWorker: PoolWorker): void {
+    if (poolWorker.runs >= this.#limits.renewAfter) poolWorker.end(failed('was terminated: it is renewed'))
     if (poolWorker.isDead) {
       this.#all.delete(poolWorker)
       if (this.capacity < Number.POSITIVE_INFINITY) this.onChange()

@@ -1,5 +1,6 @@
 import { hasCode } from '../../base/errors.ts'
 import type { Op } from '../../client/api.ts'
+import { FILES } from '../../files/records.ts'
 import { sleep } from '../../recipes/deadline.ts'
 import { sessionIsOver, untilConnected } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
@@ -89,7 +90,11 @@ export async function writeOutcome(
       if (refused === null || !hasChanged(refused)) {
         if (sessionIsOver(error)) throw error
         // The result is refused, or an operation of the handler: the attempt has failed.
-        if (outcome.isResult) {
+        // But it is not the task's fault if the reservation of a file has ended.
+        if (outcome.also[(refused?.index ?? 0) - 2]?.path.startsWith(`${FILES}/`) && refused?.code === 'NoNode') {
+          if (run.failure(error) === null) return 'lease lost'
+          outcome = GIVEN_BACK
+        } else if (outcome.isResult) {
           const failure = run.failure(error)
           if (failure === null) return 'lease lost'
           outcome = failure

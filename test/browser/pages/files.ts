@@ -1,6 +1,7 @@
 import { type Remote, transfer, wrap } from 'comlink'
-import type { FileKeeper, FileRef } from '../../../src/files/api.ts'
+import type { FileKeeper, FileRef, KeepOptions } from '../../../src/files/api.ts'
 import { filesBehind } from '../../../src/files/port.ts'
+import { Upload } from '../../../src/files/upload.ts'
 import { Keeper, type KeeperOpenOptions } from '../../../src/index.ts'
 import type { ReplicaService } from '../../../src/replica/service/service-api.ts'
 import { PART, partAt } from './known-bytes.ts'
@@ -14,6 +15,8 @@ export interface FilesOfPage {
    * long as that does.
    */
   keep(size: number, owner: string): Promise<FileRef>
+  /** The same for any content. */
+  upload(content: Blob, owner: string, options?: KeepOptions): Promise<FileRef>
   /**
    * Writes a znode again and again until `stop`, for 10 seconds of each minute. Returns the median
    * of the milliseconds that a write took.
@@ -56,9 +59,14 @@ window.openFiles = async (options) => {
       const chosen = document.querySelector('input')?.files?.[0]
       const parts: Blob[] = []
       for (let at = 0; at < size && chosen === undefined; at += PART) parts.push(new Blob([partAt(at, size)]))
-      const { ref, ops } = await files.keep(chosen ?? new File(parts, 'test.bin'), owner)
-      await keeper.multi([...ops, { op: 'create', path: owner }])
-      return ref
+      return window.page.upload(chosen ?? new File(parts, 'test.bin'), owner)
+    },
+    async upload(content, owner, options = {}) {
+      const random = crypto.getRandomValues.bind(crypto)
+      const upload = await Upload.store({ client: keeper, files, random }, content, options)
+      await upload.copy(options)
+      await keeper.multi([...upload.ownedBy(owner), { op: 'create', path: owner }])
+      return upload.ref
     },
     async writes() {
       const took: number[] = []

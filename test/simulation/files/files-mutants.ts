@@ -1,13 +1,14 @@
+import { posix } from 'node:path'
 import type { Mutant } from '../mutant.ts'
 
-/** `test`: the file of test/unit/files whose tests fail then. */
+/** `test`: the file whose tests fail then, from test/unit/files on. `file`: from src/files on. */
 const broken = (name: string, test: string, why: string, file: string, find: string, replace: string): Mutant => ({
   name: `files-${name}`,
   why,
   harness: 'test',
   budget: 1,
-  shownBy: `files/${test}`,
-  edits: [{ file: `src/files/${file}.ts`, find, replace }],
+  shownBy: posix.join('files', test),
+  edits: [{ file: posix.join('src/files', `${file}.ts`), find, replace }],
 })
 
 /** One for each rule by which files are kept. */
@@ -16,9 +17,9 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     'one-copy-is-enough',
     'exchange',
     'a file is added that only its own browser has',
-    'host',
-    'const copy = await copyElsewhere({ id, size, digest }, [browser], { ...to, onProgress, soon: true })',
-    'const copy = (copyElsewhere, onProgress, null) as string | null',
+    'upload',
+    'this.#isCopied || this.holders.length > 1 ?',
+    'this.#isCopied || this.holders.length > 0 ?',
   ),
   broken(
     'kept-before-stored',
@@ -91,6 +92,38 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     'file-use',
     "await untilAnswered(client, (options) => client.sync('/', options), signal)",
     '',
+  ),
+  broken(
+    'deleted-with-its-first-user',
+    '../tasks/shared-files',
+    'a shared file is deleted as soon as one of its tasks has ended',
+    'file-use',
+    'if (!names(node, id)) ended.push',
+    'if (!names(node, id) || ended.length > 0) ended.push',
+  ),
+  broken(
+    'deleted-despite-a-new-user',
+    '../tasks/shared-files',
+    'the content is deleted although the record could not be',
+    'file-use',
+    "if (hasCode(error, 'NotEmpty')) return { kind: 'pending' }",
+    "if (hasCode(error, 'NotEmpty')) return { kind: 'unused' }",
+  ),
+  broken(
+    'added-before-its-copy',
+    '../tasks/shared-files',
+    'add resolves for a task with a head start whose file has one copy',
+    '../tasks/queue/file-submitter',
+    'await this.#untilSafe(',
+    'void this.#untilSafe(',
+  ),
+  broken(
+    'commits-twice',
+    '../tasks/shared-files',
+    'a task that is done can run again although it has committed operations',
+    '../tasks/worker/attempt',
+    'mayBecomeUnreachable && own.length === 0',
+    'mayBecomeUnreachable',
   ),
   broken(
     'half-a-file-is-found',

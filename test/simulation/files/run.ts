@@ -1,15 +1,20 @@
 import { createHash } from 'node:crypto'
 import { KeeperError } from '../../../src/base/errors.ts'
 import { LIMITS } from '../../../src/base/limits.ts'
-import { childrenOf } from '../../../src/recipes/nodes.ts'
+import { childrenOf, dataOrNull } from '../../../src/recipes/nodes.ts'
 import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
+import { readRecord } from '../../../src/tasks/records/task-record.ts'
 import { TaskError } from '../../../src/tasks/task-error.ts'
 import type { TaskHandle, TaskType } from '../../../src/tasks/task-types.ts'
+import { partsOf } from '../../../src/tasks/values/files.ts'
+import { hasFiles } from '../../../src/tasks/values/value.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { contentOf } from '../../unit/files/content.ts'
 import { Browser, type FileTab, link } from '../../unit/files/stage.ts'
 import type { Tab } from '../../unit/recipes/tabs.ts'
 import { QueueTabs } from '../../unit/tasks/queue-tabs.ts'
+import { PREVIOUS, type Release, TODAY } from '../tasks/releases.ts'
 import { Violation } from '../violation.ts'
 
 interface Jobs {
@@ -20,6 +25,9 @@ interface Jobs {
 interface Place {
   readonly browser: Browser
   page: FileTab | null
+  queue: TaskQueue<Jobs> | null
+  /** The file of its latest task, which the next ones may have, too. */
+  latest: { readonly file: Blob; readonly digest: string } | null
   /** When its page is opened again, in virtual milliseconds. */
   returnsAt: number
   /** Until then it sends wrong bytes. */
@@ -37,6 +45,7 @@ export interface FilesReport {
   readonly marks: Readonly<Record<string, number>>
 }
 
+const PATHS = new QueuePaths('q')
 const BROWSERS = 4
 const PIECE = LIMITS.filePieceBytes
 /** Virtual milliseconds. */
@@ -46,16 +55,19 @@ const PATIENCE = 240_000
 
 /** Errors that the faults of this simulation can cause. */
 const isExpected = (error: unknown): boolean =>
-  error instanceof KeeperError &&
-  ['QuotaExceeded', 'SessionExpired', 'Closed', 'NoNode', 'ConnectionLoss', 'Aborted'].includes(error.code)
+  // The previous release has error classes of its own.
+  (error as Error | null)?.name === 'KeeperError' &&
+  ['QuotaExceeded', 'SessionExpired', 'Closed', 'NoNode', 'ConnectionLoss', 'Aborted'].includes(
+    (error as KeeperError).code,
+  )
 
 const digestOf = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')
 
 /**
  * Browsers add tasks with files and run them, while some of them close, send wrong bytes, run out
  * of space and come back. The queues, the dispatcher, the server and `FileHost` are real; time,
- * disks and links are simulated. The file of a task whose `add` has resolved must exist at every
- * moment.
+ * disks and links are simulated. Tasks share files, and in every second seed pages may have the
+ * previous release. The file of a task whose `add` has resolved must exist at every moment.
  */
 export class FilesRun {
   readonly #seed: number
@@ -68,6 +80,8 @@ export class FilesRun {
   readonly #marks: Record<string, number> = {}
   #violation: Violation | null = null
   #watcher: Tab | null = null
+  /** The tasks whose `add` has resolved, until they are seen to have ended. */
+  readonly #open = new Set<string>()
   #added = 0
   #cleared = false
 
@@ -97,7 +111,16 @@ export class FilesRun {
     for (let i = 1; i <= BROWSERS; i++) {
       const browser = new Browser(tabs, `b${i}`)
       browser.store.free = this.#int(4, 40) * PIECE
-      const place = { browser, page: null, returnsAt: 0, liesUntil: 0, muteUntil: 0, lied: false }
+      const place = {
+        browser,
+        page: null,
+        queue: null,
+        latest: null,
+        returnsAt: 0,
+        liesUntil: 0,
+        muteUntil: 0,
+        lied: false,
+      }
       this.#places.push(place)
       await this.#enter(place)
     }
@@ -119,6 +142,8 @@ export class FilesRun {
       await this.#step(true)
     }
     if (!ended) throw new Violation('K3', `a task with a file has not ended ${PATIENCE / 1000} s after all are back`)
+    // The previous release does not delete shared files, so all pages are reloaded.
+    for (const place of this.#places) if (this.#seed % 2 === 0) this.#leave(place, 0)
     for (const until = tabs.server.now + 45_000; tabs.server.now < until; ) {
       await tabs.pass(STEP)
       await this.#step(true)
@@ -133,16 +158,19 @@ export class FilesRun {
         // Frames were lost, which only happens when a channel closes. So the link is cut.
         place.muteUntil = 0
         this.#cut(place)
-      } else if (place.page === null && place.returnsAt <= this.#tabs.server.now) await this.#enter(place)
+      } else if (place.page === null && place.returnsAt <= this.#tabs.server.now) await this.#enter(place, healed)
     this.#connect(healed)
     await this.#checkFiles()
   }
 
-  async #enter(place: Place): Promise<void> {
-    const page = await place.browser.tab()
+  async #enter(place: Place, healed = false): Promise<void> {
+    const release: Release = !healed && this.#seed % 2 === 0 && this.#is(0.4) ? PREVIOUS : TODAY
+    if (release === PREVIOUS) this.#count('previous')
+    const page = await place.browser.tab(release)
     place.page = page
     page.host.startMaintenance()
-    const queue = new TaskQueue<Jobs>({ ...page, files: page.host } as never, 'q')
+    const queue = new release.TaskQueue<Jobs>({ ...page, files: page.host } as never, 'q')
+    place.queue = queue
     const look = async ({ file, back }: { readonly file: Blob; readonly back: boolean }): Promise<string | Blob> => {
       this.#count('run')
       const bytes = new Uint8Array(await file.arrayBuffer())
@@ -152,23 +180,31 @@ export class FilesRun {
   }
 
   #add(): void {
-    const page = this.#pick(this.#places).page
-    if (page === null) return
+    const place = this.#pick(this.#places)
+    if (place.page === null) return
+    if (place.latest === null || this.#is(0.6)) {
+      const bytes = contentOf(this.#pick([0, 10, PIECE, PIECE + 1, this.#int(1, 4 * PIECE)]), this.#added % 250)
+      place.latest = { file: new Blob([bytes]), digest: digestOf(bytes) }
+    } else this.#count('shared')
+    for (let count = this.#pick([1, 1, 1, 3]); count > 0; count--)
+      this.#addTask(place.queue as TaskQueue<Jobs>, place.latest)
+  }
+
+  #addTask(queue: TaskQueue<Jobs>, { file, digest }: NonNullable<Place['latest']>): void {
     const number = ++this.#added
-    const bytes = contentOf(this.#pick([0, 10, PIECE, PIECE + 1, this.#int(1, 3 * PIECE)]), number % 250)
-    const back = this.#is(0.3)
-    const queue = new TaskQueue<Jobs>({ ...page, files: page.host } as never, 'q')
     const adding = queue.add(
       'look',
-      { file: new Blob([bytes]), back },
+      { file, back: this.#is(0.3) },
       {
-        id: `t${number}`,
+        // Only a task without an id can get a head start.
+        ...(this.#is(0.5) ? { id: `t${number}` } : {}),
+        delay: this.#pick([0, 0, 0, this.#int(0, 25_000)]),
         maxCrashes: 1000,
         retry: { max: 100, backoff: { delay: 200, max: 3000 } },
       },
     )
     const end = adding.then(
-      (task) => this.#await(task, digestOf(bytes)),
+      (task) => this.#await(task, digest),
       (error: unknown) => {
         this.#count(error instanceof KeeperError ? `refused-${error.code}` : 'refused')
         this.#broken(error)
@@ -181,13 +217,16 @@ export class FilesRun {
   /** Waits for the result on a page that stays open. */
   #await({ id }: TaskHandle<unknown>, digest: string): void {
     this.#count('added')
+    this.#open.add(id)
     const watcher = this.#watcher as Tab
     const wait = async (): Promise<void> => {
       // That page keeps no files, so it opens the file of a result through another open page.
       const open = async (ref: unknown, options: unknown): Promise<File> => {
         const page = this.#places.find((place) => place.page !== null && place.liesUntil === 0)?.page
         if (page === undefined || page === null) throw new KeeperError('ConnectionLoss', 'no page is open')
-        return page.host.open(ref as never, options as never)
+        return page.host.open(ref as never, options as never).catch((error: KeeperError) => {
+          throw new KeeperError(error.code ?? 'Closed', error.message)
+        })
       }
       const queue = new TaskQueue<Jobs>({ ...watcher, files: { open } } as never, 'q')
       for (;;) {
@@ -279,16 +318,23 @@ export class FilesRun {
 
   /** Checks that some browser has every file that a task names, whether its page is open or not. */
   async #checkFiles(): Promise<void> {
-    const watcher = this.#watcher as Tab
-    const ids = await this.#tabs.until(childrenOf(watcher.client, '/tk/files'))
-    for (const id of ids) {
-      if (id.endsWith('.new')) continue
-      const copies = this.#places.filter(({ browser }) => browser.store.files.get(id)?.digests != null)
-      if (copies.length > 0) continue
-      // It may have been removed since it was listed.
-      if ((await this.#tabs.until(watcher.client.exists(`/tk/files/${id}`))) === null) continue
-      throw new Violation('K1', `a task names the file ${id}, and no browser has it`)
+    const { client } = this.#watcher as Tab
+    const check = async (task: string): Promise<void> => {
+      const record = readRecord((await dataOrNull(client, PATHS.record(task)))?.data ?? null)
+      if (record === null || !hasFiles(record.value)) return void this.#open.delete(task)
+      for (const { id } of partsOf(record.value)) {
+        const isStored = this.#places.some(({ browser }) => browser.store.files.get(id)?.digests != null)
+        if (isStored && (await client.exists(`/tk/files/${id}`)) !== null) continue
+        // The task may have ended since it was read.
+        if (await this.#names(task, id)) throw new Violation('K1', `${task} names the file ${id}, which is gone`)
+      }
     }
+    await this.#tabs.until(Promise.all([...this.#open].map(check)))
+  }
+
+  async #names(task: string, file: string): Promise<boolean> {
+    const node = await dataOrNull((this.#watcher as Tab).client, PATHS.record(task))
+    return Buffer.from(node?.data ?? []).includes(file)
   }
 
   /**
@@ -298,6 +344,17 @@ export class FilesRun {
     const ids = new Set(await this.#tabs.until(childrenOf((this.#watcher as Tab).client, '/tk/files')))
     const reserved = [...ids].filter((id) => id.endsWith('.new'))
     if (reserved.length > 0) throw new Violation('K4', `reservations are left: ${reserved.join(', ')}`)
+    const { client } = this.#watcher as Tab
+    const tasks: string[] = []
+    for (const bucket of await this.#tabs.until(childrenOf(client, PATHS.tasks))) {
+      tasks.push(...(await this.#tabs.until(childrenOf(client, `${PATHS.tasks}/${bucket}`))))
+    }
+    for (const id of ids) {
+      // A record whose only copy was cleared while no task named it has no browser to delete it.
+      if (!this.#places.some(({ browser }) => browser.store.files.has(id))) continue
+      const named = await this.#tabs.until(Promise.all(tasks.map((task) => this.#names(task, id))))
+      if (!named.includes(true)) throw new Violation('K4', `the file ${id} stays, although no task names it`)
+    }
     for (const { browser } of this.#places) {
       const left = [...browser.store.files.keys()].filter((id) => !ids.has(id))
       if (left.length > 0)

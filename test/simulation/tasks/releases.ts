@@ -1,4 +1,6 @@
 import { Client } from '../../../src/client/client.ts'
+import { FileHost } from '../../../src/files/host.ts'
+import { filesBehind, serveFiles } from '../../../src/files/port.ts'
 import { Dispatcher } from '../../../src/tasks/dispatcher/dispatcher.ts'
 import { watchQueues } from '../../../src/tasks/dispatcher/watch-queues.ts'
 import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
@@ -9,12 +11,24 @@ import { PREVIOUS_RELEASE } from '../../releases/releases.ts'
 export interface Release {
   readonly Client: Pick<typeof Client, 'connect'>
   readonly Dispatcher: typeof Dispatcher
+  readonly FileHost: typeof FileHost
+  readonly filesBehind: typeof filesBehind
+  readonly serveFiles: typeof serveFiles
   readonly TaskQueue: typeof TaskQueue
   readonly UnfitError: typeof UnfitError
   readonly watchQueues: typeof watchQueues
 }
 
-export const TODAY: Release = { Client, Dispatcher, TaskQueue, UnfitError, watchQueues }
+export const TODAY: Release = {
+  Client,
+  Dispatcher,
+  FileHost,
+  filesBehind,
+  serveFiles,
+  TaskQueue,
+  UnfitError,
+  watchQueues,
+}
 
 // The path is not a literal, because the generated file has no types.
 const path = `../../releases/${PREVIOUS_RELEASE}/tasks.js`

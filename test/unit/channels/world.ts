@@ -38,6 +38,7 @@ export class Page {
   readonly calls: () => RemoteCalls
   readonly refused: string[] = []
   host: ChannelRelay
+  isLeaving = false
   /** Tells whether the page is hidden. */
   view: (isHidden: boolean) => void = () => undefined
   #close: () => void = () => undefined
@@ -68,6 +69,7 @@ export class Page {
       watchView: (tell) => {
         this.view = tell
       },
+      isLeaving: () => this.isLeaving,
       refused: ({ code, message }) => void this.refused.push(`${code}: ${message}`),
     })
     let calls: RemoteCalls | null = null
@@ -92,7 +94,7 @@ export class Page {
   }
 
   channel<M = unknown, S = unknown>(name = 'room'): Channel<M, S> & { readonly heard: Heard[] } {
-    const channel = new Channel<M, S>(name, async (user) => this.connection.open(`/${name}`, user))
+    const channel = new Channel<M, S>(name, (opened) => queueMicrotask(() => opened(this.connection.open(`/${name}`))))
     const heard: Heard[] = []
     channel.addEventListener('message', ({ data, from }) => heard.push({ kind: 'message', page: from, data }))
     for (const kind of ['join', 'leave'] as const)

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { LIMITS } from '../../../src/base/limits.ts'
-import type { FileProgress, FileRef, KeptFile } from '../../../src/files/api.ts'
+import type { FileProgress, FileRef } from '../../../src/files/api.ts'
+import type { KeptFile } from '../../../src/files/host.ts'
 import { ensureNode } from '../../../src/recipes/nodes.ts'
 import { Tabs } from '../recipes/tabs.ts'
 import { contentOf } from './content.ts'
@@ -177,7 +178,8 @@ it.each(['other bytes', 'endless bytes', 'an answer without a request'])(
       return forged
     })
     const opened = pages[2].host.open(ref)
-    await tabs.pass(1000)
+    // It first waits for a link to the holder that has not added the file.
+    await tabs.pass(2500)
     expect(browsers[2].blamed.length).toBe(1)
     expect(browsers[2].blamed[0]).toContain(`${pages[0].replica}: `)
     connect(1, 2)

@@ -47,8 +47,8 @@ it('the space of a file is released if its task was not written, and only then',
   const browser = new Browser(tabs)
   const { host, client } = await browser.tab()
   const dropped = await tabs.until(host.keep(new Blob(['a']), OWNER))
-  await tabs.until(dropped.drop())
-  await tabs.until(dropped.drop())
+  await tabs.until(host.drop(dropped.ref.id))
+  await tabs.until(host.drop(dropped.ref.id))
   expect(await host.held()).toEqual({ files: 0, bytes: 0 })
   await expect(tabs.until(client.multi(dropped.ops))).rejects.toMatchObject({ code: 'NoNode' })
 
@@ -56,7 +56,7 @@ it('the space of a file is released if its task was not written, and only then',
   await tabs.until(ensureNode(client, '/tasks'))
   await tabs.until(client.multi([...kept.ops, { op: 'create', path: OWNER }]))
   // A page calls this after a transaction whose answer was lost.
-  await tabs.until(kept.drop())
+  await tabs.until(host.drop(kept.ref.id))
   expect(await host.held()).toEqual({ files: 1, bytes: 1 })
 })
 
@@ -86,7 +86,7 @@ it('files are refused that are too large, have no room, or cannot be read any mo
   })
   browser.store.free = 10 * PIECE
 
-  const moved = new File([contentOf(3 * PIECE)], 'film.mp4')
+  const moved = new File([contentOf(9 * PIECE)], 'film.mp4')
   const slice = moved.slice.bind(moved)
   moved.slice = (from = 0, to = 0) => {
     if (from >= PIECE) throw new DOMException('It was moved.', 'NotFoundError')
@@ -122,7 +122,7 @@ it('a file is never deleted while it is being kept, at whatever step', async () 
     collected.push(id)
     return remove(id)
   }
-  const slow = new File([contentOf(4 * PIECE)], 'slow')
+  const slow = new File([contentOf(14 * PIECE)], 'slow')
   const slice = slow.slice.bind(slow)
   slow.slice = (from, to) => {
     const part = slice(from, to)
@@ -139,5 +139,5 @@ it('a file is never deleted while it is being kept, at whatever step', async () 
   await tabs.until(one.client.multi([...kept.ops, { op: 'create', path: OWNER }]))
   await tabs.pass(COLLECTED)
   expect(collected).toEqual([])
-  expect((await other.host.open(kept.ref)).size).toBe(4 * PIECE)
+  expect((await other.host.open(kept.ref)).size).toBe(14 * PIECE)
 })

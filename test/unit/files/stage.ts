@@ -1,8 +1,9 @@
 import type { ReplicaId } from '../../../src/base/ids.ts'
 import type { FileProgress } from '../../../src/files/api.ts'
-import { FileHost } from '../../../src/files/host.ts'
+import { FileHost, type HostParts } from '../../../src/files/host.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
-import { memoryLinkPair } from '../../memory-link.ts'
+import { type MemoryLinkOptions, memoryLinkPair } from '../../memory-link.ts'
+import type { Release } from '../../simulation/tasks/releases.ts'
 import type { Tab, Tabs } from '../recipes/tabs.ts'
 import { MemoryLocks } from '../storage/locks.ts'
 import { sha256 } from './content.ts'
@@ -32,11 +33,12 @@ export class Browser {
     this.name = name
   }
 
-  async tab(): Promise<FileTab> {
-    const tab = await this.#tabs.open()
+  /** `parts` replace those of its host. */
+  async tab(release?: Release, parts: Partial<HostParts> = {}): Promise<FileTab> {
+    const tab = await this.#tabs.open(undefined, false, release?.Client)
     const replica = (Number(this.name.slice(1)) * 10 + ++this.#replicas) as ReplicaId
     let needed: readonly ReplicaId[] = []
-    const host = new FileHost({
+    const host = new (release?.FileHost ?? FileHost)({
       store: async () => this.store,
       browser: this.name,
       replica,
@@ -51,6 +53,7 @@ export class Browser {
       need: (peers) => {
         needed = peers
       },
+      ...parts,
     })
     return Object.defineProperty(Object.assign(tab, { host, replica }), 'needed', { get: () => needed }) as FileTab
   }
@@ -64,8 +67,9 @@ export function link(
   [one, from]: readonly [FileTab, Browser],
   [other, to]: readonly [FileTab, Browser],
   tap: (frame: Uint8Array, sender: Browser) => Uint8Array | null = (frame) => frame,
+  options: MemoryLinkOptions = {},
 ): readonly [ByteChannel, ByteChannel] {
-  const ends = memoryLinkPair()
+  const ends = memoryLinkPair(options)
   for (const [i, end] of ends.entries()) {
     const send = end.send.bind(end)
     end.send = (frame) => {

@@ -67,6 +67,18 @@ test('a failed task shows why, and runs again when its button is pressed', async
   expect(row.isConnected).toBe(true)
 })
 
+test('a job shows its progress and can be cancelled, and a task shows its input', async () => {
+  const job = await keeper.queue('photos').map('resize', ['<b>a.jpg</b>'], { id: 'holiday' })
+  await job.added
+  const root = await show({ view: 'queues' })
+  const task = await find(root, '.tasks > li', 'no worker has a handler for resize')
+  task.querySelector<HTMLButtonElement>('.head')?.click()
+  expect((await find(task, 'pre', 'a.jpg')).textContent).toBe('"<b>a.jpg</b>"')
+  const row = await find(root, '.jobs > li', '0 of 1 item done')
+  row.querySelector<HTMLButtonElement>('.act')?.click()
+  await find(root, '.jobs > li', '1 cancelled')
+})
+
 test('tasks that wait say why, and are cancelled by their button; a pause is said and ended', async () => {
   const queue = keeper.queue('photos')
   const task = await queue.add('resize', 'a.jpg')

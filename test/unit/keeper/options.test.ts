@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
+import { checkVoters } from '../../../src/keeper/admin/leadership.ts'
 import type { KeeperOpenOptions } from '../../../src/keeper/api.ts'
-import { checkOpenOptions, checkVoters } from '../../../src/keeper/options.ts'
+import { checkOpenOptions } from '../../../src/keeper/options.ts'
 import { BroadcastChannelSignaling } from '../../../src/signaling/broadcast-channel.ts'
 import type { Signaling } from '../../../src/signaling/signaling.ts'
 

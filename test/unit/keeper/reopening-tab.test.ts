@@ -139,7 +139,7 @@ function interruptedPage(open: (attempt: number) => Promise<Tab>) {
 
 test('when the browser has closed the database, another replica starts as soon as the browser allows it, and a file that was being stored is stored there', async () => {
   const next = visit('next', Promise.resolve())
-  Object.assign(next.tab, { openFiles: async () => ({ keep: async () => 'kept' }) })
+  Object.assign(next.tab, { openFiles: async () => ({ store: async () => 'kept' }) })
   const page = interruptedPage(async (attempt) => {
     if (attempt < 3) throw new KeeperError('StorageFailed', 'not yet')
     return next.tab
@@ -148,8 +148,8 @@ test('when the browser has closed the database, another replica starts as soon a
   const storing = new Promise((_, reject) => {
     fail = reject
   })
-  Object.assign(page.first.tab, { openFiles: async () => ({ keep: () => storing }) })
-  const kept = page.backing.files.keep(new Blob(), 'owner')
+  Object.assign(page.first.tab, { started: { browser: 'b1' }, openFiles: async () => ({ store: () => storing }) })
+  const kept = page.backing.files.store(new Blob(), 'ab')
   await settled()
   page.interrupt()
   fail(new KeeperError('Closed', 'The replica has ended.'))

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
 import type { Clock } from '../../../src/client/clock.ts'
-import type { FileProgress, FileRef, KeepOptions, OpenOptions } from '../../../src/files/api.ts'
+import type { FileProgress, FileRef, KeepOptions, OpenOptions, StoredRef } from '../../../src/files/api.ts'
 import type { FileHost } from '../../../src/files/host.ts'
 import { serveFiles } from '../../../src/files/port.ts'
 import { serveThinClientFiles } from '../../../src/keeper/clients/serve-thin-client-files.ts'
@@ -45,13 +45,10 @@ class Member {
   readonly dropped: string[] = []
   readonly ports: MessagePort[] = []
 
-  async keep(content: Blob, owner: string, { onProgress }: KeepOptions = {}) {
-    const id = `id-${this.held.size}`
+  async store(content: Blob, id: string, { onProgress }: KeepOptions = {}): Promise<StoredRef> {
     this.held.set(id, content)
     onProgress?.({ done: content.size, total: content.size })
-    const data = new TextEncoder().encode(owner)
-    const ref: FileRef = { id, digest: '', size: content.size, type: content.type, name: null }
-    return { ref, ops: [{ op: 'create', path: `/${id}`, data }] }
+    return { ref: { id, digest: '', size: content.size, type: content.type, name: null }, holders: ['b1'] }
   }
 
   async open({ id }: FileRef, { onWaiting, signal }: OpenOptions = {}): Promise<Blob> {
@@ -107,12 +104,12 @@ const connect = (to: Member): End => {
 test('a page without a replica keeps a file with its member, and gets it back byte for byte', async () => {
   const bytes = Uint8Array.from({ length: 2_500_000 }, (_, i) => i % 251)
   const seen: FileProgress[] = []
-  const keeping = client.keep(new Blob([bytes], { type: 'a/b' }), '/owner', { onProgress: (now) => seen.push(now) })
+  const keeping = client.store(new Blob([bytes], { type: 'a/b' }), 'a0', { onProgress: (now) => seen.push(now) })
   const end = connect(member)
-  const { ref, ops, drop } = await keeping
+  const { ref, holders } = await keeping
   expect(ref).toMatchObject({ size: bytes.length, type: 'a/b' })
-  expect(ops).toEqual([{ op: 'create', path: '/id-0', data: new TextEncoder().encode('/owner') }])
-  expect(Buffer.from((await member.held.get('id-0')?.arrayBuffer()) as ArrayBuffer).equals(bytes)).toBe(true)
+  expect(holders).toEqual(['b1'])
+  expect(Buffer.from((await member.held.get('a0')?.arrayBuffer()) as ArrayBuffer).equals(bytes)).toBe(true)
   const opened = await client.open(ref, { onProgress: (now) => seen.push(now) })
   expect(Buffer.from(await opened.arrayBuffer()).equals(bytes)).toBe(true)
   const shares = seen.map(({ done, total }) => done / total)
@@ -121,17 +118,17 @@ test('a page without a replica keeps a file with its member, and gets it back by
   expect(whileKept.toSorted((a, b) => a - b)).toEqual(whileKept)
   expect(shares.at(-1)).toBe(1)
   expect(Math.max(...end.sizes)).toBeLessThanOrEqual(16 * 1024)
-  await drop()
-  expect(member.dropped).toEqual(['id-0'])
+  await client.drop(ref.id)
+  expect(member.dropped).toEqual(['a0'])
 })
 
 test('a file that cannot be read is refused, and the channel stays open', async () => {
   connect(member)
   const gone = new Blob(['x'])
   gone.slice = () => ({ arrayBuffer: () => Promise.reject(new Error('gone')) }) as unknown as Blob
-  await expect(client.keep(gone, '/a')).rejects.toMatchObject({ code: 'BadArguments' })
-  expect((await client.keep(new Blob(['y']), '/a')).ref.id).toBe('id-0')
-  await expect(client.keep({ size: 2 ** 31 } as Blob, '/a')).rejects.toMatchObject({ code: 'TooLarge' })
+  await expect(client.store(gone, 'a0')).rejects.toMatchObject({ code: 'BadArguments' })
+  expect((await client.store(new Blob(['y']), 'a0')).ref.id).toBe('a0')
+  await expect(client.store({ size: 2 ** 31 } as Blob, 'a0')).rejects.toMatchObject({ code: 'TooLarge' })
 })
 
 test('the wait for a file is reported, and can be given up', async () => {
@@ -145,24 +142,24 @@ test('the wait for a file is reported, and can be given up', async () => {
 test('a file that the member has kept at the moment when its caller gives up is dropped', async () => {
   connect(member)
   const stop = new AbortController()
-  const keep = member.keep.bind(member)
-  member.keep = async (...given) => {
+  const keep = member.store.bind(member)
+  member.store = async (...given) => {
     const kept = await keep(...given)
     stop.abort()
     return kept
   }
-  await expect(client.keep(new Blob(['x']), '/a', { signal: stop.signal })).rejects.toMatchObject({ code: 'Aborted' })
-  await expect.poll(() => member.dropped).toEqual(['id-0'])
+  await expect(client.store(new Blob(['x']), 'a0', { signal: stop.signal })).rejects.toMatchObject({ code: 'Aborted' })
+  await expect.poll(() => member.dropped).toEqual(['a0'])
 })
 
 test('a new connection takes over from one whose end no event has reported', async () => {
   const silent = new Member()
   // A page that closes a connection itself need not get an event of its channels.
   connect(silent).readyState = 'closed'
-  const keeping = client.keep(new Blob(['x']), '/a')
+  const keeping = client.store(new Blob(['x']), 'a0')
   connect(member)
-  expect((await keeping).ref.id).toBe('id-0')
-  expect((await client.keep(new Blob(['y']), '/a')).ref.id).toBe('id-1')
+  expect((await keeping).ref.id).toBe('a0')
+  expect((await client.store(new Blob(['y']), 'a1')).ref.id).toBe('a1')
   for (const port of silent.ports) port.close()
 })
 
@@ -170,20 +167,20 @@ test('if the member is gone the next one is asked, and a member that does not an
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   const [silent] = channel()
   client.connected(silent as unknown as RTCDataChannel)
-  const refused = expect(client.keep(new Blob(['x']), '/a')).rejects.toMatchObject({ code: 'UpdateNeeded' })
+  const refused = expect(client.store(new Blob(['x']), 'a0')).rejects.toMatchObject({ code: 'UpdateNeeded' })
   await vi.advanceTimersByTimeAsync(5000)
   await refused
   silent.close()
   await vi.advanceTimersByTimeAsync(0)
   const leaving = new Member()
-  leaving.keep = () => new Promise(() => undefined)
+  leaving.store = () => new Promise(() => undefined)
   const end = connect(leaving)
-  const keeping = client.keep(new Blob(['x']), '/a')
+  const keeping = client.store(new Blob(['x']), 'a0')
   for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve))
   end.close()
   for (let i = 0; i < 50; i++) await new Promise((resolve) => setImmediate(resolve))
   connect(member)
-  expect((await keeping).ref.id).toBe('id-0')
+  expect((await keeping).ref.id).toBe('a0')
   vi.useRealTimers()
   for (const port of leaving.ports) port.close()
 })

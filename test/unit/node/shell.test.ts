@@ -176,8 +176,15 @@ test.each([
   ['  a\t"b c" ', ['a', 'b c']],
   [`'a "b' "" c\\ d`, ['a "b', '', 'c d']],
   ['', []],
+  ['set /x {"theme":"dark"}', ['set', '/x', '{"theme":"dark"}']],
+  ["C:\\Users\\ann it's", ['C:\\Users\\ann', "it's"]],
+  ['"a \\"b\\""', ['a "b"']],
 ])('splits %j into words', (line, words) => {
   expect(tokenize(line)).toEqual(words)
+})
+
+test('names UTF-16 as the cause of an unreadable line', () => {
+  expect(() => tokenize(Buffer.from('ls /', 'utf16le').toString())).toThrow(/UTF-16/)
 })
 
 test('parses addresses', () => {

@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import type { EnsembleId } from '../../../src/base/ids.ts'
 import type { KeeperOpenOptions } from '../../../src/keeper/api.ts'
+import type { GroupOptions } from '../../../src/keeper/joining/groups.ts'
 import { type InvitationOptions, invite, writeInvitation } from '../../../src/keeper/joining/invitation.ts'
 import { Keeper } from '../../../src/keeper/keeper.ts'
 import { about, testOptions } from './table.ts'
@@ -39,6 +40,12 @@ testOptions<null>(
         'Keeper.recover': (options: KeeperOpenOptions) => Keeper.recover({ ...options, force: true }),
       },
       { needed: { ensemble: 'e' } },
+    ),
+    // The other options are passed on to `open` or `join`.
+    GroupOptions: about<Omit<GroupOptions, keyof KeeperOpenOptions>, null>(
+      { name: 'text', onInvitation: 'function' },
+      { 'Keeper.openGroup': (options) => Keeper.openGroup(options) },
+      { needed: { name: 'notes', onInvitation: () => false } },
     ),
     InvitationOptions: about<InvitationOptions, null>(
       { page: 'text', role: 'choice', server: 'text' },

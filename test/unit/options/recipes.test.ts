@@ -6,7 +6,7 @@ import { Counter, IdGenerator } from '../../../src/recipes/counter.ts'
 import type { WaitOptions } from '../../../src/recipes/deadline.ts'
 import { Election, type LeadOptions } from '../../../src/recipes/election.ts'
 import { CountdownLatch } from '../../../src/recipes/latch.ts'
-import { type LeaseOptions, Leases } from '../../../src/recipes/lease.ts'
+import { type LeaseOptions, LeaseRecipe } from '../../../src/recipes/lease.ts'
 import { type AcquireOptions, type LockOptions, Locks, type RevokeOptions } from '../../../src/recipes/locks.ts'
 import { Group } from '../../../src/recipes/membership.ts'
 import { Partition, type PartitionOptions } from '../../../src/recipes/partition.ts'
@@ -99,7 +99,7 @@ testOptions<Tab>(
     ),
     LeaseOptions: about<LeaseOptions, Tab>(
       { holder: 'text', timeout: 'number', signal: 'signal' },
-      { 'leases.obtain': (options, tab) => new Leases(tab).obtain('a', 1000, options) },
+      { 'leases.obtain': (options, tab) => new LeaseRecipe(tab).obtain('a', 1000, options) },
     ),
     'the options of an offer': about<{ id?: string; signal?: AbortSignal }, Tab>(
       { id: 'text', signal: 'signal' },

@@ -1,5 +1,6 @@
 import type { CallOptions } from '../../../src/client/api.ts'
 import type { WaitOptions } from '../../../src/recipes/deadline.ts'
+import type { MapOptions } from '../../../src/tasks/jobs/job-types.ts'
 import type { TaskSchemas } from '../../../src/tasks/queue/schemas.ts'
 import type { TaskQuery } from '../../../src/tasks/queue/task-query.ts'
 import { TaskQueue, type TaskQueueOptions } from '../../../src/tasks/queue/task-queue.ts'
@@ -48,6 +49,21 @@ testOptions<QueueTab>(
         'queue.schedule': (options, { queue }) => queue.schedule('s', times, { name: 'double', input: 1, options }),
       },
     ),
+    MapOptions: about<Omit<MapOptions, 'shared'>, QueueTab>(
+      {
+        id: 'text',
+        keepFor: 'number',
+        batches: 'flag',
+        priority: 'number',
+        retry: 'amount',
+        maxCrashes: 'number',
+        timeout: 'number',
+        requires: 'object',
+        group: 'text',
+        signal: 'signal',
+      },
+      { 'queue.map': (options, { queue }) => queue.map('double', [1], options) },
+    ),
     RetryOptions: about<RetryOptions, QueueTab>(
       { max: 'number', backoff: 'amount' },
       { 'queue.add': (retry, { queue }) => queue.add('double', 1, { retry }) },
@@ -78,7 +94,15 @@ testOptions<QueueTab>(
       { 'queue.schedule': (task, { queue }) => queue.schedule('s', times, { ...job, ...(task as object) }) },
     ),
     WorkerOptions: about<WorkerOptions, QueueTab>(
-      { slots: 'number', speculative: 'flag', labels: 'object', whenHidden: 'choice', signal: 'signal' },
+      {
+        slots: 'number',
+        speculative: 'flag',
+        renewAfter: 'number',
+        loadTimeout: 'number',
+        labels: 'object',
+        whenHidden: 'choice',
+        signal: 'signal',
+      },
       { 'queue.worker': (options, { queue }) => queue.worker(handlers, options) },
     ),
     CloseOptions: about<CloseOptions, QueueTab>(
@@ -94,6 +118,7 @@ testOptions<QueueTab>(
       { timeout: 'number', signal: 'signal' },
       {
         'queue.drained': (options, { queue }) => queue.drained(options),
+        'job.result': async (options, { queue }) => (await queue.map('double', [1])).result(options),
         'batch.result': async (options, { queue }) => (await queue.addAll([job])).result(options),
       },
     ),
@@ -106,6 +131,9 @@ testOptions<QueueTab>(
       {
         'queue.events': (options, { queue }) => first(queue.events(options)),
         'batch.events': async (options, { queue }) => first((await queue.addAll([job])).events(options)),
+        'batch.results': async (options, { queue }) => first((await queue.addAll([job])).results(options)),
+        'job.results': async (options, { queue }) => first((await queue.map('double', [1])).results(options)),
+        'job.events': async (options, { queue }) => first((await queue.map('double', [1])).events(options)),
         'queue.listen': (options, { queue }) => queue.listen(options),
         'task.events': (options, { queue }) => first(queue.handle('double', 'x').events(options)),
       },

@@ -1,7 +1,7 @@
 import { act } from 'react'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Batch, Keeper, TaskType } from '../../../src/index.ts'
-import { useBatch, useMembers, useMembership, useTasks, useValues } from '../../../src/react/index.ts'
+import { useBatch, useJob, useMembers, useMembership, useTasks, useValues } from '../../../src/react/index.ts'
 import { TestEnsemble } from '../../../src/testing/index.ts'
 import { Stage } from './stage.ts'
 
@@ -110,6 +110,20 @@ test('a batch shows its progress, and then its results or the first failure', as
   await page.rerender(await queue.addAll([...items, { name: 'greet', input: 'nobody' }]))
   await until(() => expect(page.now.error).toMatchObject({ code: 'TaskFailed' }))
   expect(page.now.progress).toMatchObject({ open: 0, done: 2, failed: 1 })
+  await page.unmount()
+})
+
+test('a job of another page shows its results as they come, and then its first failure', async () => {
+  const job = await there.queue<Jobs>('jobs').map('greet', ['Ann', 'nobody', 'Ben'])
+  const page = await stage.show(here, (id: string) => useJob<string>('jobs', id), job.id)
+  await until(() => expect(page.now).toMatchObject({ progress: { total: 3, open: 3 }, results: [] }))
+  await there
+    .queue<Jobs>('jobs')
+    .worker({ greet: (name) => (name === 'nobody' ? Promise.reject(new Error('who?')) : `hello ${name}`) })
+  await until(() => expect(page.now.error).toMatchObject({ code: 'TaskFailed' }))
+  expect(page.now).toMatchObject({ progress: { done: 2, failed: 1 }, results: ['hello Ann', undefined, 'hello Ben'] })
+  await page.rerender('none')
+  await until(() => expect(page.now).toEqual({ progress: null, results: [], isPending: false, error: null }))
   await page.unmount()
 })
 

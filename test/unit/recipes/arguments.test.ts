@@ -6,7 +6,7 @@ import { Cell } from '../../../src/recipes/cell.ts'
 import { Counter, IdGenerator } from '../../../src/recipes/counter.ts'
 import { Election } from '../../../src/recipes/election.ts'
 import { CountdownLatch } from '../../../src/recipes/latch.ts'
-import { Leases } from '../../../src/recipes/lease.ts'
+import { LeaseRecipe } from '../../../src/recipes/lease.ts'
 import { Locks } from '../../../src/recipes/locks.ts'
 import { Group } from '../../../src/recipes/membership.ts'
 import { Partition } from '../../../src/recipes/partition.ts'
@@ -66,7 +66,7 @@ const CALLS: Readonly<Record<string, Readonly<Record<string, Call>>>> = {
     'cell.watch': (tab) => first(new Cell(tab, 'a').watch(nothing)),
     'cache.ready': (tab) => new Cache(tab, '/a').ready(nothing),
     'cache.events': (tab) => first(new Cache(tab, '/a').events(nothing)),
-    'leases.obtain': (tab) => new Leases(tab).obtain('a', 1000, nothing),
+    'leases.obtain': (tab) => new LeaseRecipe(tab).obtain('a', 1000, nothing),
     'membership.join, an id': (tab) => new Group(tab, 'a').join(null, wrong('me')),
     'membership.members': (tab) => new Group(tab, 'a').members(nothing),
     'membership.watch': (tab) => first(new Group(tab, 'a').watch(nothing)),

@@ -4,6 +4,7 @@ import type { ZnodeClient } from '../../../src/client/api.ts'
 import { Channel } from '../../../src/keeper/channels/channel.ts'
 import { Keeper } from '../../../src/keeper/keeper.ts'
 import { Election } from '../../../src/recipes/election.ts'
+import { LeaseRecipe } from '../../../src/recipes/lease.ts'
 import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import { keeperOf } from '../keeper/keeper-of.ts'
 import { Tabs } from './tabs.ts'
@@ -53,7 +54,7 @@ const GIVEN: Record<string, (keeper: Keeper) => unknown> = {
   'services.instances': ({ services }) => services.instances('s'),
   'services.watch': ({ services }) => services.watch('s'),
   leases: ({ leases }) => leases,
-  'leases.obtain': ({ leases }) => leases.obtain('l', 1000),
+  'leases.obtain': () => new LeaseRecipe(page).obtain('l', 1000),
   semaphore: (keeper) => keeper.semaphore('s', 1),
   'semaphore.acquire': (keeper) => keeper.semaphore('s', 1).acquire(),
   membership: (keeper) => keeper.membership('m'),
@@ -75,7 +76,7 @@ const GIVEN: Record<string, (keeper: Keeper) => unknown> = {
   partition: (keeper) => keeper.partition('p', ['a']),
   plainQueue: (keeper) => keeper.plainQueue('q'),
   election: (keeper) => keeper.election('e'),
-  channel: () => new Channel('c', () => new Promise(() => undefined)),
+  channel: () => new Channel('c', () => undefined),
   queue: (keeper) => keeper.queue('q'),
   watch: (keeper) => keeper.watch('/'),
   create: (keeper) => keeper.create('/made'),

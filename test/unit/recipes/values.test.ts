@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { Cell, type Versioned } from '../../../src/recipes/cell.ts'
 import { Counter, IdGenerator } from '../../../src/recipes/counter.ts'
 import { CountdownLatch, LATCHES_ROOT } from '../../../src/recipes/latch.ts'
-import { Leases } from '../../../src/recipes/lease.ts'
+import { LeaseRecipe } from '../../../src/recipes/lease.ts'
 import { codeOf, lossy, SERVERS } from './lossy.ts'
 import { Tabs } from './tabs.ts'
 
@@ -164,9 +164,9 @@ describe('a countdown latch', () => {
 describe('a lease', () => {
   test('ends by time, survives its page, and has one holder at a time', async () => {
     const [a, b] = [await tabs.open(4000), await tabs.open(60_000)]
-    const mine = await tabs.until(new Leases(a).obtain('printer', 5000, { holder: 'a' }))
+    const mine = await tabs.until(new LeaseRecipe(a).obtain('printer', 5000, { holder: 'a' }))
     expect(mine).not.toBeNull()
-    const others = new Leases(b)
+    const others = new LeaseRecipe(b)
     expect(await tabs.until(others.obtain('printer', 5000))).toBeNull()
     await tabs.until(a.client.close())
     await tabs.pass(3000)
@@ -182,7 +182,7 @@ describe('a lease', () => {
   })
 
   test('that was renewed is released by each of its objects, and a released one does not take it again', async () => {
-    const [a, b] = [new Leases(await tabs.open()), new Leases(await tabs.open())]
+    const [a, b] = [new LeaseRecipe(await tabs.open()), new LeaseRecipe(await tabs.open())]
     const first = await tabs.until(a.obtain('p', 30_000))
     const second = await tabs.until(first!.renew())
     expect(await tabs.until(b.obtain('p', 1000))).toBeNull()

@@ -6,7 +6,7 @@ import { Cell } from '../../../src/recipes/cell.ts'
 import { Counter, IdGenerator } from '../../../src/recipes/counter.ts'
 import { Election } from '../../../src/recipes/election.ts'
 import { CountdownLatch } from '../../../src/recipes/latch.ts'
-import { Leases } from '../../../src/recipes/lease.ts'
+import { LeaseRecipe } from '../../../src/recipes/lease.ts'
 import { Locks } from '../../../src/recipes/locks.ts'
 import { Group } from '../../../src/recipes/membership.ts'
 import { PlainQueue } from '../../../src/recipes/plain-queue.ts'
@@ -84,7 +84,7 @@ const WAITS: readonly {
     },
   },
   { name: 'a cell', wait: (tab, options) => new Cell<number>(tab, 'c').update(() => 1, options) },
-  { name: 'a lease', wait: (tab, options) => new Leases(tab).obtain('x', 1000, options) },
+  { name: 'a lease', wait: (tab, options) => new LeaseRecipe(tab).obtain('x', 1000, options) },
   { name: 'an item', wait: (tab, options) => new PlainQueue(tab, 'q').take(options) },
   { name: 'a cache', wait: (tab, options) => new Cache(tab, '/').ready(options) },
 ]

@@ -79,7 +79,7 @@ test('while no open browser has its file, a task waits, says so, and leaves its 
   await tabs.until(other.result(), 20_000)
   const { state, reason, fails, crashes } = await tabs.until(task.report())
   expect({ state, fails, crashes }).toEqual({ state: 'delayed', fails: 0, crashes: 0 })
-  expect(reason).toBe('no browser that has the file me.jpg can be reached')
+  expect(reason).toBe('no browser that has the file me.jpg can be reached: it is on device b2')
   await tabs.pass(60_000)
   expect(await tabs.until(task.report())).toMatchObject({ fails: 0, reason: expect.stringMatching(/me\.jpg|runs at/) })
   meet()
@@ -115,9 +115,9 @@ test.each([
 ] as const)('a task whose worker %s runs again, and that is no failure', async (_, code) => {
   await tabs.dispatch()
   const full = await tabs.page()
-  const keep = full.tab.host.keep.bind(full.tab.host)
+  const keep = full.tab.host.store.bind(full.tab.host)
   let refusals = 0
-  full.tab.host.keep = (...given) =>
+  full.tab.host.store = (...given) =>
     refusals++ === 0 ? Promise.reject(new KeeperError(code, '6 bytes are missing')) : keep(...given)
   let runs = 0
   const draw = (): File => {
@@ -141,7 +141,7 @@ test('a wait for a result whose file no open browser has ends with an error that
   const task = here.queue.handle('same', id)
   expect(await tabs.errorOf(task.result({ timeout: 5000 }))).toMatchObject({
     code: 'Timeout',
-    message: 'no browser that has the file me.jpg can be reached',
+    message: 'no browser that has the file me.jpg can be reached: it is on device b2',
   })
   const late = task.result({ timeout: 20_000 })
   await tabs.pass(4000)

@@ -1,6 +1,7 @@
 import { childrenOf } from '../../../src/recipes/nodes.ts'
 import { TaskQueue, type TaskQueueOptions } from '../../../src/tasks/queue/task-queue.ts'
 import type { AnyTasks } from '../../../src/tasks/task-types.ts'
+import type { Release } from '../../simulation/tasks/releases.ts'
 import { Browser, type FileTab, link } from '../files/stage.ts'
 import { QueueTabs } from './queue-tabs.ts'
 
@@ -16,10 +17,10 @@ export class FileQueueTabs extends QueueTabs {
   /** The browser of the pages, unless `page` gets another one. */
   readonly browser = new Browser(this)
 
-  async page(options: TaskQueueOptions<AnyTasks> = {}, of = this.browser): Promise<FilePage> {
-    const tab = await of.tab()
-    const context = { ...tab, files: tab.host }
-    return { tab, queue: new TaskQueue<AnyTasks>(context, 'q', options) }
+  async page(options: TaskQueueOptions<AnyTasks> = {}, of = this.browser, release?: Release): Promise<FilePage> {
+    const tab = await of.tab(release)
+    const context = { ...tab, files: tab.host, device: of === this.browser ? undefined : `device ${of.name}` }
+    return { tab, queue: new (release?.TaskQueue ?? TaskQueue)<AnyTasks>(context, 'q', options) }
   }
 
   /** How many files the browser stores. */

@@ -89,7 +89,7 @@ describe('what a handler reports', () => {
     const stat = await tabs.until(tab.client.exists((contexts[1] as TaskContext).token.path))
     expect(stat).toBeNull()
     await expect(tabs.until(contexts[1]!.saveCheckpoint(1))).rejects.toMatchObject({ name: 'RunEndedError' })
-    expect(() => contexts[1]!.progress('x'.repeat(5000))).toThrow(/over the limit/)
+    expect(() => contexts[1]!.progress('x'.repeat(5000))).not.toThrow()
     expect(() => contexts[1]!.progress(() => 1)).toThrow(/progress is a function/)
   })
 

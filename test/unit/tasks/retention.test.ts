@@ -127,6 +127,8 @@ test('a page that asks late for the results of 1500 tasks gets all, and later a 
   for (const part of batch) expect(await tabs.until(part.result())).toHaveLength(250)
   tabs.step = 1000
   await tabs.pass(RECENT)
-  expect(String(await tabs.errorOf(batch[0]?.result() ?? Promise.resolve()))).toContain('its result was dropped')
+  expect(String(await tabs.errorOf(queue.handle('double', batch[0]?.[0]?.id ?? '').result()))).toContain(
+    'its result was dropped',
+  )
   await tabs.close()
 })

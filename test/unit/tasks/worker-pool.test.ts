@@ -1,77 +1,50 @@
 import { expect, test, vi } from 'vitest'
-import type { FromPool, ToPool } from '../../../src/tasks/worker/pool-message.ts'
-import { QueueTabs } from './queue-tabs.ts'
+import type { TaskContext } from '../../../src/tasks/task-types.ts'
+import { GivenBackError } from '../../../src/tasks/worker/unfit-error.ts'
+import { WorkerPool } from '../../../src/tasks/worker/worker-pool.ts'
+import { Tabs } from '../recipes/tabs.ts'
 
-/** A Web Worker with one handler, which returns its input. */
-class FakeWorker extends EventTarget {
-  static readonly all: FakeWorker[] = []
-  #dead = false
-
-  constructor() {
-    super()
-    FakeWorker.all.push(this)
-    queueMicrotask(() => this.#say({ kind: 'ready', names: ['slow'] }))
+/** A pool whose Web Workers are ready after so many milliseconds. */
+async function openPool(loadsFor: number, loadTimeout = Number.POSITIVE_INFINITY) {
+  const tabs = new Tabs()
+  tabs.step = 500
+  const { clock } = await tabs.open(600_000)
+  const start = (): Worker => {
+    const worker = Object.assign(new EventTarget(), { terminate: () => undefined })
+    clock.after(loadsFor, () =>
+      worker.dispatchEvent(new MessageEvent('message', { data: { kind: 'ready', names: ['work'] } })),
+    )
+    return worker as unknown as Worker
   }
-
-  #say(data: FromPool): void {
-    if (!this.#dead) this.dispatchEvent(new MessageEvent('message', { data }))
-  }
-
-  postMessage(order: ToPool): void {
-    if (order.kind !== 'run') return
-    // As the worker of a later build, which writes values in a way that this page cannot read.
-    const isText = order.input === 'in a later format'
-    queueMicrotask(() => this.#say({ kind: 'done', output: order.input, also: [], isText }))
-  }
-
-  /** Fails as by a timer that a handler has left running. */
-  throwLate(): void {
-    this.dispatchEvent(Object.assign(new Event('error'), { message: 'left behind' }))
-  }
-
-  terminate(): void {
-    this.#dead = true
-  }
+  const opening = WorkerPool.open(start, clock, undefined, { loadTimeout, renewAfter: Number.POSITIVE_INFINITY })
+  return { tabs, pool: await tabs.until(opening, 120_000) }
 }
 
-test('a Web Worker that dies between two tasks is replaced', async () => {
-  const tabs = new QueueTabs()
-  await tabs.dispatch()
-  const { queue } = await tabs.openQueue()
-  await tabs.until(queue.worker(() => new FakeWorker() as unknown as Worker))
-  const done = async (text: string) => tabs.until((await tabs.until(queue.add('slow', text))).result(), 5000)
-  expect(await done('one')).toBe('one')
-  FakeWorker.all[0]?.throwLate()
-  expect(await done('two')).toBe('two')
-  expect(FakeWorker.all).toHaveLength(2)
-  await tabs.close()
+const run = (id: string) => ({ id, token: { path: id }, signal: new AbortController().signal }) as TaskContext
+
+test('a module may take its time to load, unless loadTimeout limits it', async () => {
+  const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
+  expect((await openPool(90_000)).pool.names).toEqual(['work'])
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('loadTimeout'))
+  await expect(openPool(90_000, 5000)).rejects.toMatchObject({
+    code: 'WorkerFailed',
+    message: expect.stringContaining('within 5 s'),
+  })
+  warn.mockRestore()
 })
 
-test('a result that the page cannot read says nothing about the task: another worker does it', async () => {
-  const tabs = new QueueTabs()
-  await tabs.dispatch()
-  const { queue } = await tabs.openQueue()
-  await tabs.until(queue.worker(() => new FakeWorker() as unknown as Worker))
-  const garbled = await tabs.until(queue.add('slow', 'in a later format'))
-  await tabs.pass(500)
-  expect(await tabs.until(garbled.report())).toMatchObject({ fails: 0, failure: null })
-  expect(await tabs.until((await tabs.until(queue.add('slow', 'next'))).result(), 5000)).toBe('next')
-  await tabs.until((await tabs.openQueue()).queue.worker({ slow: (text) => text }))
-  expect(await tabs.until(garbled.result(), 10_000)).toBe('in a later format')
-  await tabs.close()
-})
-
-test('a signal ends the wait for a module that does not load, and its Web Worker', async () => {
-  const tabs = new QueueTabs()
-  const { queue } = await tabs.openQueue()
-  const terminate = vi.fn()
-  const stop = new AbortController()
-  const silent = () => Object.assign(new EventTarget(), { terminate }) as unknown as Worker
-  const opening = tabs.codeOf(queue.worker(silent, { signal: stop.signal }))
-  const asked = tabs.server.now
-  stop.abort()
-  expect(await opening).toBe('Aborted')
-  expect(tabs.server.now - asked).toBeLessThan(200)
-  expect(terminate).toHaveBeenCalledOnce()
-  await tabs.close()
+test('a task that has crashed a page waits for the others, and runs alone', async () => {
+  const { tabs, pool } = await openPool(0)
+  const releaseOther = await tabs.until(pool.take(run('other'), false))
+  const started = vi.fn()
+  const alone = pool.take(run('crashed'), false, true)
+  void alone.then(started)
+  await tabs.pass(20_000)
+  expect([started.mock.calls.length, pool.capacity]).toEqual([0, 1])
+  releaseOther()
+  const release = await tabs.until(alone)
+  await expect(pool.take(run('next'), false)).rejects.toBeInstanceOf(GivenBackError)
+  release()
+  expect(pool.capacity).toBe(Number.POSITIVE_INFINITY)
+  await tabs.until(pool.take(run('next'), false))
 })

@@ -14,7 +14,16 @@ test('keepers of a test talk to each other, share values, and leave', async () =
   await vi.waitFor(() => expect(heard).toEqual([['hello', true]]), 10_000)
   await vi.waitFor(() => expect(other.others).toEqual([{ page: here.sessionId, data: 7 }]), 10_000)
   await ensemble.crash(here)
-  await vi.waitFor(() => expect(other.others).toEqual([]), 10_000)
+  expect(other.others).toEqual([])
+})
+
+test('handler properties are called, and a page may be named as in the JSON of others', async () => {
+  const [room, other] = [(await ensemble.open()).channel('room'), (await ensemble.open()).channel('room')]
+  room.onchange = () => room.postMessage('welcome', { to: JSON.parse(JSON.stringify(room.others))[0]?.page })
+  const heard: unknown[] = []
+  other.onjoin = ({ type }) => heard.push(type)
+  other.onmessage = ({ data }) => heard.push(data)
+  await vi.waitFor(() => expect(heard).toEqual(['join', 'welcome']), 10_000)
 })
 
 test('a keeper sees each newer value that others share', async () => {
@@ -35,7 +44,11 @@ test('keepers of a test call functions of each other, and only those that were o
       return 'of the prototype'
     }
   }
+  const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
   const offer = await here.services.offer('camera', new Camera(), { id: 'a' })
+  await here.services.offer('disk', { files: { read: () => 1 } })
+  expect(warn.mock.calls).toEqual([[expect.stringContaining('out secret:')], [expect.stringContaining('out read:')]])
+  warn.mockRestore()
   expect(await there.services.instances('camera')).toEqual([
     expect.objectContaining({ id: 'a', payload: { label: 'front' }, session: here.sessionId, functions: ['photo'] }),
   ])
@@ -46,6 +59,39 @@ test('keepers of a test call functions of each other, and only those that were o
   await offer.close()
   await expect(camera.photo(3)).rejects.toMatchObject({ code: 'NoNode' })
   await expect(there.services.get('camera', { timeout: 10 })).rejects.toMatchObject({ code: 'Timeout' })
+})
+
+test.each(['the own page', 'another page'])('a call to %s behaves like a local one, with copies', async (whose) => {
+  const here = await ensemble.open()
+  const caller = whose === 'the own page' ? here : await ensemble.open()
+  const offered = {
+    items: [1],
+    add(item: number): number[] {
+      this.items.push(item)
+      return this.items
+    },
+    find(): never {
+      throw Object.assign(new RangeError('sold out'), { code: 'SOLD_OUT', details: { left: 0 }, retry: () => 1 })
+    },
+    read: () => here.getData('/missing'),
+    callback: () => () => 1,
+    record: (signal: AbortSignal) => new Promise((resolve) => signal.addEventListener('abort', () => resolve('part'))),
+    hang: (_: AbortSignal) => new Promise(() => undefined),
+  }
+  await here.services.offer('shop', offered)
+  const shop = await caller.services.get<typeof offered>('shop')
+  expect((await shop.add(2)).splice(0)).toEqual([1, 2])
+  expect(offered.items).toEqual([1, 2])
+  await expect(shop.find()).rejects.toMatchObject({ name: 'RangeError', code: 'SOLD_OUT', details: { left: 0 } })
+  await expect(shop.read()).rejects.toMatchObject({ code: 'NoNode', path: '/missing' })
+  await expect(shop.callback()).rejects.toMatchObject({ code: 'BadArguments' })
+  const stop = new AbortController()
+  const calls = Promise.allSettled([shop.record(stop.signal), shop.hang(stop.signal)])
+  stop.abort('enough')
+  expect(await calls).toEqual([
+    { status: 'fulfilled', value: 'part' },
+    { status: 'rejected', reason: 'enough' },
+  ])
 })
 
 test('an offer without functions is its payload, as before', async () => {
@@ -60,6 +106,8 @@ test('bad input is refused at once, by name', async () => {
   const room = keeper.channel('room')
   for (const isLoaded of [false, true]) {
     expect(() => room.postMessage({ at: [() => 1] }), String(isLoaded)).toThrow(/^data\.at\[0\] is a function/)
+    for (const large of ['x'.repeat(2 << 20), new Uint8Array(2 << 20)])
+      expect(() => room.postMessage(large)).toThrow(expect.objectContaining({ code: 'TooLarge' }))
     expect(() => room.postMessage(1, { to: 'a' as never })).toThrow(
       expect.objectContaining({ code: 'BadArguments', path: 'to' }),
     )

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { EnsembleId, LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import type { LinkBinding } from '../../../src/base/link.ts'
 import { encodeGreeting, type Greeting } from '../../../src/transport/hello.ts'
-import { type LinkSecret, linkProof, PROOF_BYTES, proves } from '../../../src/transport/link-proof.ts'
+import { type LinkSecret, linkProof, PROOF_BYTES } from '../../../src/transport/link-proof.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { Hello } from '../../../src/transport/peer-link.ts'
 import { fc } from '../../fast-check.ts'
@@ -107,7 +107,10 @@ describe('a link with a secret', () => {
   })
 })
 
-it('a proof is valid only for one key, side, connection and pair of nonces', () => {
+const proves = async (mac: Uint8Array, ...terms: Parameters<typeof linkProof>): Promise<boolean> =>
+  Buffer.from(mac).equals(await linkProof(...terms))
+
+it('a proof is valid only for one key, side, connection and pair of nonces', async () => {
   const text = fc.string({ maxLength: 8 })
   const terms = fc.record({
     key: fc.uint8Array({ minLength: 32, maxLength: 32 }),
@@ -116,26 +119,23 @@ it('a proof is valid only for one key, side, connection and pair of nonces', () 
     a: fc.uint8Array({ minLength: 32, maxLength: 32 }),
     b: fc.uint8Array({ minLength: 32, maxLength: 32 }),
   })
-  fc.assert(
-    fc.property(terms, fc.nat(255), ({ key, mine, theirs, a, b }, bit) => {
+  await fc.assert(
+    fc.asyncProperty(terms, async ({ key, mine, theirs, a, b }) => {
       const binding = { dialed: true, mine, theirs }
       const seen = { dialed: false, mine: theirs, theirs: mine }
-      const mac = linkProof(key, 'us', binding, { mine: a, theirs: b })
-      expect(proves(mac, key, 'them', seen, { mine: b, theirs: a })).toBe(true)
-      expect(proves(mac, key, 'them', binding, { mine: a, theirs: b })).toBe(false)
+      const mac = await linkProof(key, 'us', binding, { mine: a, theirs: b })
+      expect(await proves(mac, key, 'them', seen, { mine: b, theirs: a })).toBe(true)
+      expect(await proves(mac, key, 'them', binding, { mine: a, theirs: b })).toBe(false)
       const [x, y] = [a, b].map((nonce) => nonce.map((byte) => byte ^ 1)) as [Uint8Array, Uint8Array]
-      expect(proves(mac, key, 'them', seen, { mine: y, theirs: a })).toBe(false)
-      expect(proves(mac, key, 'them', seen, { mine: b, theirs: x })).toBe(false)
+      expect(await proves(mac, key, 'them', seen, { mine: y, theirs: a })).toBe(false)
+      expect(await proves(mac, key, 'them', seen, { mine: b, theirs: x })).toBe(false)
       const otherKey = key.map((byte) => byte ^ 1)
-      expect(proves(mac, otherKey, 'them', seen, { mine: b, theirs: a })).toBe(false)
+      expect(await proves(mac, otherKey, 'them', seen, { mine: b, theirs: a })).toBe(false)
       for (const another of [
         { ...seen, mine: `${theirs}!` },
         { ...seen, theirs: `${mine}!` },
       ])
-        expect(proves(mac, key, 'them', another, { mine: b, theirs: a })).toBe(false)
-      const altered = mac.slice()
-      altered[bit >> 3] = (altered[bit >> 3] as number) ^ (1 << (bit & 7))
-      expect(proves(altered, key, 'them', seen, { mine: b, theirs: a })).toBe(false)
+        expect(await proves(mac, key, 'them', another, { mine: b, theirs: a })).toBe(false)
     }),
   )
 })

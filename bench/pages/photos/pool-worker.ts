@@ -1,0 +1,4 @@
+import workerpool from 'workerpool'
+import { convert } from './convert.ts'
+
+workerpool.worker({ convert })

@@ -1,0 +1,56 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { type Device, startChromium, type Tab } from '../../test/devices/device.ts'
+import { optionsOf } from '../../test/devices/ground.ts'
+import { openKeeper } from '../../test/devices/in-tab.ts'
+import { Network } from '../../test/devices/network.ts'
+import { buildPages } from '../../test/devices/pages.ts'
+import { servePages, serveSignal, signalUrl } from '../../test/devices/stations.ts'
+import { SETTLED_AFTER } from '../workload.ts'
+
+export interface BrowserPoolShape {
+  readonly devices: number
+  /** Milliseconds. */
+  readonly roundTrip: number
+  /** Of each uplink. Default: no limit. */
+  readonly mbit?: number
+  /** The share of packets that are lost. Default 0. */
+  readonly loss?: number
+}
+
+/**
+ * Calls `use` with one tab of one Chromium on each device, in real time. Devices are network
+ * namespaces, and the signaling server stores the log.
+ */
+export async function withBrowserPool<T>(
+  shape: BrowserPoolShape,
+  use: (tabs: readonly Tab[], network: Network) => Promise<T>,
+): Promise<T> {
+  const names = Array.from({ length: shape.devices }, (_, i) => `d${i + 1}`)
+  const pages = await buildPages()
+  const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-pool-'))
+  const network = new Network([...names, 'server'])
+  const devices: Device[] = []
+  try {
+    await network.delay(shape.roundTrip / 2, shape)
+    const origin = await servePages(network, 'server', pages.directory)
+    await serveSignal(network, 'server', 0, undefined, true, folder)
+    const tabs: Tab[] = []
+    for (const name of names) {
+      const device = await startChromium(network, name, origin)
+      devices.push(device)
+      const tab = await device.open()
+      await openKeeper(tab, { ...optionsOf('pool', signalUrl(network, 'server')), iceServers: [] })
+      tabs.push(tab)
+    }
+    await sleep(SETTLED_AFTER)
+    return await use(tabs, network)
+  } finally {
+    await Promise.all(devices.map((device) => device.close()))
+    network.remove()
+    pages.remove()
+    rmSync(folder, { recursive: true, force: true })
+  }
+}

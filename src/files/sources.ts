@@ -1,0 +1,65 @@
+import { isReplicaId } from '../base/ids.ts'
+import { LIMITS } from '../base/limits.ts'
+import type { ZnodeClient } from '../client/api.ts'
+import { childrenOf, dataOrNull, deleteNode, ensureNode } from '../recipes/nodes.ts'
+import { untilAnswered } from '../recipes/retry.ts'
+import type { FilePeer } from './file-link.ts'
+import { listHolders } from './holders.ts'
+import { decodeRecord, recordPath } from './records.ts'
+
+/** The parent of one ephemeral node for each browser that fetches a large file, or has done so. */
+const FETCHERS = '/tk/fetchers'
+/** A browser passes a file on to so many others. */
+const FAN_OUT = 2
+/** Browsers pass on files of more than so many bytes. Smaller ones are not worth the write. */
+export const PASSED_ON_ABOVE: number = 2 * LIMITS.filePieceBytes
+
+/**
+ * The holders of a file that are present. The browser that has added it comes last, because it
+ * needs its uplink for further files.
+ */
+export async function holdersOf(
+  client: ZnodeClient,
+  id: string,
+  linked: readonly FilePeer[],
+  signal: AbortSignal,
+): Promise<readonly FilePeer[]> {
+  const [node, announced] = await Promise.all([
+    untilAnswered(client, (options) => dataOrNull(client, recordPath(id), options), signal),
+    listHolders(client, signal),
+  ])
+  const present = [...announced, ...linked]
+  const { holders = [] } = decodeRecord(node?.data ?? null) ?? {}
+  return holders.toReversed().flatMap((name) => present.find(({ browser }) => browser === name) ?? [])
+}
+
+/**
+ * Takes a place among the browsers that fetch the file, and returns the one to fetch it from. They
+ * form a binary tree below `holders` in the order of their arrival, so the parent always came
+ * first.
+ */
+export async function joinTree(
+  client: ZnodeClient,
+  id: string,
+  { browser, replica }: FilePeer,
+  holders: readonly FilePeer[],
+): Promise<FilePeer | undefined> {
+  const join = () => client.create(`${FETCHERS}/${id}~${browser}~${replica}~`, null, { mode: 'ephemeralSequential' })
+  await join().catch(() => ensureNode(client, FETCHERS).then(join))
+  const fetchers = (await childrenOf(client, FETCHERS))
+    .filter((name) => name.startsWith(`${id}~`))
+    .map((name) => name.split('~'))
+    .sort((a, b) => Number(a[3]) - Number(b[3]))
+    .flatMap(([, browser = '', text]) => {
+      const replica = Number(text)
+      return isReplicaId(replica) ? [{ browser, replica }] : []
+    })
+  const place = fetchers.findIndex((one) => one.browser === browser)
+  return [...holders, ...fetchers][Math.floor(place / FAN_OUT)]
+}
+
+/** Deletes the nodes of the fetchers of files that were removed. */
+export async function forgetFetchers(client: ZnodeClient, isRemoved: (id: string) => boolean): Promise<void> {
+  const names = (await childrenOf(client, FETCHERS)).filter((name) => isRemoved(name.split('~')[0] as string))
+  await Promise.all(names.map((name) => deleteNode(client, `${FETCHERS}/${name}`)))
+}

@@ -1,0 +1,91 @@
+import { hasCode } from '../base/errors.ts'
+import type { Op, ZnodeClient } from '../client/api.ts'
+import { nonce, type Random } from '../recipes/context.ts'
+import { deleteEphemeral, ensureNode } from '../recipes/nodes.ts'
+import { untilAnswered } from '../recipes/retry.ts'
+import type { CopyOptions, FileKeeper, FileRef, KeepOptions } from './api.ts'
+import { encodeRecord, FILES, recordPath, reservationPath } from './records.ts'
+
+export interface UploadParts {
+  /** The session that will write the task. The reservation lasts exactly as long as it does. */
+  readonly client: ZnodeClient
+  readonly files: FileKeeper
+  readonly random: Random
+}
+
+/** A file that is stored in this browser, and is reserved until a record names it. */
+export class Upload {
+  readonly ref: FileRef
+  /** The browsers that have the file, first the one that has stored it. */
+  readonly holders: string[]
+  /** A gateway has a copy. */
+  isLasting = false
+  readonly #files: FileKeeper
+  /** A member of the previous release has stored the file, and has tried to copy it. */
+  readonly #isCopied: boolean
+
+  private constructor(files: FileKeeper, ref: FileRef, holders: readonly string[], isCopied: boolean) {
+    this.#files = files
+    this.ref = ref
+    this.holders = [...holders]
+    this.#isCopied = isCopied
+  }
+
+  /** Reserves an id, and stores the content. Rejects as `FileKeeper.store` does. */
+  static async store({ client, files, random }: UploadParts, content: Blob, options: KeepOptions): Promise<Upload> {
+    const id = nonce(random)
+    try {
+      const isFirst = await reserve(client, id, options.signal)
+      const { ref, holders } = await files.store(content, id, { ...options, isFirst })
+      if (ref.id !== id) await deleteEphemeral(client, reservationPath(id))
+      return new Upload(files, ref, holders, ref.id !== id)
+    } catch (error) {
+      // If this fails, the reservation ends with the session.
+      deleteEphemeral(client, reservationPath(id)).catch(() => undefined)
+      throw error
+    }
+  }
+
+  /** Makes the second copy, unless there is one. Rejects as `FileKeeper.copy` does. */
+  async copy(options: CopyOptions): Promise<void> {
+    const copy = this.#isCopied || this.holders.length > 1 ? null : await this.#files.copy(this.ref, options)
+    if (copy === null) return
+    this.holders.push(copy.browser)
+    this.isLasting = copy.lasting
+  }
+
+  /** The data of the file's record. */
+  record(owner: string): Uint8Array {
+    const { size, digest } = this.ref
+    return encodeRecord({ owner, size, digest, holders: this.holders })
+  }
+
+  /** The operations that replace the reservation by the record, for the task at `owner` alone. */
+  ownedBy(owner: string): readonly Op[] {
+    return [
+      { op: 'delete', path: reservationPath(this.ref.id) },
+      { op: 'create', path: recordPath(this.ref.id), data: this.record(owner) },
+    ]
+  }
+
+  /** Frees the space unless a task names the file. Never rejects: maintenance does the same. */
+  drop(): Promise<void> {
+    return this.#files.drop(this.ref.id).catch(() => undefined)
+  }
+}
+
+/** Reserves the id. True: this is the ensemble's first file. */
+async function reserve(client: ZnodeClient, id: string, signal: AbortSignal | undefined): Promise<boolean> {
+  const path = reservationPath(id)
+  for (let isFirst = false; ; isFirst = true) {
+    try {
+      await untilAnswered(client, (options) => client.create(path, null, { ...options, mode: 'ephemeral' }), signal)
+      return isFirst
+    } catch (error) {
+      // The name is random, so this call made the node, and its answer was lost.
+      if (hasCode(error, 'NodeExists')) return isFirst
+      if (!hasCode(error, 'NoNode')) throw error
+      await ensureNode(client, FILES, 'persistent', signal)
+    }
+  }
+}

@@ -1,0 +1,43 @@
+import type { Job, JobProgress } from '../index.ts'
+import { h, setText } from './dom.ts'
+import { plural, shortId } from './words.ts'
+
+export interface JobState {
+  readonly job: Job<unknown>
+  readonly progress: JobProgress
+}
+
+const INPUTS = { adding: ', and more are being added', stored: '', incomplete: '; further inputs are missing' }
+
+/** One job: how far it is, and a button that cancels it. */
+export class JobRow {
+  readonly element: HTMLElement
+  readonly #reason = h('span', { class: 'reason' })
+  readonly #cancel: HTMLButtonElement
+
+  /** `act` carries out what a button does. */
+  constructor(job: Job<unknown>, readOnly: boolean, act: (action: () => Promise<void>) => void) {
+    const click = (): void => act(() => job.cancel('cancelled by hand'))
+    this.#cancel = h('button', { type: 'button', class: 'act', 'aria-label': `Cancel job ${job.id}`, click }, 'Cancel')
+    const title = [
+      h('span', { class: 'state' }, 'job'),
+      h('b', { class: 'cut' }, job.name),
+      h('code', { class: 'cut soft' }, shortId(job.id)),
+    ]
+    const head = h('div', { class: 'head' }, h('span', { class: 'line' }, ...title), this.#reason)
+    this.element = h('li', {}, h('div', { class: 'task' }, head, ...(readOnly ? [] : [this.#cancel])))
+  }
+
+  update({ progress: { total, open, done, failed, cancelled, inputs } }: JobState): void {
+    const others = Object.entries({ failed, cancelled }).flatMap(([word, count]) =>
+      count > 0 ? `, ${count} ${word}` : [],
+    )
+    setText(
+      this.#reason,
+      `${done.toLocaleString('en')} of ${plural(total, 'item')} done${others.join('')}${INPUTS[inputs]}`,
+    )
+    const isOpen = open > 0 || inputs === 'adding'
+    this.element.dataset['state'] = isOpen ? 'running' : failed > 0 ? 'failed' : cancelled > 0 ? 'cancelled' : 'done'
+    this.#cancel.hidden = !isOpen
+  }
+}

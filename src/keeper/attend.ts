@@ -1,0 +1,20 @@
+import { keepName } from './admin/device-names.ts'
+import { endWhenForgotten } from './admin/signed-out.ts'
+import { keeperEvent } from './events.ts'
+import type { Keeper } from './keeper.ts'
+import { loadAhead } from './load-ahead.ts'
+import type { CheckedOptions } from './options.ts'
+import { keepStorage } from './tab/persistence.ts'
+
+/** Starts what an open keeper does in the background. `end` closes the keeper with a reason. */
+export function attend(keeper: Keeper, options: CheckedOptions, end: (reason: string) => void): void {
+  const { device, onNotice, persist, role, server } = options
+  loadAhead()
+  if (persist !== false && role !== 'client' && server === undefined) void keepStorage(persist === true)
+  if (device !== undefined) keepName(device, keeper)
+  endWhenForgotten(keeper, options, (why) => {
+    keeper.dispatchEvent(keeperEvent('notice', why))
+    onNotice?.(why)
+    end(why.message)
+  })
+}

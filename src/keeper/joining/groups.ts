@@ -1,0 +1,134 @@
+import { KeeperError } from '../../base/errors.ts'
+import { refuse } from '../../client/arguments.ts'
+import { checkOptions } from '../../client/known-options.ts'
+import { uncaught } from '../../client/state-listeners.ts'
+import type { KeeperOpenOptions } from '../api.ts'
+import type { Keeper } from '../keeper.ts'
+import { checkOpenOptions, OPEN, warnOfUnused } from '../options.ts'
+import { findInvitation, type Invitation, readInvitation, withoutInvitation, writeInvitation } from './invitation.ts'
+
+/** See `Keeper.openGroup`. The other options are those of `Keeper.open`. */
+export interface GroupOptions extends Omit<KeeperOpenOptions, 'ensemble' | 'role' | 'secret' | 'create' | 'server'> {
+  /** The application's name for the group that this browser remembers: 1 to 64 characters. */
+  readonly name: string
+  /**
+   * Called when the address has an invitation into another group than the remembered one. Return
+   * true to change to that group. If the keeper is open already, the page is then reloaded.
+   */
+  readonly onInvitation: (groups: { readonly invited: string; readonly current: string }) => boolean | Promise<boolean>
+}
+
+/** A group that this browser has created has a secret, and one that it has joined an invitation. */
+interface Group {
+  readonly ensemble: string
+  readonly secret?: string
+  readonly invitation?: string
+  /** True once its invitation has worked. */
+  readonly hasOpened?: boolean
+}
+
+const GROUP = { ...OPEN, ensemble: '', name: 'group app', onInvitation: 'onInvite confirm' }
+const SET_BY_GROUP = ['ensemble', 'role', 'secret', 'create', 'server']
+const KEY = 'tabkeeper:groups:'
+const NAME_LENGTH_MAX = 64
+
+/**
+ * The current group is the first. Earlier ones stay until they are forgotten, because their data
+ * cannot be opened without their secrets.
+ */
+const groupsAt = (key: string): readonly Group[] => JSON.parse(localStorage.getItem(key) ?? '[]')
+
+function store(key: string, groups: readonly Group[]): void {
+  if (groups.length === 0) localStorage.removeItem(key)
+  else localStorage.setItem(key, JSON.stringify(groups))
+}
+
+/** Deletes what `openGroup` has remembered of this ensemble. */
+export function forgetGroup(ensemble: string): void {
+  for (const key of Object.keys(localStorage).filter((one) => one.startsWith(KEY))) {
+    store(
+      key,
+      groupsAt(key).filter((group) => group.ensemble !== ensemble),
+    )
+  }
+}
+
+/** See `Keeper.openGroup`. */
+export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper, 'open' | 'join'>): Promise<Keeper> {
+  const { name, onInvitation, ...options } = checkOptions(given, GROUP)
+  if (typeof name !== 'string' || name.length < 1 || name.length > NAME_LENGTH_MAX)
+    throw refuse('name', `must be a string of 1 to ${NAME_LENGTH_MAX} characters`)
+  if (typeof onInvitation !== 'function')
+    throw refuse('onInvitation', 'must be a function that returns whether to change to another group')
+  warnOfUnused(options, SET_BY_GROUP, 'the group says it')
+  const own = Object.fromEntries(Object.entries(options).filter(([key]) => key in OPEN && !SET_BY_GROUP.includes(key)))
+  checkOpenOptions({ ...own, ensemble: name, secret: null })
+  const key = KEY + name
+  try {
+    groupsAt(key)
+  } catch (cause) {
+    throw new KeeperError('StorageFailed', 'This page cannot remember a group: it may not use localStorage.', { cause })
+  }
+
+  await followAddress(key, onInvitation)
+  const group: Group = groupsAt(key)[0] ?? { ensemble: `${name}-${crypto.randomUUID()}`, secret: crypto.randomUUID() }
+  if (groupsAt(key).length === 0) store(key, [group])
+  const { ensemble, secret = null, invitation } = group
+  const opening = invitation === undefined ? keepers.open({ ...own, ensemble, secret }) : keepers.join(invitation, own)
+  // A link may also be pasted while this page still waits for its group.
+  const over = new AbortController()
+  const follow = async (): Promise<void> => {
+    if (await followAddress(key, onInvitation)) location.reload()
+  }
+  addEventListener('hashchange', () => void follow().catch(uncaught), { signal: over.signal })
+  try {
+    const keeper = await opening
+    if (invitation !== undefined && group.hasOpened !== true)
+      store(
+        key,
+        groupsAt(key).map((one) => (one.invitation === invitation ? { ...one, hasOpened: true } : one)),
+      )
+    keeper.onState(({ state }) => {
+      if (state === 'closed') over.abort()
+    })
+    return keeper
+  } catch (error) {
+    over.abort()
+    // A link that leads nowhere must not replace a group that works.
+    const isDeadEnd = error instanceof KeeperError && ['NoNode', 'WrongSecret', 'BadArguments'].includes(error.code)
+    if (isDeadEnd && invitation !== undefined && group.hasOpened !== true)
+      store(
+        key,
+        groupsAt(key).filter((one) => one.invitation !== invitation),
+      )
+    throw error
+  }
+}
+
+/**
+ * Remembers the group of the invitation in the address, if the application agrees. Resolves with
+ * true if that is another group than before. The invitation is removed from the address, because
+ * it holds the secret, and because a reload would ask again.
+ */
+async function followAddress(key: string, ask: GroupOptions['onInvitation']): Promise<boolean> {
+  const invited = findInvitation(location.href)
+  if (invited === null) return false
+  const [current] = groupsAt(key)
+  const changes =
+    current === undefined ||
+    (!isSame(current, invited) && (await ask({ invited: invited.ensemble, current: current.ensemble })) === true)
+  if (changes) {
+    const groups = groupsAt(key)
+    const group = groups.find((one) => isSame(one, invited))
+    const first = group ?? { ensemble: invited.ensemble, invitation: writeInvitation(invited) }
+    store(key, [first, ...groups.filter((one) => one !== group)])
+  }
+  history.replaceState(history.state, '', withoutInvitation(location.href))
+  return changes
+}
+
+function isSame({ ensemble, invitation }: Group, invited: Invitation): boolean {
+  if (invitation === undefined) return ensemble === invited.ensemble
+  const { id, role } = readInvitation(invitation)
+  return id === invited.id && (role === 'member' || invited.role === 'client')
+}

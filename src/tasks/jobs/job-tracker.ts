@@ -1,0 +1,169 @@
+import { KeeperError } from '../../base/errors.ts'
+import { abortError } from '../../client/abort.ts'
+import type { ZnodeClient } from '../../client/api.ts'
+import { acrossSessions } from '../../recipes/across-sessions.ts'
+import { untilGone } from '../../recipes/node-change.ts'
+import { childrenOf, type NodeData, readNodes } from '../../recipes/nodes.ts'
+import { untilAnswered } from '../../recipes/retry.ts'
+import { WakeSignal } from '../../recipes/wake-signal.ts'
+import { readNode } from '../nodes.ts'
+import type { QueueContext } from '../queue-context.ts'
+import type { QueuePaths } from '../queue-paths.ts'
+import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
+import { NO_VALUE } from '../values/value.ts'
+import { headOf, type ItemRange, type JobHead, ownItems, parseRange, prefixOf, writerPath } from './job-records.ts'
+import type { JobProgress } from './job-types.ts'
+
+export const noJob = (id: string): KeeperError =>
+  new KeeperError('NoNode', `there is no job ${id}: it was never added, was deleted, or its keepFor has passed`, {
+    path: 'id',
+  })
+
+/** The ids of all tasks of a queue that begin with `prefix`. */
+export async function taskIds(client: ZnodeClient, paths: QueuePaths, prefix: string): Promise<string[]> {
+  const buckets = await childrenOf(client, paths.tasks)
+  const lists = await Promise.all(buckets.map((bucket) => childrenOf(client, `${paths.tasks}/${bucket}`)))
+  return lists.flatMap((ids) => ids.filter((id) => id.startsWith(prefix)))
+}
+
+export interface JobTask {
+  readonly id: string
+  readonly range: ItemRange
+  readonly record: TaskRecord
+}
+
+/** Which job is meant: its id, and the prefix of its tasks' ids. */
+export type JobKey = Pick<ItemRange, 'job' | 'prefix'>
+
+/** Reads the state of one job. */
+export class JobTracker {
+  /** The job's tasks as they were read last, without their values. */
+  readonly tasks = new Map<string, JobTask>()
+  head: JobHead = { name: '', total: null }
+  readonly #paths: QueuePaths
+  readonly #key: JobKey
+  readonly #onEnd: (task: JobTask) => void
+  readonly #items = { wait: 0, done: 0, failed: 0, cancelled: 0 }
+  #isAdding = true
+
+  /** `onEnd` is called with each task that is found to have ended, with its value. */
+  constructor(paths: QueuePaths, key: JobKey, onEnd: (task: JobTask) => void = () => undefined) {
+    this.#paths = paths
+    this.#key = key
+    this.#onEnd = onEnd
+  }
+
+  get progress(): JobProgress {
+    const { wait: open, done, failed, cancelled } = this.#items
+    const found = open + done + failed + cancelled
+    const total = Math.max(found, this.head.total ?? 0)
+    const inputs = this.head.total !== null ? 'stored' : this.#isAdding ? 'adding' : 'incomplete'
+    // While tasks are open, missing ones may be those that a batch is about to pass on.
+    const collected = open === 0 ? total - found : 0
+    return { total, open: total - done - failed - cancelled - collected, done, failed, cancelled, collected, inputs }
+  }
+
+  /** No item is open, and none can be added. */
+  get hasEnded(): boolean {
+    return this.#items.wait === 0 && !this.#isAdding
+  }
+
+  /** Reads all of the job that may have changed. Rejects with NoNode if it is gone. */
+  async read(client: ZnodeClient): Promise<void> {
+    // The writer leaves after its last write, so the order of these reads misses nothing.
+    const hasWriter = (await readNode(client, writerPath(this.#paths.name, this.#key.job))) !== null
+    await this.#readHead(client)
+    this.#isAdding = hasWriter && this.head.total === null
+    const open = [...this.tasks.values()].flatMap(({ id, record }) => (isTerminal(record) ? [] : [id]))
+    const unknown = async (): Promise<string[]> =>
+      (await taskIds(client, this.#paths, this.#key.prefix)).filter((id) => !this.tasks.has(id))
+    // A batch that ends between the list and its read has added tasks that the list lacks.
+    let hasSplit = await this.#readTasks(client, [...open, ...(await unknown())])
+    while (hasSplit) hasSplit = await this.#readTasks(client, await unknown())
+  }
+
+  /** Calls `onChange` now and after changes. Resolves when the job has ended. */
+  follow(context: QueueContext, signal: AbortSignal, onChange: () => void = () => undefined): Promise<void> {
+    return acrossSessions(context, ({ client }) => this.#follow(client, signal, onChange), signal)
+  }
+
+  async #follow(client: ZnodeClient, outer: AbortSignal, onChange: () => void): Promise<void> {
+    const stop = new AbortController()
+    const signal = AbortSignal.any([outer, stop.signal])
+    const { job, prefix } = this.#key
+    const changed = new Set<string>()
+    const news = new WakeSignal()
+    let mustReadAll = true
+    let failure: { readonly error: unknown } | null = null
+    const readAll = (): void => {
+      mustReadAll = true
+      news.wake()
+    }
+    const fail = (error: unknown): void => {
+      failure ??= { error }
+      news.wake()
+    }
+    signal.addEventListener('abort', () => news.wake())
+    try {
+      const notices = await untilAnswered(
+        client,
+        () => client.watch(this.#paths.tasks, { recursive: true, signal }),
+        signal,
+      )
+      const listen = async (): Promise<void> => {
+        for await (const { type, path } of notices) {
+          const id = path.slice(path.lastIndexOf('/') + 1)
+          if (type === 'resync' || id === job) readAll()
+          else if (id.startsWith(prefix) && changed.add(id)) news.wake()
+        }
+      }
+      listen().catch(fail)
+      untilGone(client, writerPath(this.#paths.name, job), signal).then(readAll, fail)
+      for (; ; await news.wait()) {
+        if (outer.aborted) throw abortError(outer)
+        if (failure !== null) throw (failure as { readonly error: unknown }).error
+        const ids = [...changed]
+        changed.clear()
+        await this.#readTasks(client, ids)
+        if (mustReadAll || this.hasEnded) {
+          mustReadAll = false
+          await this.read(client)
+        }
+        onChange()
+        if (this.hasEnded) return
+      }
+    } finally {
+      stop.abort()
+    }
+  }
+
+  async #readHead(client: ZnodeClient): Promise<void> {
+    const { job, prefix } = this.#key
+    const record = readRecord((await readNode(client, this.#paths.record(job)))?.data ?? null)
+    const head = headOf(record)
+    if (record === null || head === null || prefixOf(job, record) !== prefix) throw noJob(job)
+    this.head = head
+  }
+
+  /** Resolves with true if one of them is a batch that has passed items on. */
+  async #readTasks(client: ZnodeClient, ids: readonly string[]): Promise<boolean> {
+    let hasSplit = false
+    const take = (at: number, node: NodeData | null): void => {
+      const id = ids[at] as string
+      const [known, range, record] = [this.tasks.get(id), parseRange(id), readRecord(node?.data ?? null)]
+      if (known !== undefined) this.#items[known.record.state] -= ownItems(known.range, known.record)
+      this.tasks.delete(id)
+      if (range === null || record === null) return
+      this.tasks.set(id, { id, range, record: { ...record, value: NO_VALUE, input: undefined } })
+      this.#items[record.state] += ownItems(range, record)
+      hasSplit ||= ownItems(range, record) < range.count
+      if (isTerminal(record) && record.state !== known?.record.state) this.#onEnd({ id, range, record })
+    }
+    await readNodes(
+      client,
+      ids.map((id) => this.#paths.record(id)),
+      take,
+    )
+    return hasSplit
+  }
+}

@@ -1,0 +1,247 @@
+import { fromUtf8 } from '../../base/bytes.ts'
+import { abortError, unlessAborted } from '../../client/abort.ts'
+import { sleep } from '../../recipes/deadline.ts'
+import { untilTrue } from '../../recipes/node-change.ts'
+import { dataOrNull } from '../../recipes/nodes.ts'
+import { WakeSignal } from '../../recipes/wake-signal.ts'
+import type { QueueCapacity } from '../queue/capacity.ts'
+import type { FileSubmitter } from '../queue/file-submitter.ts'
+import { submitGuarded } from '../queue/guarded-submit.ts'
+import type { Schemas } from '../queue/queue-options.ts'
+import { checkInput } from '../queue/schemas.ts'
+import { QueueFacts } from '../queue/task-report.ts'
+import type { QueueContext } from '../queue-context.ts'
+import type { QueuePaths } from '../queue-paths.ts'
+import { requireFilesLabel } from '../records/capabilities.ts'
+import { limitsOf, limitsStarts } from '../records/queue-config.ts'
+import { readRecord, type TaskRecord } from '../records/task-record.ts'
+import { QueueFullError, TaskCancelledError } from '../task-error.ts'
+import { type OutgoingValue, toOutgoing, type ValueLimit } from '../values/outgoing.ts'
+import type { StoredJob } from './job.ts'
+import { headOf, type ItemText, idOfRange, parseRange, recordOfItems } from './job-records.ts'
+import { noJob, taskIds } from './job-tracker.ts'
+
+/** What a queue object gives its jobs. */
+export interface WriterParts {
+  /** The session that adds the inputs, and the context that continues with later sessions. */
+  readonly context: QueueContext
+  readonly lasting: QueueContext
+  readonly paths: QueuePaths
+  readonly capacity: QueueCapacity
+  readonly fileSubmitter: FileSubmitter
+  readonly schemas: Schemas
+  readonly valueLimit: ValueLimit
+}
+
+export type Inputs = Iterable<unknown> | AsyncIterable<unknown>
+
+/** A batch has at most so many items, and their texts so many bytes. */
+const BATCH_ITEMS = 500
+const BATCH_BYTES: number = 24 * 1024
+/**
+ * The first items are single tasks: at least so many, and two for each slot. After them a batch has
+ * this share of the items before it. So a job of few, long items reaches all workers immediately.
+ */
+const SINGLES_MIN = 16
+const BATCH_SHARE = 1 / 8
+/** Milliseconds for which an item waits for further inputs to fill its batch. */
+const LINGER = 20
+/**
+ * Backpressure: no further input is read while so many tasks, or bytes of files, are on their way.
+ */
+const WRITES_MAX = 32
+const FILE_BYTES_MAX: number = 128 * 1024 * 1024
+/** Milliseconds after which a full queue is tried again. */
+const FULL_PAUSE = 500
+
+/** Adds one task, unless it exists. Waits while the queue is full. */
+export async function write(
+  { context, paths, capacity, fileSubmitter }: WriterParts,
+  id: string,
+  record: TaskRecord,
+  value: OutgoingValue | null,
+  { signal, isItem = false }: { readonly signal: AbortSignal | undefined; readonly isItem?: boolean },
+): Promise<void> {
+  for (;;) {
+    try {
+      await unlessAborted(capacity.admitTask(id), signal)
+      break
+    } catch (error) {
+      if (!(error instanceof QueueFullError)) throw error
+      await sleep(context.clock, FULL_PAUSE, signal)
+    }
+  }
+  const task = { id, record, dedup: null, joinsSameId: true }
+  if (value === null || value.files.length === 0) {
+    await submitGuarded(
+      context,
+      paths,
+      value === null ? task : { ...task, record: { ...record, value: value.value() } },
+    )
+    return
+  }
+  const withLabel = { ...task, record: { ...record, requires: requireFilesLabel(record.requires) } }
+  await fileSubmitter.submit(withLabel, value, { signal, hasConditions: !isItem, mayStartEarly: isItem })
+}
+
+/** Reads the inputs of a job, and adds them as tasks. */
+export class JobWriter {
+  readonly #parts: WriterParts
+  readonly #job: StoredJob<unknown>
+  readonly #single: TaskRecord
+  readonly #stop = new AbortController()
+  readonly #signal: AbortSignal
+  readonly #written = new WakeSignal()
+  #batches: boolean
+  #writesMax = WRITES_MAX
+  /** The items that wait for their batch to fill. */
+  #pending: {
+    readonly first: number
+    readonly texts: ItemText[]
+    bytes: number
+    readonly stopTimer: () => void
+  } | null = null
+  #writes = 0
+  #fileBytes = 0
+  #failure: { readonly error: unknown } | null = null
+
+  constructor(parts: WriterParts, job: StoredJob<unknown>, single: TaskRecord, batches: boolean, signal?: AbortSignal) {
+    this.#parts = parts
+    this.#job = job
+    this.#single = single
+    this.#batches = batches && parts.valueLimit.spills
+    this.#signal = signal === undefined ? this.#stop.signal : AbortSignal.any([signal, this.#stop.signal])
+  }
+
+  /** Resolves when all inputs are stored, and the head says so. */
+  async run(inputs: Inputs): Promise<void> {
+    const job = this.#job
+    const before = await job.rewriteHead((head) => head)
+    if (before.total !== null) return
+    if (before.cancelled !== undefined) throw new TaskCancelledError(job.id, before.cancelled)
+    this.#untilCancelled().catch((error: unknown) => this.#fail(error))
+    let total = 0
+    try {
+      total = await this.#addAll(inputs)
+    } catch (error) {
+      // The inputs before a bad one are still added.
+      this.#failure ??= { error }
+    }
+    this.#flush()
+    while (this.#writes > 0) await this.#written.wait()
+    const failure = this.#failure
+    this.#stop.abort()
+    const { cancelled } = await job.rewriteHead((head) => (failure === null ? { ...head, total } : head))
+    // Tasks that were on their way have escaped the page that cancelled the job.
+    if (cancelled !== undefined) await job.cancel(cancelled)
+    if (failure !== null) throw cancelled === undefined ? failure.error : new TaskCancelledError(job.id, cancelled)
+  }
+
+  async #untilCancelled(): Promise<never> {
+    const { context, paths } = this.#parts
+    const { id } = this.#job
+    const isCancelled: Parameters<typeof untilTrue>[1] = async (watch) => {
+      const head = headOf(readRecord((await dataOrNull(context.client, paths.record(id), { watch }))?.data ?? null))
+      return head === null || head.cancelled !== undefined
+    }
+    await untilTrue(context.client, isCancelled, this.#signal)
+    throw noJob(id)
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= { error }
+    this.#stop.abort()
+    this.#written.wake()
+  }
+
+  /** Resolves with the number of inputs. */
+  async #addAll(inputs: Inputs): Promise<number> {
+    const { context, paths, capacity, schemas, valueLimit } = this.#parts
+    const { name, group } = this.#single
+    const [workers, stored] = await Promise.all([new QueueFacts(context, paths).workers(), this.#storedItems()])
+    const singles = Math.max(SINGLES_MIN, 2 * workers.reduce((sum, { slots }) => sum + slots, 0))
+    // Limits count tasks, and are meant for items.
+    if (limitsStarts({ ...capacity.config, paused: false })) this.#batches = false
+    if (limitsOf(capacity.config, group).ordered === true) this.#writesMax = 1
+    const isAsync = Symbol.asyncIterator in inputs
+    const iterator = isAsync ? inputs[Symbol.asyncIterator]() : inputs[Symbol.iterator]()
+    try {
+      for (let index = 0; ; index++) {
+        while (!this.#signal.aborted && (this.#writes >= this.#writesMax || this.#fileBytes > FILE_BYTES_MAX)) {
+          await this.#written.wait()
+        }
+        if (this.#signal.aborted) throw abortError(this.#signal)
+        const step = iterator.next()
+        const next = isAsync
+          ? await unlessAborted(Promise.resolve(step), this.#signal)
+          : (step as IteratorResult<unknown>)
+        if (next.done === true) return index
+        if (stored.has(index)) {
+          this.#flush()
+          continue
+        }
+        const value = toOutgoing(`inputs[${index}]`, next.value, valueLimit)
+        if (schemas.has(name)) await checkInput(schemas, name, next.value, value)
+        this.#add(index, value, this.#batches && index >= singles)
+      }
+    } catch (error) {
+      // The source may hold resources. Its own error would hide the one that has stopped the job.
+      Promise.resolve()
+        .then(() => iterator.return?.())
+        .catch(() => undefined)
+      throw error
+    }
+  }
+
+  /** The indexes that an earlier call has added. */
+  async #storedItems(): Promise<ReadonlySet<number>> {
+    const { context, paths } = this.#parts
+    const ranges = (await taskIds(context.client, paths, this.#job.key.prefix)).flatMap((id) => parseRange(id) ?? [])
+    return new Set(ranges.flatMap(({ first, count }) => Array.from({ length: count }, (_, at) => first + at)))
+  }
+
+  #add(index: number, value: OutgoingValue, mayBatch: boolean): void {
+    const plain = value.files.length === 0 ? value.value() : null
+    if (!mayBatch || plain === null || plain.kind === 'bytes') {
+      this.#flush()
+      return this.#start(index, [null], value)
+    }
+    const { length } = plain.bytes
+    if ((this.#pending?.bytes ?? 0) + length > BATCH_BYTES) this.#flush()
+    this.#pending ??= {
+      first: index,
+      texts: [],
+      bytes: 0,
+      stopTimer: this.#parts.context.clock.after(LINGER, () => this.#flush()),
+    }
+    const { first, texts } = this.#pending
+    this.#pending.bytes += length
+    if (texts.push(plain.kind === 'none' ? null : fromUtf8(plain.bytes)) >= Math.min(BATCH_ITEMS, first * BATCH_SHARE))
+      this.#flush()
+  }
+
+  #flush(): void {
+    const pending = this.#pending
+    this.#pending = null
+    pending?.stopTimer()
+    if (pending !== null && !this.#signal.aborted) this.#start(pending.first, pending.texts, null)
+  }
+
+  /** `value` replaces the text of a single item. */
+  #start(first: number, texts: readonly ItemText[], value: OutgoingValue | null): void {
+    const id = idOfRange({ prefix: this.#job.key.prefix, first, count: texts.length })
+    const bytes = value?.files.reduce((sum, { content }) => sum + content.size, 0) ?? 0
+    this.#writes++
+    this.#fileBytes += bytes
+    void write(this.#parts, id, recordOfItems(this.#single, first, texts), value, {
+      signal: this.#signal,
+      isItem: true,
+    })
+      .catch((error: unknown) => this.#fail(error))
+      .then(() => {
+        this.#writes--
+        this.#fileBytes -= bytes
+        this.#written.wake()
+      })
+  }
+}

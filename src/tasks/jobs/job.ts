@@ -1,0 +1,244 @@
+import { hasCode, KeeperError } from '../../base/errors.ts'
+import { Opaque } from '../../base/opaque.ts'
+import type { CallOptions, Op } from '../../client/api.ts'
+import { acrossSessions } from '../../recipes/across-sessions.ts'
+import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
+import { type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
+import { untilGone } from '../../recipes/node-change.ts'
+import { deleteNode } from '../../recipes/nodes.ts'
+import { untilAnswered } from '../../recipes/retry.ts'
+import { WakeSignal } from '../../recipes/wake-signal.ts'
+import { readNode } from '../nodes.ts'
+import { type FollowTasks, resultStream } from '../queue/result-stream.ts'
+import { StoredTask } from '../queue/task-handle.ts'
+import type { QueueContext } from '../queue-context.ts'
+import type { QueuePaths } from '../queue-paths.ts'
+import { encodeRecord, isTerminal, readRecord } from '../records/task-record.ts'
+import { JobIncompleteError, TaskCancelledError } from '../task-error.ts'
+import { headOf, type JobHead, parseRange, prefixOf, writerPath } from './job-records.ts'
+import { type JobKey, JobTracker, noJob, taskIds } from './job-tracker.ts'
+import type { ItemFailure, ItemResult, Job, JobProgress } from './job-types.ts'
+
+/** So many tasks are cancelled or deleted at the same time. */
+const CHANGED_TOGETHER = 256
+
+/** A handle of a job. It keeps nothing open. */
+export class StoredJob<Out> extends Opaque implements Job<Out> {
+  readonly id: string
+  readonly name: string
+  /** @internal */
+  readonly key: JobKey
+  readonly #context: QueueContext
+  readonly #paths: QueuePaths
+  #added: Promise<void> | null = null
+  /** What has stopped this page from adding the inputs. */
+  #cause: unknown
+
+  private constructor(context: QueueContext, paths: QueuePaths, key: JobKey, name: string) {
+    super()
+    this.#context = context
+    this.#paths = paths
+    this.key = key
+    this.id = key.job
+    this.name = name
+  }
+
+  /** Null: there is no such job. */
+  static async find<Out>(context: QueueContext, paths: QueuePaths, id: string): Promise<StoredJob<Out> | null> {
+    const record = readRecord((await readNode(context.client, paths.record(id)))?.data ?? null)
+    const head = headOf(record)
+    return record && head && new StoredJob(context, paths, { job: id, prefix: prefixOf(id, record) }, head.name)
+  }
+
+  /** The jobs that have an item, by their ids. It lists all tasks of the queue. */
+  static async all(context: QueueContext, paths: QueuePaths): Promise<Job<unknown>[]> {
+    const ids = new Set((await taskIds(context.client, paths, '')).flatMap((id) => parseRange(id)?.job ?? []))
+    const jobs = await Promise.all([...ids].sort().map((id) => StoredJob.find(context, paths, id)))
+    return jobs.filter((job) => job !== null)
+  }
+
+  /** This page adds the inputs. */
+  addsBy(adding: Promise<void>): void {
+    this.#added = adding
+    adding.catch((error: unknown) => {
+      this.#cause = error
+    })
+  }
+
+  get added(): Promise<void> {
+    const wait = async ({ client }: QueueContext): Promise<void> => {
+      await untilGone(client, writerPath(this.#paths.name, this.id))
+      const { head } = await this.#readHead()
+      if (head.total === null) throw this.#stopped(head)
+    }
+    if (this.#added === null) this.addsBy(acrossSessions(this.#context, wait))
+    return this.#added as Promise<void>
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator<ItemResult<Out>, void, undefined> {
+    return this.results()
+  }
+
+  results(options: CallOptions = {}): AsyncGenerator<ItemResult<Out>, void, undefined> {
+    return resultStream(this.#context, this.#paths, this.#follow, checkWait(options, SIGNAL))
+  }
+
+  async result(options: WaitOptions = {}): Promise<Out[]> {
+    using wait = waitSignal(this.#context.clock, options)
+    const found: ItemResult<Out>[] = []
+    const terms = { signal: wait.signal, failsFast: true }
+    for await (const item of resultStream<Out>(this.#context, this.#paths, this.#follow, terms)) found.push(item)
+    return found.sort((a, b) => a.index - b.index).map(({ value }) => value)
+  }
+
+  readonly #follow: FollowTasks = async (onEnd, signal) => {
+    const tracker = new JobTracker(this.#paths, this.key, ({ id, record, range }) =>
+      onEnd({ id, record, first: range.first, isBatch: range.count > 1 }),
+    )
+    await tracker.follow(this.#context, signal)
+    const { inputs, collected } = tracker.progress
+    if (inputs !== 'stored') {
+      // This page may be about to learn the cause.
+      await this.#added?.catch(() => undefined)
+      throw this.#stopped(tracker.head)
+    }
+    if (collected === 0) return
+    throw new KeeperError('NoNode', `${collected} results of the job ${this.id} were deleted: see keepFor in queue.map`)
+  }
+
+  #stopped({ cancelled }: JobHead): Error {
+    return cancelled === undefined
+      ? new JobIncompleteError(this.id, this.#cause)
+      : new TaskCancelledError(this.id, cancelled)
+  }
+
+  async #read(): Promise<JobTracker> {
+    const tracker = new JobTracker(this.#paths, this.key)
+    await tracker.read(this.#context.client)
+    return tracker
+  }
+
+  async progress(): Promise<JobProgress> {
+    return (await this.#read()).progress
+  }
+
+  async *events(options: CallOptions = {}): AsyncGenerator<JobProgress, void, undefined> {
+    const { signal } = checkWait(options, SIGNAL)
+    const stop = new AbortController()
+    const tracker = new JobTracker(this.#paths, this.key)
+    const news = new WakeSignal()
+    let latest: JobProgress | undefined
+    const onChange = (): void => {
+      latest = tracker.progress
+      news.wake()
+    }
+    const following = tracker.follow(
+      this.#context,
+      AbortSignal.any([stop.signal, ...(signal ? [signal] : [])]),
+      onChange,
+    )
+    let isOver = false
+    const finish = (): void => {
+      isOver = true
+      news.wake()
+    }
+    following.then(finish, finish)
+    try {
+      for (let shown = JSON.stringify(latest); ; ) {
+        const now = JSON.stringify(latest)
+        if (now === shown && isOver) return await following
+        if (now === shown) await news.wait()
+        else yield latest as JobProgress
+        shown = now
+      }
+    } finally {
+      stop.abort()
+    }
+  }
+
+  async failures(): Promise<ItemFailure[]> {
+    const failures = [...(await this.#read()).tasks.values()].flatMap(
+      ({ id: task, range, record: { state, failure } }) =>
+        state === 'failed' && failure !== null
+          ? Array.from({ length: range.count }, (_, at) => ({ index: range.first + at, task, failure }))
+          : [],
+    )
+    return failures.sort((a, b) => a.index - b.index)
+  }
+
+  async cancel(reason = ''): Promise<void> {
+    const cancelled = String(reason).slice(0, 2000)
+    await this.rewriteHead((head) => ({ cancelled, ...head }))
+    const tracker = new JobTracker(this.#paths, this.key)
+    // A batch may pass items on just before it is cancelled.
+    for (;;) {
+      await tracker.read(this.#context.client)
+      const open = [...tracker.tasks.values()].flatMap(({ id, record }) => (isTerminal(record) ? [] : [id]))
+      if (open.length === 0) return
+      await forEachTask(open, (id) => new StoredTask(this.#context, this.#paths, id).cancel(cancelled))
+    }
+  }
+
+  /**
+   * A task may be deleted here although it has a lease, because no later task gets its id. The head
+   * goes last, so that a page that crashes meanwhile leaves a job that can be deleted.
+   */
+  async delete(): Promise<void> {
+    const { client } = this.#context
+    const paths = this.#paths
+    const deleteTasks = async (): Promise<void> =>
+      forEachTask(await taskIds(client, paths, this.key.prefix), async (id) => {
+        const remove = (path: string): Op => ({ op: 'delete', path })
+        const isDead = (await untilAnswered(client, () => client.exists(paths.deadLetter(id)))) !== null
+        await untilAnswered(client, () =>
+          client.multi([paths.record(id), ...(isDead ? [paths.deadLetter(id)] : [])].map(remove)),
+        )
+      })
+    try {
+      await this.cancel('the job was deleted')
+      await deleteTasks()
+      await this.#readHead()
+      await deleteNode(client, paths.record(this.id))
+    } catch (error) {
+      if (!hasCode(error, 'NoNode')) throw error
+    }
+    // A page that was adding inputs may have written some until the head was gone.
+    await deleteTasks()
+  }
+
+  /** @internal */
+  async rewriteHead(change: (head: JobHead) => JobHead): Promise<JobHead> {
+    const { client } = this.#context
+    for (;;) {
+      const { record, head, version } = await this.#readHead()
+      const progress = change(head)
+      if (JSON.stringify(progress) === JSON.stringify(head)) return head
+      const data = encodeRecord({ ...record, progress })
+      try {
+        await untilAnswered(client, () => client.setData(this.#paths.record(this.id), data, { version }))
+        return progress
+      } catch (error) {
+        if (!hasCode(error, 'BadVersion', 'NoNode')) throw error
+      }
+    }
+  }
+
+  async #readHead() {
+    const node = await readNode(this.#context.client, this.#paths.record(this.id))
+    const record = readRecord(node?.data ?? null)
+    const head = headOf(record)
+    if (node === null || record === null || head === null || prefixOf(this.id, record) !== this.key.prefix)
+      throw noJob(this.id)
+    return { record, head, version: node.stat.version }
+  }
+}
+
+/** A task that is gone needs nothing more. */
+async function forEachTask(ids: readonly string[], act: (id: string) => Promise<unknown>): Promise<void> {
+  const unlessGone = (error: unknown): void => {
+    if (!hasCode(error, 'NoNode')) throw error
+  }
+  for (let from = 0; from < ids.length; from += CHANGED_TOGETHER) {
+    await Promise.all(ids.slice(from, from + CHANGED_TOGETHER).map((id) => act(id).catch(unlessGone)))
+  }
+}

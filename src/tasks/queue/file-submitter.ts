@@ -1,0 +1,187 @@
+import { hasCode, KeeperError } from '../../base/errors.ts'
+import { LIMITS } from '../../base/limits.ts'
+import { abortError, unlessAborted } from '../../client/abort.ts'
+import { LARGE_FILE, weightOf } from '../../files/limit-concurrency.ts'
+import { useOp } from '../../files/records.ts'
+import type { Upload } from '../../files/upload.ts'
+import { isSuitable } from '../dispatcher/choose-worker.ts'
+import type { QueueContext } from '../queue-context.ts'
+import type { QueuePaths } from '../queue-paths.ts'
+import type { TaskRecord } from '../records/task-record.ts'
+import { FileSteps, storeFor, type TransferOptions } from '../values/files.ts'
+import type { OutgoingValue } from '../values/outgoing.ts'
+import { SharedFile } from '../values/shared-file.ts'
+import { CopyQueue } from './copy-queue.ts'
+import { FilesGone, type GuardedTask, submitGuarded, wouldJoin } from './guarded-submit.ts'
+import { StoredTask } from './task-handle.ts'
+import { QueueFacts } from './task-report.ts'
+
+export interface FileTaskOptions extends TransferOptions {
+  /** The task may exist already, or depends on others. That is checked before any file is sent. */
+  readonly hasConditions: boolean
+  /** The task may be written before its files have a second copy: see CopyQueue. */
+  readonly mayStartEarly: boolean
+  /** The task is not written before this resolves. */
+  readonly after?: Promise<unknown> | undefined
+}
+
+/** Milliseconds for which the list of the queue's workers is used. */
+const READ_EVERY = 500
+/** How often the files of a task are stored, if they are deleted before the task is written. */
+const ATTEMPTS = 3
+
+/** Adds the tasks whose input has files. */
+export class FileSubmitter {
+  readonly #context: QueueContext
+  readonly #paths: QueuePaths
+  readonly #copies = new CopyQueue()
+  #facts: { readonly of: QueueFacts; readonly at: number } | null = null
+
+  constructor(context: QueueContext, paths: QueuePaths) {
+    this.#context = context
+    this.#paths = paths
+  }
+
+  /**
+   * Resolves with the id of the task, or of the one that it joins, when the files are in two
+   * browsers or the task is done. Files of a task that is never written are not left behind.
+   */
+  async submit(task: GuardedTask, input: OutgoingValue, options: FileTaskOptions): Promise<string> {
+    const { client, clock, random } = this.#context
+    const parts = { client, clock, random, files: storeFor(this.#context, input.files) }
+    if (options.hasConditions) {
+      const joined = await unlessAborted(wouldJoin(this.#context, this.#paths, task), options.signal)
+      if (joined !== null) return joined
+    }
+    const steps = new FileSteps(input.files, options.onProgress)
+    for (let attempt = 1; ; attempt++) {
+      const files = input.files.map(({ content }) => SharedFile.use(parts, content))
+      try {
+        return await this.#try({ task, input, files, steps }, options)
+      } catch (error) {
+        if (!(error instanceof FilesGone)) throw error
+        for (const file of files) file.forget()
+        if (attempt === ATTEMPTS) throw filesGone()
+      } finally {
+        for (const file of files) file.release()
+      }
+    }
+  }
+
+  async #try(adding: Adding, { signal, mayStartEarly, after }: FileTaskOptions): Promise<string> {
+    const { task, files, steps } = adding
+    const uploads = await eachFile(adding, signal, (file) => file.store())
+    const workers = await unlessAborted(this.#workersFor(task.record), signal)
+    const here = workers.filter(({ browser }) => browser !== undefined && browser === this.#context.files?.browser)
+    const localSlots = mayStartEarly ? here.reduce((sum, { slots }) => sum + slots, 0) : 0
+    const weight = weightOf(uploads.reduce((sum, { ref, holders }) => sum + (holders.length > 1 ? 0 : ref.size), 0))
+    const prefer = workers.flatMap(({ browser }) => browser ?? [])
+    const copy = async (stop: AbortSignal | undefined): Promise<void> => {
+      await eachFile(adding, stop, (file) => file.copy(prefer)).catch((error: unknown) => {
+        throw hasCode(error, 'NoNode') ? new FilesGone() : error
+      })
+    }
+    {
+      using turn = await this.#copies.enter(weight, localSlots, signal)
+      if (turn.isHeadStart) {
+        await this.#write(adding, uploads)
+        await this.#untilSafe(task.id, async (stop) => {
+          using _ = await this.#copies.enter(weight, 0, stop)
+          await copy(stop)
+          await Promise.all(files.map((file) => file.publish()))
+        })
+        steps.finish()
+        return task.id
+      }
+      // The next copy needs some round trips to begin, so it does while the last piece is sent.
+      steps.onBytesLeft = (bytes) => {
+        if (2 * bytes <= LIMITS.filePieceBytes && weight === LARGE_FILE) turn[Symbol.dispose]()
+      }
+      await copy(signal)
+    }
+    steps.finish()
+    if (after !== undefined) await unlessAborted(after, signal)
+    return this.#write(adding, uploads, signal)
+  }
+
+  async #write({ task, input, files }: Adding, uploads: readonly Upload[], signal?: AbortSignal): Promise<string> {
+    await unlessAborted(Promise.all(files.map((file) => file.publish())), signal)
+    if (signal?.aborted) throw abortError(signal)
+    const refs = uploads.map(({ ref }) => ref)
+    // A file that many tasks share soon is everywhere, so it matters less where it is now.
+    const cost = (at: number): number => (refs[at]?.size ?? 0) / (files[at]?.users ?? 1)
+    const main = [...uploads.keys()].reduce((a, b) => (cost(b) > cost(a) ? b : a))
+    const record = {
+      ...task.record,
+      value: input.value(refs, this.#context.device),
+      near: uploads[main]?.holders.toReversed(),
+      copyTime: Math.round(files[main]?.copyTime ?? 0),
+    }
+    const also = refs.map(({ id }) => useOp(id, this.#paths.record(task.id)))
+    const id = await submitGuarded(this.#context, this.#paths, { ...task, record, also })
+    // If the task has joined another one after all, the maintenance deletes the unused files.
+    for (const file of files) file.named()
+    return id
+  }
+
+  /**
+   * Waits until a task with a head start has its second copy, or is done and needs none. If the
+   * copy is refused, the task is cancelled, and this rejects.
+   */
+  async #untilSafe(id: string, copy: (stop: AbortSignal) => Promise<void>): Promise<void> {
+    const stored = new StoredTask(this.#context, this.#paths, id)
+    const stop = new AbortController()
+    const copying = copy(stop.signal)
+    try {
+      await Promise.race([copying, stored.result({ signal: stop.signal }).catch(() => copying)])
+    } catch (error) {
+      const reason = error instanceof FilesGone ? filesGone() : error
+      await stored.cancel(String(reason))
+      if ((await stored.state()) !== 'done') throw reason
+    } finally {
+      stop.abort()
+    }
+  }
+
+  /** The workers that can run the task now. */
+  async #workersFor(task: TaskRecord): ReturnType<QueueFacts['workers']> {
+    const now = this.#context.clock.now()
+    if (this.#facts === null || now - this.#facts.at > READ_EVERY) {
+      this.#facts = { of: new QueueFacts(this.#context, this.#paths), at: now }
+    }
+    const workers = await this.#facts.of.workers()
+    return workers.filter(
+      ({ slots, names, labels }) => slots > 0 && isSuitable({ names: new Set(names), labels }, task),
+    )
+  }
+}
+
+const filesGone = (): KeeperError =>
+  new KeeperError('StorageFailed', 'the files were deleted while the task was added: add it again', { path: 'input' })
+
+/** One attempt to add a task. */
+interface Adding {
+  readonly task: GuardedTask
+  readonly input: OutgoingValue
+  readonly files: readonly SharedFile[]
+  readonly steps: FileSteps
+}
+
+/**
+ * Waits for a step of each file. The signal only ends the wait, because other calls share the step.
+ */
+function eachFile<R>(
+  { files, steps }: Adding,
+  signal: AbortSignal | undefined,
+  step: (file: SharedFile) => Promise<R>,
+): Promise<readonly R[]> {
+  return steps.each(signal, async (at, { signal: stop, onProgress }) => {
+    const file = files[at] as SharedFile
+    file.listeners.add(onProgress)
+    try {
+      return await unlessAborted(step(file), stop)
+    } finally {
+      file.listeners.delete(onProgress)
+    }
+  })
+}

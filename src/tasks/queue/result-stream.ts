@@ -1,0 +1,113 @@
+import { abortError } from '../../client/abort.ts'
+import { WakeSignal } from '../../recipes/wake-signal.ts'
+import type { ItemResult } from '../jobs/job-types.ts'
+import type { QueueContext } from '../queue-context.ts'
+import type { QueuePaths } from '../queue-paths.ts'
+import type { TaskRecord } from '../records/task-record.ts'
+import type { TaskHandle } from '../task-types.ts'
+import { hasFiles } from '../values/value.ts'
+import { QueuedTask, resultOf } from './task-handle.ts'
+
+/** A task that has ended. If it is a batch of items, its result is the list of theirs. */
+export interface EndedTask {
+  readonly id: string
+  /** Null: it was deleted, but its `handle` may have saved the result. */
+  readonly record: TaskRecord | null
+  readonly handle?: TaskHandle<unknown> | undefined
+  /** The index of its first result. */
+  readonly first: number
+  readonly isBatch: boolean
+}
+
+/** Reports each task as it ends, and resolves after the last one. */
+export type FollowTasks = (onEnd: (task: EndedTask) => void, signal: AbortSignal) => Promise<void>
+
+/** The files of so many results are fetched ahead of the reader. */
+const FETCHED_AHEAD = 8
+
+/**
+ * The results of a job or a batch as they finish, each index once. The first task without a result
+ * makes this throw: immediately with `failsFast`, and otherwise after all other results.
+ */
+export async function* resultStream<Out>(
+  context: QueueContext,
+  paths: QueuePaths,
+  follow: FollowTasks,
+  { signal: outer, failsFast = false }: { readonly signal?: AbortSignal | undefined; readonly failsFast?: boolean },
+): AsyncGenerator<ItemResult<Out>, void, undefined> {
+  const stop = new AbortController()
+  const signal = outer === undefined ? stop.signal : AbortSignal.any([outer, stop.signal])
+  const news = new WakeSignal()
+  /** Sets serve as queues, because the first element of a long array is slow to remove. */
+  const withFiles = new Set<EndedTask>()
+  const ready = new Set<{ readonly task: EndedTask; readonly read: () => unknown }>()
+  const yielded = new Set<number>()
+  /** By task, because one that is retried by hand may still succeed. */
+  const failures = new Map<string, unknown>()
+  let fetching = 0
+  let end: { readonly error?: unknown } | null = null
+  const add = (task: EndedTask, read: () => unknown): void => {
+    ready.add({ task, read })
+    news.wake()
+  }
+  const onEnd = (task: EndedTask): void => {
+    const { id, record } = task
+    if (record !== null && (record.state !== 'done' || !hasFiles(record.value)))
+      return add(task, () => resultOf(id, record))
+    withFiles.add(task)
+    news.wake()
+  }
+  const fetch = async (task: EndedTask): Promise<void> => {
+    const { id, handle = new QueuedTask(context, paths, id) } = task
+    const [outcome] = await Promise.allSettled([handle.result({ signal })])
+    add(task, () => {
+      fetching--
+      if (outcome.status === 'rejected') throw outcome.reason
+      return outcome.value
+    })
+  }
+  const finish = (how: NonNullable<typeof end>): void => {
+    end = how
+    news.wake()
+  }
+  follow(onEnd, signal).then(
+    () => finish({}),
+    (error: unknown) => finish({ error }),
+  )
+  try {
+    for (;;) {
+      if (signal.aborted) throw abortError(signal)
+      for (const task of withFiles) {
+        if (fetching === FETCHED_AHEAD) break
+        withFiles.delete(task)
+        fetching++
+        void fetch(task)
+      }
+      const [next] = ready
+      if (next === undefined) {
+        if (end !== null && fetching === 0) break
+        await news.wait()
+        continue
+      }
+      ready.delete(next)
+      const { id, first, isBatch } = next.task
+      let values: readonly unknown[] = []
+      try {
+        values = isBatch ? (next.read() as readonly unknown[]) : [next.read()]
+        failures.delete(id)
+      } catch (error) {
+        if (failsFast) throw error
+        failures.set(id, error)
+      }
+      for (const [at, value] of values.entries()) {
+        if (yielded.has(first + at)) continue
+        yielded.add(first + at)
+        yield { index: first + at, value: value as Out }
+      }
+    }
+    for (const error of failures.values()) throw error
+    if ('error' in end) throw (end as { readonly error: unknown }).error
+  } finally {
+    stop.abort()
+  }
+}

@@ -1,0 +1,153 @@
+import type { Op } from '../../client/api.ts'
+import { type ItemRange, itemValue, JOB_OPEN, rangeOf } from '../jobs/job-records.ts'
+import type { QueueContext } from '../queue-context.ts'
+import type { QueuePaths } from '../queue-paths.ts'
+import { hasRevisionLabel } from '../records/capabilities.ts'
+import { isInstance } from '../records/failure.ts'
+import type { TaskRecord } from '../records/task-record.ts'
+import type { Handler, TaskContext } from '../task-types.ts'
+import { doneRecord, endedRecord, postponedRecord, unstartedRecord } from '../transitions.ts'
+import { toOutgoing, type ValueLimit } from '../values/outgoing.ts'
+import { fromMarkedText, UnfetchedValue, type Value } from '../values/value.ts'
+import { fetchInput, storeResult } from './file-handler.ts'
+import { budgetOf, checkJobs, passOnRest, resultsOfAfter, type SharedValues } from './job-runs.ts'
+import { type ItemsOutcome, runItems } from './run-items.ts'
+import { GivenBackError, unfitOf } from './unfit-error.ts'
+import type { WorkerPool } from './worker-pool.ts'
+import { GIVEN_BACK, type Outcome } from './write-outcome.ts'
+
+/** What all attempts of a worker share. */
+export interface AttemptPlan {
+  readonly valueLimit: ValueLimit
+  /** The Web Workers that run the handlers; null: the page does. */
+  readonly pool: WorkerPool | null
+  /** The page checks a schema for this name, so a Web Worker cannot run a whole batch by itself. */
+  readonly hasSchema: (name: string) => boolean
+  readonly sharedValues: SharedValues
+  /**
+   * Called with the milliseconds for which a run with a result has used its slot, and those that
+   * its files have taken.
+   */
+  readonly onResult: (duration: number, transfers: number) => void
+}
+
+/** The part of a handler's context that follows from its lease. */
+export type RunContext = Omit<TaskContext, 'checkpoint' | 'index' | 'shared' | 'after'>
+
+/** A task that waits for a job looks again after a growing delay, within these milliseconds. */
+const LOOK_AFTER_MIN = 100
+const LOOK_AFTER_MAX = 3000
+const LOOK_GROWTH = 1.25
+
+/** What a run does with its task: it gets the input, calls the handler, and stores the result. */
+export class Attempt {
+  readonly #run: { readonly queue: QueueContext; readonly paths: QueuePaths; readonly task: RunContext }
+  readonly #plan: AttemptPlan
+  readonly #record: TaskRecord
+  readonly #by: string
+  /** Null: the task belongs to no job. */
+  readonly #range: ItemRange | null
+
+  /** `by`: see TaskRecord. */
+  constructor(
+    queue: QueueContext,
+    paths: QueuePaths,
+    plan: AttemptPlan,
+    task: RunContext,
+    record: TaskRecord,
+    by: string,
+  ) {
+    this.#run = { queue, paths, task }
+    this.#plan = plan
+    this.#record = record
+    this.#by = by
+    this.#range = rangeOf(task.id, record)
+  }
+
+  /** The outcome if the handler is not to be called. Null, synchronously: it is. */
+  withoutHandler(): Promise<Outcome | null> | Outcome | null {
+    const [range, record] = [this.#range, this.#record]
+    if (range === null) return record.after.length > 0 && hasRevisionLabel(record.requires) ? this.#checkJobs() : null
+    if (range.count === 1 || record.fails + record.crashes === 0) return null
+    // It is not known which item is at fault.
+    const rest = passOnRest(this.#run, { range, record, by: this.#by }, { values: [] }, null)
+    return this.#done(itemValue('[]'), rest, 0)
+  }
+
+  async #checkJobs(): Promise<Outcome | null> {
+    const why = await checkJobs(this.#run.queue, this.#run.paths, this.#record)
+    if (why === null) return null
+    if (why.name !== JOB_OPEN) return { record: (before) => endedRecord(before, why), also: [], isResult: false }
+    const delay = Math.round(Math.min(LOOK_AFTER_MAX, Math.max(LOOK_AFTER_MIN, this.#record.delay * LOOK_GROWTH)))
+    return { ...GIVEN_BACK, record: (before) => postponedRecord(unstartedRecord(before), delay, why) }
+  }
+
+  /**
+   * Calls the handler, synchronously unless something must be fetched. `also` has what it wants
+   * committed. `release` frees the slot, so that the next task starts while files are stored.
+   */
+  async call(
+    handler: Handler<unknown, unknown>,
+    { input, checkpoint }: { readonly input: unknown; readonly checkpoint: unknown },
+    also: readonly Op[],
+    release: () => void,
+  ): Promise<Outcome> {
+    const [run, range, record] = [this.#run, this.#range, this.#record]
+    const { queue, paths, task } = run
+    const { clock } = queue
+    const { valueLimit, sharedValues, onResult } = this.#plan
+    const since = clock.now()
+    const shared = range === null ? undefined : await sharedValues.of(run, range)
+    const given = input instanceof UnfetchedValue ? await fetchInput(run, input.value) : input
+    const after = async (): Promise<unknown[]> => (range ? [] : resultsOfAfter(queue, paths, record, task.signal))
+    const context = Object.assign(task, { checkpoint, shared, after, index: range?.first })
+    const fetchedAt = clock.now()
+    const items = range !== null && range.count > 1 ? await this.#runItems(handler, range, given, context) : null
+    const sent = toOutgoing('result', items?.values ?? (await handler(given, context)), valueLimit)
+    const handledAt = clock.now()
+    const rest = range && items ? passOnRest(run, { range, record, by: this.#by }, items, handledAt - fetchedAt) : []
+    const own = [...also, ...rest]
+    if (sent.files.length === 0) {
+      onResult(handledAt - since, fetchedAt - since)
+      return this.#done(sent.value(), own, items?.values.length)
+    }
+    release()
+    const { value, ops, mayBecomeUnreachable } = await storeResult(run, sent, record.near?.at(-1))
+    onResult(handledAt - since, fetchedAt - since + clock.now() - handledAt)
+    // A second run would commit the operations twice.
+    const keepsInput = mayBecomeUnreachable && own.length === 0
+    return this.#done(value, [...own, ...ops], items?.values.length, keepsInput)
+  }
+
+  async #runItems(
+    handler: Handler<unknown, unknown>,
+    range: ItemRange,
+    texts: unknown,
+    context: TaskContext,
+  ): Promise<ItemsOutcome> {
+    const { pool, hasSchema } = this.#plan
+    const { name, value } = this.#record
+    const inputs = (texts as readonly (string | null)[]).map((text) =>
+      text === null ? undefined : fromMarkedText(text),
+    )
+    const items = { inputs, prefix: range.prefix, first: range.first, budget: budgetOf(this.#record) }
+    const outcome = await (pool === null || hasSchema(name)
+      ? runItems(handler, items, context, () => this.#run.queue.clock.now())
+      : pool.runItems(name, items, context))
+    const { values, failed } = outcome
+    if (failed === undefined) return outcome
+    const isOwn =
+      context.signal.aborted || isInstance(failed.error, GivenBackError) || unfitOf(failed.error, value) !== null
+    if (!isOwn) return outcome
+    // The item is not at fault. It is passed on, or given back with the whole batch.
+    if (values.length === 0) throw failed.error
+    return { values }
+  }
+
+  /** `count`: for a batch, how many results it has. */
+  #done(value: Value, also: readonly Op[], count: number | undefined, keepsInput = false): Outcome {
+    const record = (before: TaskRecord): TaskRecord =>
+      doneRecord(count === undefined ? before : { ...before, progress: count }, this.#by, value, keepsInput)
+    return { record, also, isResult: true }
+  }
+}

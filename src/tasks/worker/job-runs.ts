@@ -1,0 +1,155 @@
+/* What a task worker does for the tasks of jobs, and for tasks that wait for others. */
+import type { Op } from '../../client/api.ts'
+import { randomFraction } from '../../recipes/context.ts'
+import { readNodes } from '../../recipes/nodes.ts'
+import { StoredJob } from '../jobs/job.ts'
+import {
+  type ItemRange,
+  idOfRange,
+  itemTexts,
+  JOB_OPEN,
+  parseRange,
+  recordOfItems,
+  singleOf,
+} from '../jobs/job-records.ts'
+import { taskIds } from '../jobs/job-tracker.ts'
+import { needBuckets, readNode } from '../nodes.ts'
+import { QueuedTask } from '../queue/task-handle.ts'
+import type { QueueContext } from '../queue-context.ts'
+import type { QueuePaths } from '../queue-paths.ts'
+import { failureOf, isFinal } from '../records/failure.ts'
+import { readRecord, type TaskFailure, type TaskRecord } from '../records/task-record.ts'
+import { JobIncompleteError, NonRetryable, TaskError } from '../task-error.ts'
+import { failedRecord, passOn } from '../transitions.ts'
+import { toJsonPart } from '../values/value.ts'
+import { type FileRun, fetchInput } from './file-handler.ts'
+import { SHARED_KEPT } from './pool-message.ts'
+import type { ItemsOutcome } from './run-items.ts'
+import { CHECKPOINT_BYTES } from './run-journal.ts'
+
+/** The `shared` values of the jobs that a worker has run last. */
+export class SharedValues {
+  /** By the prefix of the job's tasks. The one that was used last is the last. */
+  readonly #values = new Map<string, unknown>()
+
+  async of(run: FileRun, { job, prefix }: ItemRange): Promise<unknown> {
+    const values = this.#values
+    let fetched = values.get(prefix)
+    if (!values.has(prefix)) {
+      const head = readRecord((await readNode(run.queue.client, run.paths.record(job)))?.data ?? null)
+      if (head === null) throw new NonRetryable(`the job ${job} was deleted`)
+      fetched = await fetchInput(run, head.value)
+    }
+    // Another run may have fetched it meanwhile, and all get the same object.
+    const shared = values.has(prefix) ? values.get(prefix) : fetched
+    values.delete(prefix)
+    values.set(prefix, shared)
+    for (const oldest of values.keys()) if (values.size > SHARED_KEPT) values.delete(oldest)
+    return shared
+  }
+}
+
+/** Milliseconds after which a batch starts no further item. */
+const BATCH_MS = 300
+/**
+ * A batch passes its other items on in at most so many tasks, because one slow item may mislead.
+ */
+const PARTS_MAX = 32
+
+/**
+ * A batch that overruns the timeout of an item is run again item by item, so it stays well below.
+ */
+export const budgetOf = ({ timeout }: TaskRecord): number => (timeout > 0 ? Math.min(BATCH_MS, timeout / 4) : BATCH_MS)
+
+/**
+ * The operations that add tasks for the items of a batch that have no result. `took`: the
+ * milliseconds of its run. Null: it has failed or crashed as a whole, so each item gets a task of
+ * its own.
+ */
+export function passOnRest(
+  { queue: { client, random }, paths }: Pick<FileRun, 'queue' | 'paths'>,
+  batch: { readonly range: ItemRange; readonly record: TaskRecord; readonly by: string },
+  { values, failed }: ItemsOutcome,
+  took: number | null,
+): readonly Op[] {
+  const { range, record, by } = batch
+  if (values.length === range.count) return []
+  const [single, texts] = [singleOf(record), itemTexts(record.value)]
+  const ops: Op[] = []
+  let at = values.length
+  const add = (count: number, change = (part: TaskRecord): TaskRecord => part): void => {
+    const [first, part] = [range.first + at, texts.slice(at, at + count)]
+    const id = idOfRange({ prefix: range.prefix, first, count: part.length })
+    needBuckets(client, [paths.record(id)])
+    ops.push(...passOn(paths, id, change(recordOfItems(single, first, part))))
+    at += part.length
+  }
+  if (failed !== undefined) {
+    const checkpoint = toJsonPart('checkpoint', failed.checkpoint, CHECKPOINT_BYTES)
+    const { error } = failed
+    add(1, (item) =>
+      failedRecord({ ...item, checkpoint }, by, failureOf(error), isFinal(error), randomFraction(random)),
+    )
+  }
+  const rest = range.count - at
+  const fitting = took === null ? 1 : Math.max(rest / PARTS_MAX, (budgetOf(record) * at) / Math.max(took, 1))
+  // After a failure there are two parts at least, so that many failures take few rounds.
+  const size = Math.max(1, Math.floor(Math.min(fitting, failed === undefined ? rest : Math.ceil(rest / 2))))
+  while (at < range.count) add(size)
+  return ops
+}
+
+/** The results of the tasks and jobs in `after`. */
+export function resultsOfAfter(
+  queue: QueueContext,
+  paths: QueuePaths,
+  { after }: TaskRecord,
+  signal: AbortSignal,
+): Promise<unknown[]> {
+  const resultOf = async (id: string): Promise<unknown> => {
+    const source = (await StoredJob.find(queue, paths, id)) ?? new QueuedTask(queue, paths, id)
+    // Each wait has a signal of its own, because thousands of listeners on one are slow.
+    return source.result({ signal: AbortSignal.any([signal]) }).catch((error: unknown) => {
+      if (error instanceof TaskError || error instanceof JobIncompleteError) return error
+      throw error
+    })
+  }
+  return Promise.all(after.map(resultOf))
+}
+
+/** So many of a job's last tasks are read first, because one of them is most probably open. */
+const LAST_TASKS = 8
+
+/**
+ * Checks the jobs in `after`. Their batches add tasks as they run, so the dispatcher cannot know
+ * when they end. Returns why the task cannot start: with the name JOB_OPEN for now, and with
+ * another one permanently. Null: it can.
+ */
+export async function checkJobs(
+  queue: QueueContext,
+  paths: QueuePaths,
+  { after, onDepFail }: TaskRecord,
+): Promise<TaskFailure | null> {
+  const jobs = await Promise.all(after.map((id) => StoredJob.find(queue, paths, id)))
+  for (const job of jobs) {
+    if (job === null) continue
+    const waits = { name: JOB_OPEN, message: `waits for the job ${job.id} to end` }
+    const ranges = (await taskIds(queue.client, paths, job.key.prefix)).flatMap((id) => parseRange(id) ?? [])
+    const last = ranges.sort((a, b) => b.first - a.first).slice(0, LAST_TASKS)
+    let isOpen = false
+    await readNodes(
+      queue.client,
+      last.map((range) => paths.record(idOfRange(range))),
+      (_, node) => {
+        isOpen ||= readRecord(node?.data ?? null)?.state === 'wait'
+      },
+    )
+    if (isOpen) return waits
+    const { total, open, done, inputs } = await job.progress()
+    if (open > 0 || inputs === 'adding') return waits
+    if (onDepFail === 'run' || (done === total && inputs === 'stored')) continue
+    const why = inputs === 'stored' ? `${total - done} of its ${total} items have no result` : 'it is incomplete'
+    return { name: 'DependencyFailed', message: `the job ${job.id} did not succeed: ${why}` }
+  }
+  return null
+}

@@ -1,0 +1,240 @@
+import { childrenOf } from '../../../src/recipes/nodes.ts'
+import type { Job } from '../../../src/tasks/jobs/job-types.ts'
+import type { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import type { AnyTasks, TaskContext } from '../../../src/tasks/task-types.ts'
+import { MemoryFiles } from '../../../src/testing/memory-files.ts'
+import type { Tab } from '../../unit/recipes/tabs.ts'
+import { QueueTabs } from '../../unit/tasks/queue-tabs.ts'
+import type { FilesReport } from '../files/run.ts'
+import { PREVIOUS, type Release, TODAY } from '../tasks/releases.ts'
+import { Violation } from '../violation.ts'
+
+interface Plan {
+  readonly id: string
+  readonly count: number
+  /** Milliseconds that each item takes. */
+  readonly ms: number
+}
+
+/** Virtual milliseconds. */
+const DURATION = 25_000
+const STEP = 250
+const PATIENCE = 600_000
+const SESSION = 4000
+
+/** One item in twenty fails in its first run, and one in 199 in all. */
+const failsOnce = (index: number): boolean => index % 20 === 7
+const failsAlways = (index: number): boolean => index % 199 === 100
+
+/**
+ * Pages add jobs and run their items, while adding pages, workers and dispatchers crash, and
+ * replies are lost. Dispatchers and idle workers may have the previous release. A page calls `map`
+ * again for a job that is incomplete. Each item commits a sequential node, so every completion is
+ * counted.
+ */
+export class JobsRun {
+  readonly #seed: number
+  readonly #tabs: QueueTabs
+  readonly #files = new MemoryFiles()
+  readonly #marks: Record<string, number> = {}
+  readonly #failed = new Set<string>()
+  /** The pages that can crash, each with what opens its successor. */
+  readonly #pages = new Map<Tab, () => Promise<void>>()
+  readonly #crashed: Tab[] = []
+  readonly #endings: Promise<void>[] = []
+  #violation: unknown = null
+
+  constructor(seed: number) {
+    this.#seed = seed
+    this.#tabs = new QueueTabs(seed)
+  }
+
+  async live(): Promise<FilesReport> {
+    const failure = await this.#play().then(
+      () => null,
+      (error: unknown) => (error instanceof Violation ? error.message : String((error as Error).stack ?? error)),
+    )
+    // Their clients must end, too: Node keeps what still listens to a signal.
+    for (const tab of this.#crashed) tab.thaw()
+    await this.#tabs.close()
+    return { seed: this.#seed, failure, virtualMs: this.#tabs.server.now, marks: this.#marks }
+  }
+
+  async #play(): Promise<void> {
+    const tabs = this.#tabs
+    const reader = await tabs.open(600_000, true)
+    await tabs.until(reader.client.create('/done'))
+    await tabs.until(this.#queueOf(reader).configure({ keep: 0 }))
+    await this.#dispatch()
+    for (let i = 0; i < 3; i++) await this.#work()
+    if (this.#is(0.5)) await this.#workAsPrevious()
+    tabs.lag = () => 30 * tabs.draw()
+    tabs.fate = () => (this.#is(0.004) ? this.#pick(['cut before', 'cut after'] as const) : 'passes')
+    const plans: Plan[] = []
+    while (tabs.server.now < DURATION) {
+      if (plans.length < 3 && (plans.length === 0 || this.#is(0.03))) {
+        const [count, ms] = this.#pick([
+          [1500, 0],
+          [600, 0],
+          [300, 50],
+          [60, 700],
+        ] as const)
+        const plan = { id: `job${plans.length}`, count, ms }
+        plans.push(plan)
+        await this.#add(plan)
+        const ending = this.#read(reader, plan).catch((error: unknown) => {
+          this.#violation ??= error
+        })
+        this.#endings.push(ending)
+      }
+      if (this.#is(0.12)) await this.#crash()
+      await tabs.pass(STEP)
+    }
+    tabs.fate = () => 'passes'
+    await tabs.until(Promise.all(this.#endings), PATIENCE).catch(() => {
+      throw new Violation('J3', `a job has not ended ${PATIENCE / 1000} s after the last fault`)
+    })
+    if (this.#violation !== null) throw this.#violation
+    const completions = (await tabs.until(childrenOf(reader.client, '/done'))).map((name) => name.slice(0, -10))
+    const expected = plans.flatMap(({ id, count }) =>
+      Array.from({ length: count }, (_, at) => (failsAlways(at) ? [] : `${id}-${at}-`)).flat(),
+    )
+    if (completions.sort().join() !== expected.sort().join()) {
+      throw new Violation('J1', `${completions.length} completions were committed for ${expected.length} items`)
+    }
+  }
+
+  #queueOf(tab: Tab, release: Release = TODAY): TaskQueue<AnyTasks> {
+    return new release.TaskQueue<AnyTasks>({ ...tab, files: this.#files }, 'q')
+  }
+
+  async #crash(): Promise<void> {
+    const [tab, reopen] = this.#pick([...this.#pages])
+    this.#pages.delete(tab)
+    this.#crashed.push(tab)
+    tab.freeze()
+    if (this.#is(0.7)) tab.expire()
+    await reopen()
+  }
+
+  async #dispatch(): Promise<void> {
+    const release = this.#is(0.4) ? PREVIOUS : TODAY
+    this.#count(release === TODAY ? 'dispatcher' : 'previous dispatcher')
+    const tab = await this.#tabs.open(SESSION, true, release.Client)
+    const dispatcher = new release.Dispatcher(release.watchQueues(tab), { onProblem: () => undefined })
+    this.#pages.set(tab, async () => {
+      // Its frames are spared, so it does not freeze.
+      tab.expire()
+      await this.#dispatch()
+    })
+    await this.#tabs.until(dispatcher.start())
+  }
+
+  async #work(): Promise<void> {
+    this.#count('worker')
+    const tab = await this.#tabs.open(SESSION)
+    const work = async (index: number, { shared, alsoCommit }: TaskContext): Promise<string> => {
+      const { id, ms } = shared as Plan
+      if (ms > 0) await new Promise<void>((resolve) => void tab.clock.after(ms, resolve))
+      alsoCommit([{ op: 'create', path: `/done/${id}-${index}-`, mode: 'persistentSequential' }])
+      const isFirst = failsOnce(index) && !this.#failed.has(`${id} ${index}`)
+      if (isFirst) this.#failed.add(`${id} ${index}`)
+      if (isFirst || failsAlways(index)) throw new Error('bad item')
+      return `${id} ${index}`
+    }
+    const countOpen = async (id: string): Promise<unknown> =>
+      (await (await this.#queueOf(tab).job(id))?.progress())?.open
+    this.#pages.set(tab, () => this.#work())
+    // It rejects if the page crashes meanwhile.
+    this.#queueOf(tab)
+      .worker({ work, countOpen }, { slots: this.#pick([1, 2, 4]) })
+      .catch(() => undefined)
+  }
+
+  async #workAsPrevious(): Promise<void> {
+    const tab = await this.#tabs.open(600_000, true, PREVIOUS.Client)
+    const work = (): void => {
+      this.#violation ??= new Violation('J4', 'a worker of the previous release has got a task of a job')
+    }
+    await this.#tabs.until(this.#queueOf(tab, PREVIOUS).worker({ work }))
+  }
+
+  /** Adds the job in a new page, and again while it is incomplete. */
+  async #add(plan: Plan): Promise<void> {
+    this.#count('adding page')
+    const tab = await this.#tabs.open(SESSION)
+    const pause = this.#pick([0, 100, 500])
+    async function* inputs(): AsyncGenerator<number> {
+      for (let index = 0; index < plan.count; index++) {
+        if (pause > 0 && index % 50 === 0) await new Promise<void>((resolve) => void tab.clock.after(pause, resolve))
+        yield index
+      }
+    }
+    const options = { id: plan.id, shared: plan, retry: { max: 1, backoff: 100 }, maxCrashes: 1000 }
+    const add = async (): Promise<void> => {
+      const job = await this.#queueOf(tab).map('work', inputs(), options)
+      // The session of the page before may have outlived it.
+      await job.added.catch((error: { readonly code?: string }) =>
+        error.code === 'JobIncomplete' ? add() : Promise.reject(error),
+      )
+    }
+    this.#pages.set(tab, () => this.#add(plan))
+    add().then(
+      () => this.#pages.delete(tab),
+      (error: unknown) => {
+        if (this.#pages.has(tab)) this.#violation ??= error
+      },
+    )
+  }
+
+  /** Reads the job on a page that stays open, and checks a task that waits for it. */
+  async #read(reader: Tab, plan: Plan): Promise<void> {
+    const queue = this.#queueOf(reader)
+    const rest = (): Promise<void> => new Promise((resolve) => void reader.clock.after(1000, resolve))
+    let job: Job<string> | null = null
+    for (; job === null; await rest()) job = await queue.job<string>(plan.id)
+    const following = this.#follow(queue, job, rest)
+    for (let seen = await this.#results(job); seen.size < plan.count; seen = await this.#results(job)) {
+      const { inputs, failed, open } = await job.progress()
+      if (inputs === 'stored' && open === 0 && seen.size + failed === plan.count) break
+      this.#count('incomplete')
+      await rest()
+    }
+    const failures = (await job.failures()).map(({ index }) => index)
+    const expected = Array.from({ length: plan.count }, (_, at) => at).filter(failsAlways)
+    if (failures.join() !== expected.join())
+      throw new Violation('J2', `the items ${failures} of ${plan.id} have failed`)
+    await following
+    this.#count('items', plan.count)
+  }
+
+  async #follow(queue: TaskQueue<AnyTasks>, job: Job<string>, rest: () => Promise<void>): Promise<void> {
+    while ((await job.progress()).inputs !== 'stored') await rest()
+    const task = await queue.add('countOpen', job.id, { after: [job], onDepFail: 'run', maxCrashes: 1000, retry: 100 })
+    const open = await task.result()
+    if (open !== 0)
+      this.#violation ??= new Violation('J5', `a task after ${job.id} has run while ${open} items were open`)
+  }
+
+  async #results(job: Job<string>): Promise<ReadonlySet<number>> {
+    const seen = new Set<number>()
+    try {
+      for await (const { index, value } of job) {
+        if (seen.has(index) || value !== `${job.id} ${index}`)
+          throw new Violation('J2', `${job.id} has yielded ${value} for ${index}`)
+        seen.add(index)
+      }
+    } catch (error) {
+      const { code } = error as { readonly code?: string }
+      if (code !== 'TaskFailed' && code !== 'JobIncomplete') throw error
+    }
+    return seen
+  }
+
+  #count(name: string, by = 1): void {
+    this.#marks[name] = (this.#marks[name] ?? 0) + by
+  }
+
+  #is = (probability: number): boolean => this.#tabs.draw() < probability
+  #pick = <T>(from: readonly T[]): T => from[Math.floor(this.#tabs.draw() * from.length)] as T
+}

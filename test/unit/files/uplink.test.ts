@@ -1,0 +1,72 @@
+import { expect, it } from 'vitest'
+import { Device, dataChannel } from '../../../bench/pool/device.ts'
+import { FrameSender, Uplink } from '../../../src/files/uplink.ts'
+import { Assembler } from '../../../src/transport/framing.ts'
+import { rtcByteChannel } from '../../../src/transport/rtc-byte-channel.ts'
+import { World } from '../../simulation/world.ts'
+
+const PIECE = 512 * 1024
+
+/** One device with an uplink of 20 Mbit/s, and links to three others that are 80 ms away. */
+function open() {
+  const world = new World(1, false)
+  const device = new Device(world, 20)
+  const uplink = new Uplink({ now: () => world.now, after: device.after }, () => false)
+  const links = [0, 1, 2].map(() => {
+    const receiver = new Device(world, 1000)
+    const [near, far] = dataChannel(device, receiver, 40).map(rtcByteChannel)
+    if (near === undefined || far === undefined) throw new Error('no channel')
+    const sender = new FrameSender(near, uplink)
+    const lengths: number[] = []
+    const assembler = new Assembler(2 * PIECE, true)
+    near.ondrain = () => sender.acknowledged()
+    far.onframe = (frame) => lengths.push(...assembler.take(frame).map(({ length }) => length))
+    for (const end of [near, far]) end.beginFlowControl?.()
+    const send = async (pieces: number): Promise<void> => {
+      for (let i = 0; i < pieces; i++) {
+        sender.push(new Uint8Array(PIECE))
+        await sender.drained()
+      }
+    }
+    return { receiver, sender, lengths, send }
+  })
+  return { world, device, links: links as [(typeof links)[0], (typeof links)[0], (typeof links)[0]] }
+}
+
+it('links that start and stop fill the uplink together, without overflowing a queue of 100 ms', async () => {
+  const { world, device, links } = open()
+  let longestQueue = 0
+  const watch = (): void => {
+    longestQueue = Math.max(longestQueue, device.transmit(0))
+    device.after(2, watch)
+  }
+  watch()
+  const [a, b, c] = links
+  void a
+    .send(10)
+    .then(() => Promise.all([b.send(10), c.send(10)]))
+    .then(() => Promise.all(links.map(({ send }) => send(10))))
+  await world.run(60_000, () => links.every(({ lengths }) => lengths.length === 20))
+  const ideal = (60 * PIECE * 1.08) / 2500
+  expect(world.now).toBeLessThan(1.1 * ideal)
+  expect(longestQueue).toBeLessThan(100)
+})
+
+it('a receiver that falls silent holds up other links for about a second', async () => {
+  const { world, links } = open()
+  const [silent, other] = links
+  void silent.send(100)
+  await world.run(3000)
+  silent.receiver.frozen = true
+  void other.send(10)
+  await world.run(60_000, () => other.lengths.length === 10)
+  expect(world.now - 3000).toBeLessThan((10 * PIECE * 1.08) / 2500 + 2000)
+})
+
+it('requests and small files pass the pieces that wait', async () => {
+  const { world, links } = open()
+  const [{ sender, lengths }] = links
+  for (const length of [PIECE, PIECE, 100_000, 50]) sender.push(new Uint8Array(length))
+  await world.run(5000)
+  expect(lengths).toEqual([PIECE, 50, 100_000, PIECE])
+})

@@ -1,0 +1,41 @@
+import { afterEach, expect, test, vi } from 'vitest'
+import { checkOpenOptions } from '../../../src/keeper/options.ts'
+import { TestEnsemble } from '../../../src/testing/index.ts'
+
+const ensemble = new TestEnsemble()
+afterEach(async () => {
+  vi.restoreAllMocks()
+  await ensemble.close()
+})
+
+test.each([
+  ['0 12 * * ? *', /AWS/],
+  ['0 12 ? * MON *', /AWS/],
+  ['0 9, 17 * * *', /comma/],
+  ['01.02.2099 09:00', /ambiguous date/],
+  ['09:00', /five fields/],
+  ['monday', /five fields/],
+  ['0 9 0 * *', /day: 0/],
+])('the cron line %s is refused with its cause', async (cron, message) => {
+  const queue = (await ensemble.open()).queue('q')
+  await expect(queue.schedule('one', { cron }, { name: 'x', input: 1 })).rejects.toThrow(message)
+})
+
+test.each(['0 0 12 * * ?', '0 12 ? * 1', '@daily', '2099-02-01T09:00'])('the cron line %s is read', async (cron) => {
+  const queue = (await ensemble.open()).queue('q')
+  await queue.schedule('one', { cron }, { name: 'x', input: 1 })
+  expect(await queue.schedules()).toMatchObject([{ times: { cron } }])
+})
+
+test('a name that looks like another one gets a warning, and so does NaN in a cell', async () => {
+  const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
+  const keeper = await ensemble.open()
+  checkOpenOptions({ ensemble: 'notes ' })
+  keeper.channel('cafe\u0301')
+  await keeper.cell('caf\u00e9').set({ left: null, ratio: Number.NaN })
+  expect(warn.mock.calls.flat()).toEqual([
+    expect.stringContaining('ensemble "notes "'),
+    expect.stringContaining('normalize'),
+    expect.stringContaining('ratio is NaN'),
+  ])
+})
