@@ -37,6 +37,7 @@ const NODE = {
   node: { source: 'src/node/index', types: ['node'] },
   cli: { source: 'src/node/cli', types: null },
 }
+const CLOUDFLARE = { cloudflare: { source: 'src/cloudflare/index', types: [] } }
 /**
  * `tabkeeper/node` and `tabkeeper` import the same file, so that their errors are instances of one
  * class.
@@ -213,6 +214,7 @@ const levelDb: Plugin = {
   resolveId: (id) => (id === 'classic-level' ? { id: LEVELDB, external: true } : null),
 }
 await bundle(sourcesOf(NODE), [errorsOfPage, levelDb], null)
+await bundle(sourcesOf(CLOUDFLARE), [errorsOfPage], null)
 dropSmallSourceMaps()
 const levelDbParts = await bundleLevelDb(lib)
 inside.push(...levelDbParts.moduleIds)
@@ -220,7 +222,7 @@ inside.push(...levelDbParts.moduleIds)
 inside.push(createRequire(import.meta.url).resolve('simple-peer/package.json'))
 writeFileSync(join(lib, 'licences.txt'), licences(inside, levelDbParts.licences))
 
-for (const [name, { source, types }] of Object.entries({ ...PAGE, ...NODE })) {
+for (const [name, { source, types }] of Object.entries({ ...PAGE, ...NODE, ...CLOUDFLARE })) {
   const entry = `dist/${source}.d.ts`
   if (!existsSync(join(top, entry))) throw new Error(`${entry} is missing: run \`npm run build\`.`)
   if (types !== null) bundleDeclarations(top, entry, join(lib, `${name}.d.ts`), types, exported.get(name) ?? [])

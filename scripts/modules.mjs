@@ -46,7 +46,11 @@ export function files() {
   }
   out.set('demo/tsconfig.json', tsconfigOf('demo', table.roots.demo, { compilerOptions: checked }))
   // The examples import the library by its name, as an application does.
-  const paths = { tabkeeper: ['../src/index.ts'], 'tabkeeper/react': ['../src/react/index.ts'] }
+  const paths = {
+    tabkeeper: ['../src/index.ts'],
+    'tabkeeper/react': ['../src/react/index.ts'],
+    'tabkeeper/cloudflare': ['../src/cloudflare/index.ts'],
+  }
   const installed = { ...checked, jsx: 'react-jsx', paths }
   out.set(
     'examples/tsconfig.json',

@@ -41,7 +41,7 @@ export const SLOW_TESTS: readonly string[] = [
   'unit/node/log-store-killed',
   'unit/node/proxy',
   'unit/node/shell',
-  'unit/node/signal-registry',
+  'unit/node/signal-operation',
   'unit/node/signal-server',
   'unit/node/slow-client',
   'unit/node/slow-network',

@@ -68,6 +68,8 @@ export interface LogSummary {
   /** The ensemble's quota, and the largest snapshot for which the server has room now, in bytes. */
   readonly quota?: number
   readonly room?: number
+  /** The random name of the server's store. Older servers leave it out. */
+  readonly store?: string
 }
 
 /** What every later answer reports of the log. */

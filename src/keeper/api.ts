@@ -300,8 +300,12 @@ export interface KeeperOpenOptions {
    * How to find members in other browsers: `ws:` or `wss:` addresses of signaling servers
    * (`tabkeeper signal`, or any that speaks the y-webrtc protocol), all of which are used, or a
    * Signaling of the application's own. Default: only pages of this browser are found.
+   *
+   * For tokens that expire, give a function that returns the addresses. It is called before each
+   * connection, and again with backoff if it fails or takes more than 10 s. Invitations contain
+   * fixed addresses with their tokens, but none from a function.
    */
-  readonly signaling?: readonly string[] | Signaling
+  readonly signaling?: readonly string[] | (() => readonly string[] | Promise<readonly string[]>) | Signaling
   /**
    * Only pages with this secret can be members: a password, or 16 to 64 random bytes (the keeper
    * copies them). Needed with `signaling`. Null: every page that reaches the signaling may be a

@@ -117,8 +117,11 @@ function checkConnecting({ signaling, secret, iceServers, iceTransportPolicy }: 
   if (Array.isArray(signaling)) {
     if (signaling.length === 0) throw refuse('signaling', 'must name one server at least')
     for (const url of signaling) if (!isSocketAddress(url)) throw refuse('signaling', 'must be ws: or wss: addresses')
-  } else if (signaling !== undefined && !isSignaling(signaling))
-    throw refuse('signaling', 'must be a list of addresses of servers, or have join, send and leave')
+  } else if (signaling !== undefined && typeof signaling !== 'function' && !isSignaling(signaling))
+    throw refuse(
+      'signaling',
+      'must be a list of addresses of servers, a function that returns one, or have join, send and leave',
+    )
   const isBytes = secret instanceof Uint8Array && secret.length >= 16 && secret.length <= 64
   if (secret !== undefined && secret !== null && !isBytes && (typeof secret !== 'string' || secret === ''))
     throw refuse('secret', 'must be a password, or 16 to 64 bytes')
@@ -129,7 +132,7 @@ function checkConnecting({ signaling, secret, iceServers, iceTransportPolicy }: 
     throw refuse('iceTransportPolicy', "must be 'all' or 'relay'")
 }
 
-const isSignaling = (given: unknown): boolean =>
+export const isSignaling = (given: unknown): given is Signaling =>
   (['join', 'send', 'leave'] as const).every(
     (name) => typeof (given as Partial<Signaling> | null)?.[name] === 'function',
   )
@@ -138,8 +141,8 @@ const isSignaling = (given: unknown): boolean =>
 export const mayHaveMembersElsewhere = ({ signaling }: Pick<KeeperOpenOptions, 'signaling'>): boolean =>
   signaling !== undefined && !(signaling instanceof BroadcastChannelSignaling)
 
-const isOwnSignaling = (signaling: KeeperOpenOptions['signaling']): boolean =>
-  signaling !== undefined && !Array.isArray(signaling) && mayHaveMembersElsewhere({ signaling })
+export const isOwnSignaling = (signaling: KeeperOpenOptions['signaling']): signaling is Signaling =>
+  isSignaling(signaling) && mayHaveMembersElsewhere({ signaling })
 
 function isSocketAddress(address: unknown): boolean {
   const url = typeof address === 'string' ? urlOf(address) : null

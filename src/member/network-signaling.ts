@@ -1,3 +1,4 @@
+import { type AddressSource, FreshAddresses, withoutQuery } from '../signaling/fresh-addresses.ts'
 import { Introductions } from '../signaling/introductions.ts'
 import { PlainSignaling } from '../signaling/plain-signaling.ts'
 import { SealedSignaling } from '../signaling/sealed-signaling.ts'
@@ -9,22 +10,20 @@ import type { MemberSignaling, Signaling } from '../signaling/signaling.ts'
 import { MemberConnections } from './links/member-connections.ts'
 import { PageVote } from './server-log/page-vote.ts'
 import { LogReplicator } from './server-log/replicator.ts'
-import { mismatchTopic, type SignalingSetup } from './signaling-setup.ts'
+import { mismatchTopic, routeOf, type SignalingSetup } from './signaling-setup.ts'
 
 /** The ways to all processes that know an ensemble's name. */
 export interface MediaOptions {
-  /** `ws:` or `wss:` addresses of signaling servers. */
-  readonly urls: readonly string[]
+  /** The ensemble's name. */
+  readonly name: string
+  /** `ws:` or `wss:` addresses of signaling servers, or a function that returns them. */
+  readonly urls: readonly string[] | AddressSource
   readonly connect: ConnectionParts['connect']
   /** Makes a way to the pages of this browser. Left out where there is no browser. */
   readonly openLocal?: () => Signaling
-  /** A signaling server has no place for this process: `message` says which, and why. */
-  readonly refused?: (message: string) => void
 }
 
 export interface NetworkSignalingOptions extends MediaOptions {
-  /** The ensemble's name. */
-  readonly name: string
   /** Null: every process that reaches the signaling may be a member. */
   readonly secret: string | Uint8Array | null
   /** An application's own way to members. */
@@ -49,10 +48,7 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
   const { name, secret, urls, own, notice } = options
   const key = secret === null ? null : await deriveSecretKeys(secret, name, crypto.subtle)
   const topicOfMismatches = await mismatchTopic(name)
-  const { servers, openMedia } = connectMedia({
-    ...options,
-    refused: (message) => notice('LinkFailed', message),
-  })
+  const { servers, openMedia, end } = await connectMedia(options, (message) => notice('LinkFailed', message))
   const introductions = new Introductions()
   const medium = new SeveralSignalings([...openMedia(), ...(own === undefined ? [] : [own]), introductions])
   let warned = false
@@ -65,7 +61,8 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
     topic: key?.topic ?? name,
     key,
     servers,
-    urls,
+    // Addresses from a function are personal, so invitations leave them out.
+    urls: typeof urls === 'function' ? [] : urls,
     acrossBrowsers: own !== undefined || servers !== null,
     introductions,
     signaling: sealedBy(key, medium, forged),
@@ -87,7 +84,7 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
             return storedEnsemble({ socket: servers.socket(url), key: key.log, topic: key.topic, ensemble: null, over })
           },
         }),
-    end: () => servers?.end(),
+    end,
   }
 }
 
@@ -96,27 +93,50 @@ const now = (): number => performance.now()
 const ANSWER_WITHIN = 5000
 const ANSWER_ROUND_TRIPS = 8
 
-/** Connects to the servers. `openMedia` makes one more way over each medium, for one topic. */
-export function connectMedia({ urls, connect, openLocal, refused }: MediaOptions): {
+const TWO_STORES =
+  'has answered with two different stores. Unless it was restored or replaced, several servers with folders of their own share this address, and two pages can hold one lock. Run one process, or use PostgreSQL.'
+
+/**
+ * Connects to the servers. `openMedia` makes one more way over each medium, for one topic. `failed`
+ * gets what is wrong with a server.
+ */
+export async function connectMedia(
+  { name, urls, connect, openLocal }: MediaOptions,
+  failed: (message: string) => void,
+): Promise<{
   readonly servers: SignalServers | null
   readonly openMedia: () => Signaling[]
-} {
+  readonly end: () => void
+}> {
+  const route = await routeOf(name)
   const after: ConnectionParts['after'] = (ms, then) => {
     const timer = setTimeout(then, ms)
     return () => clearTimeout(timer)
   }
-  const parts: ConnectionParts = { connect, after, random: () => Math.random() }
-  const tell = (url: string, reason: string): void => {
-    // The rest of the URL may hold a token.
-    const { protocol, host, pathname } = new URL(url)
-    refused?.(`The signaling server ${protocol}//${host}${pathname} refuses this page, and is asked again: ${reason}.`)
+  const routed = (url: string): string => `${url}${url.includes('?') ? '&' : '?'}route=${route}`
+  const parts: ConnectionParts = { connect: (url) => connect(routed(url)), after, random: () => Math.random() }
+  const tell = (url: string, reason: string | null): void => {
+    const what = reason === null ? TWO_STORES : `refuses this page, and is asked again: ${reason}.`
+    failed(`The signaling server ${withoutQuery(url)} ${what}`)
   }
-  const servers = urls.length === 0 ? null : new SignalServers(urls, parts, tell)
+  let servers: SignalServers | null = null
+  let fresh: FreshAddresses | null = null
+  if (typeof urls === 'function') {
+    const addresses = new FreshAddresses(urls, parts, failed)
+    fresh = addresses
+    servers = new SignalServers([], { ...parts, connect: (url) => addresses.connect(url) }, tell)
+    // A device that is offline must open without an answer.
+    void addresses.start((found) => servers?.start(found))
+  } else if (urls.length > 0) servers = new SignalServers(urls, parts, tell)
   const openMedia = (): Signaling[] => [
     ...(openLocal === undefined ? [] : [openLocal()]),
     ...(servers === null ? [] : [servers.signaling()]),
   ]
-  return { servers, openMedia }
+  const end = (): void => {
+    fresh?.end()
+    servers?.end()
+  }
+  return { servers, openMedia, end }
 }
 
 /** `forged`: called for each signal that was not sealed with the secret. */

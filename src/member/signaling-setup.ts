@@ -94,5 +94,12 @@ export const browserMark = async (topic: string, browser: string): Promise<Uint8
  */
 export const mismatchTopic = async (name: string): Promise<string> => toHex(await digestOf(`tabkeeper lobby\n${name}`))
 
+/**
+ * The route of the ensemble with this name: 32 hexadecimal digits, which pages add to the address
+ * of each connection to a signaling server as `?route=`. It is not derived from the secret, because
+ * addresses are written to logs.
+ */
+export const routeOf = (name: string): Promise<string> => mismatchTopic(name)
+
 const digestOf = async (text: string): Promise<Uint8Array> =>
   new Uint8Array(await crypto.subtle.digest('SHA-256', utf8(text))).subarray(0, 16)

@@ -1,23 +1,12 @@
-import { parseArgs } from 'node:util'
 import { RELEASE } from '../base/build.ts'
 import { KeeperError } from '../base/errors.ts'
-import { probablyMeant } from '../client/known-options.ts'
+import { addressFrom, interrupted, needed, parse, positive, refuse } from './arguments.ts'
 import { Gateway, type GatewayOptions } from './gateway/gateway.ts'
-import { addressInHeader, formatAddress, parseAddress, parseAddresses } from './net/address.ts'
+import { formatAddress, parseAddress, parseAddresses } from './net/address.ts'
 import { WebSocketProxy } from './proxy/proxy.ts'
 import { runShell } from './shell/shell.ts'
-import type { SignalOptions } from './signal/hub.ts'
-import { SignalServer } from './signal/server.ts'
+import { backup, init, listOrDelete, signal } from './signal/commands.ts'
 import { usage } from './usage.ts'
-
-type Options = Parameters<typeof parseArgs>[0] extends infer C
-  ? C extends { options?: infer O }
-    ? NonNullable<O>
-    : never
-  : never
-
-const refuse = (argument: string, why: string): KeeperError =>
-  new KeeperError('BadArguments', `${argument} ${why}`, { path: argument })
 
 /**
  * Runs one command to its end, and resolves with the exit code. Rejects with BadArguments, which
@@ -38,6 +27,13 @@ export async function runCommand(args: readonly string[]): Promise<number> {
       return proxy(rest)
     case 'signal':
       return signal(rest)
+    case 'init':
+      return init(rest)
+    case 'list':
+    case 'delete':
+      return listOrDelete(command, rest)
+    case 'backup':
+      return backup(rest)
     case 'shell':
       return shell(rest)
     case '--version':
@@ -50,7 +46,10 @@ export async function runCommand(args: readonly string[]): Promise<number> {
       process.stdout.write(usage())
       return command === undefined ? 2 : 0
     default:
-      throw refuse(command, 'is no command: there are gateway, proxy, signal and shell (tabkeeper --help)')
+      throw refuse(
+        command,
+        'is no command: there are gateway, proxy, signal, init, list, delete, backup and shell (tabkeeper --help)',
+      )
   }
 }
 
@@ -73,7 +72,7 @@ async function gateway(args: readonly string[]): Promise<number> {
     create: { type: 'string' },
     ice: { type: 'string', multiple: true },
     voters: { type: 'string' },
-  })
+  }).values
   const abort = new AbortController()
   const stopped = interrupted().finally(() => abort.abort())
   if (superDigest !== undefined && !/^[^:]+:[A-Za-z0-9+/]{27}=$/.test(superDigest))
@@ -139,7 +138,7 @@ function secretOf(given: EnsembleArguments): string | Uint8Array {
 }
 
 async function proxy(args: readonly string[]): Promise<number> {
-  const values = parse(args, {
+  const { values } = parse(args, {
     listen: { type: 'string' },
     zookeeper: { type: 'string' },
     origin: { type: 'string', multiple: true },
@@ -169,71 +168,6 @@ async function proxy(args: readonly string[]): Promise<number> {
   return 0
 }
 
-async function signal(args: readonly string[]): Promise<number> {
-  const values = parse(args, {
-    listen: { type: 'string' },
-    path: { type: 'string' },
-    origin: { type: 'string', multiple: true },
-    token: { type: 'string' },
-    data: { type: 'string' },
-    keep: { type: 'string' },
-    'keep-bytes': { type: 'string' },
-    'keep-bytes-per-ensemble': { type: 'string' },
-    'keep-days': { type: 'string' },
-    'first-start': { type: 'boolean' },
-    'connections-per-address': { type: 'string' },
-    'address-header': { type: 'string' },
-    'messages-per-second': { type: 'string' },
-    'link-bytes-per-second': { type: 'string' },
-  })
-  if (values.path !== undefined && !values.path.startsWith('/')) throw refuse('--path', 'must begin with /')
-  const started = await SignalServer.start({
-    listen: parseAddress(needed(values.listen, '--listen'), '--listen'),
-    ...(values.path === undefined ? {} : { path: values.path }),
-    ...(values.origin === undefined ? {} : { origins: values.origin }),
-    ...(values.token === undefined ? {} : { token: values.token }),
-    ...limit('connectionsPerAddress', values['connections-per-address'], '--connections-per-address'),
-    ...addressFrom(values['address-header']),
-    ...limit('messagesPerSecond', values['messages-per-second'], '--messages-per-second'),
-    ...limit('linkBytesPerSecond', values['link-bytes-per-second'], '--link-bytes-per-second', 0),
-    ...(values.data === undefined ? {} : { data: needed(values.data, '--data') }),
-    ...keepFrom(values),
-    firstStart: values['first-start'] ?? false,
-    notice: (message) => void process.stderr.write(`${message}\n`),
-  })
-  process.stdout.write(`introducing pages at ws://${formatAddress(started.address)}${values.path ?? ''}\n`)
-  if (started.pause > 0) process.stderr.write(pauseNotice(started.pause, values.data ?? values.keep))
-  await interrupted()
-  await started.close()
-  return 0
-}
-
-interface KeepArguments {
-  readonly keep?: string
-  readonly 'keep-bytes'?: string
-  readonly 'keep-bytes-per-ensemble'?: string
-  readonly 'keep-days'?: string
-}
-
-function keepFrom(
-  given: KeepArguments,
-): Pick<SignalOptions, 'keep' | 'keepBytes' | 'keepBytesPerEnsemble' | 'keepDays'> {
-  const limits = {
-    ...limit('keepBytes', given['keep-bytes'], '--keep-bytes'),
-    ...limit('keepBytesPerEnsemble', given['keep-bytes-per-ensemble'], '--keep-bytes-per-ensemble'),
-    ...limit('keepDays', given['keep-days'], '--keep-days'),
-  }
-  if (given.keep !== undefined) return { keep: needed(given.keep, '--keep'), ...limits }
-  const [other] = Object.keys(given).filter((name) => name.startsWith('keep-'))
-  if (other !== undefined) throw refuse(`--${other}`, 'needs --keep DIR')
-  return {}
-}
-
-const pauseNotice = (ms: number, data: string | undefined): string =>
-  `For ${Math.ceil(ms / 1000)} s no page may found an ensemble: members tell this server first what exists. ` +
-  'If nothing does yet, start it with --first-start. ' +
-  `${data === undefined ? 'With --data DIR it remembers, and' : 'From then on'} a restart needs no pause.\n`
-
 async function shell(args: readonly string[]): Promise<number> {
   const { values, positionals } = parseShell(args)
   const timeout = values.timeout === undefined ? undefined : positive(values.timeout, '--timeout')
@@ -253,7 +187,7 @@ async function shell(args: readonly string[]): Promise<number> {
 /** Options come before the command. Everything after it belongs to the command. */
 function parseShell(args: readonly string[]) {
   const at = commandAt(args)
-  const values = parse(args.slice(0, at), { server: { type: 'string', short: 's' }, timeout: { type: 'string' } })
+  const { values } = parse(args.slice(0, at), { server: { type: 'string', short: 's' }, timeout: { type: 'string' } })
   return { values, positionals: args.slice(at) }
 }
 
@@ -262,46 +196,5 @@ function commandAt(args: readonly string[]): number {
   return at === -1 ? args.length : at
 }
 
-function parse<const O extends Options>(args: readonly string[], options: O) {
-  try {
-    return parseArgs({ args: [...args], options, strict: true, allowPositionals: false }).values
-  } catch (error) {
-    const message = error instanceof Error ? error.message : String(error)
-    const [, unknown] = /^Unknown option '(-[^' ]+)/.exec(message) ?? []
-    if (unknown === undefined) throw new KeeperError('BadArguments', message, { cause: error })
-    const known = Object.keys(options)
-    const meant = probablyMeant(unknown, Object.fromEntries(known.map((name) => [name, ''])))
-    throw refuse(
-      unknown,
-      meant === null ? `is unknown: there are --${known.join(', --')}` : `is unknown: did you mean --${meant}?`,
-    )
-  }
-}
-
-function needed(value: string | undefined, argument: string): string {
-  if (value === undefined || value === '') throw refuse(argument, 'is missing')
-  return value
-}
-
-function positive(text: string, argument: string, least: 0 | 1 = 1): number {
-  const value = Number(text)
-  if (text.trim() === '' || !Number.isSafeInteger(value) || value < least)
-    throw refuse(argument, least === 1 ? 'must be a whole number above 0' : 'must be a whole number, or 0')
-  return value
-}
-
-function addressFrom(header: string | undefined): { readonly addressOf?: ReturnType<typeof addressInHeader> } {
-  if (header === undefined) return {}
-  if (!/^[\w-]+$/.test(header)) throw refuse('--address-header', 'must be the name of a header, such as x-real-ip')
-  return { addressOf: addressInHeader(header) }
-}
-
 const limit = <K extends string>(name: K, text: string | undefined, argument: string, least: 0 | 1 = 1) =>
   (text === undefined ? {} : { [name]: positive(text, argument, least) }) as { readonly [P in K]?: number }
-
-/** Resolves at the first SIGTERM or SIGINT. The same signal again ends the process at once. */
-function interrupted(): Promise<null> {
-  return new Promise((resolve) => {
-    for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve(null))
-  })
-}

@@ -37,32 +37,92 @@ const PROXY = `tabkeeper proxy --listen HOST:PORT --zookeeper HOST:PORT,... [OPT
 
 const SIGNAL = `tabkeeper signal --listen HOST:PORT [OPTION]...
 
-  Introduces pages of different browsers to each other, and says which page may found an ensemble:
-  after a pause of 30 s, unless it remembers in DIR what exists, or --first-start says that nothing
-  does yet.
+  Introduces pages of different browsers to each other, and decides which page may create an
+  ensemble. Without --keep, --data or --first-start, none may for the first 30 s.
 
-  --listen HOST:PORT             where pages connect
+  Every option can be an environment variable instead: --keep-bytes is TABKEEPER_KEEP_BYTES.
+  GET /health and GET /metrics report the server's state, also under --path.
+
+  --listen HOST:PORT             where pages connect; default: 0.0.0.0 and the variable PORT
   --path PATH                    accept connections only at this path, such as /signal
-  --origin ORIGIN                whose pages may connect; may be given several times; default: all
+  --origin ORIGIN                whose pages may connect; may be given several times, or with
+                                 commas; default: all
   --token TOKEN                  pages must know it
-  --data DIR                     remembers here which ensembles exist
-  --keep DIR                     keeps here the data of all ensembles that have a secret, sealed by
-                                 their pages, and what --data DIR remembers. Where there are several
-                                 devices, each of them writes on without the others then, and has
-                                 what they have saved. An empty DIR needs --first-start
+  --address-header NAME          the header in which a proxy before this server writes the
+                                 visitor's address, such as x-real-ip; of a list, the last counts
+  --keep STORE                   a directory, or a postgres:// URL for several processes. Keeps the
+                                 data of all ensembles that have a secret, sealed by their pages, so
+                                 that each device can write without the others. Run
+                                 \`tabkeeper init STORE\` once before
+  --data DIR                     only records which ensembles exist, which --keep does, too
+  --first-start                  no ensemble exists yet: initializes --keep, and needs no pause
+  --open-timeout MS              how long to wait for a locked folder or an absent database;
+                                 default 30000
+
+ Limits:
   --keep-bytes N                 the most that is kept in all; default 10 GiB
   --keep-bytes-per-ensemble N    the most that is kept of one ensemble; default 256 MiB
   --keep-days N                  deletes ensembles that no page has visited for N days; their
                                  devices can write only after a recovery then. Default: never
-  --first-start                  no ensemble exists yet, so no pause is needed
-  --connections-per-address N    the most connections from one address; default 1000
-  --address-header NAME          the header in which a proxy before this server writes the
-                                 visitor's address, such as x-real-ip; of a list, the last counts
-  --messages-per-second N        the most messages of one page; default 100
+  --connections-max N            default 10000
+  --connections-per-address N    default 1000
+  --messages-per-second N        signals of one connection; default 100
+  --signal-bytes-per-second N    their bytes; default 1 MiB
+  --message-bytes-max N          the largest signal; default 64 KiB
+  --unsent-bytes-max N           signals that may wait for one connection; default 4 MiB
   --link-bytes-per-second N      for members that find no direct way to each other, this server
                                  carries their link, encrypted: the most that one of them may send;
                                  default 4 MiB; 0: it carries none
+  --log-bytes-per-second N       what one page may write to a log or read; default 4 MiB
+  --topics-per-connection N      default 64
+  --subscribers-per-topic N      default 10000
+  --open-topics-max N            topics with a subscriber; default 100000
+  --heartbeat MS                 how often connections are pinged; default 30000
+  --founding-topics-max N        ensembles that are remembered; default 10 million, or 100000
+                                 without --keep and --data
+  --founding-keep MS             for how long after their last report; default 7 days
+  --founding-lease MS            how long a page has to create one; default 10000
+  --founding-youth MS            the pause after a start without records; default 30000
 `
+
+const STORE = `  STORE is what \`tabkeeper signal\` gets as --keep; default: the variable TABKEEPER_KEEP.
+`
+const DATA = `  --data DIR         the server's --data, if it has one and is not running
+`
+const FILTERS = `${STORE}  The server may be running; for a folder, on the same machine.
+
+  --ensemble NAME    the logs of the ensembles with this name
+  --owner OWNER      the logs of this owner, as \`authorize\` has returned it
+  --id ID            the log with this id
+${DATA}`
+
+const INIT = `tabkeeper init STORE
+
+  Prepares an empty folder or database for a signaling server, once. The server refuses a store that
+  was not initialized, because its disk may be missing.
+
+${STORE}`
+
+const LIST = `tabkeeper list STORE [OPTION]...
+
+  Prints a line of JSON for each log: its id, route, owner, size in bytes and last write.
+
+${FILTERS}`
+
+const DELETE = `tabkeeper delete STORE --ensemble NAME | --owner OWNER | --id ID
+
+  Deletes the logs that \`tabkeeper list\` prints with the same options, and removes them from the
+  disk. Exits with 1 if there is none.
+
+${FILTERS}`
+
+const BACKUP = `tabkeeper backup STORE TARGET
+
+  Copies a consistent snapshot into TARGET, an empty folder or database that a server can start from.
+
+${STORE}  The server may be running; for a folder, on the same machine.
+
+${DATA}`
 
 const SHELL = `tabkeeper shell [--server HOST:PORT] [--timeout MS] [COMMAND [ARGUMENT]...]
 
@@ -77,6 +137,10 @@ const COMMANDS: ReadonlyMap<string, string> = new Map([
   ['gateway', GATEWAY],
   ['proxy', PROXY],
   ['signal', SIGNAL],
+  ['init', INIT],
+  ['list', LIST],
+  ['delete', DELETE],
+  ['backup', BACKUP],
   ['shell', SHELL],
 ])
 
@@ -85,6 +149,10 @@ const ALL = `usage: tabkeeper <command> [OPTION]...
   gateway    a replica for ZooKeeper clients, alone or together with pages
   proxy      lets pages use ZooKeeper servers
   signal     introduces pages of different browsers to each other
+  init       prepares the store of a signaling server
+  list       lists the logs in such a store
+  delete     deletes some of them
+  backup     copies the store while the server runs
   shell      looks into a gateway or a ZooKeeper server, and changes things there
 
   tabkeeper <command> --help describes one of them; tabkeeper --version prints the version

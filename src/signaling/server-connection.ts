@@ -1,5 +1,10 @@
 import { backoff } from '../base/backoff.ts'
 
+export interface SocketEnd {
+  readonly code?: number
+  readonly reason?: string
+}
+
 /** The part of a WebSocket that is used: the browser's, or one from a package. */
 export interface ServerSocket {
   readonly readyState: number
@@ -9,6 +14,7 @@ export interface ServerSocket {
   onopen: ((event: never) => void) | null
   onmessage: ((event: never) => void) | null
   onclose: ((event: never) => void) | null
+  addEventListener?(type: 'close', listener: (event: SocketEnd) => void): void
 }
 
 export interface ConnectionParts {
@@ -47,12 +53,15 @@ const ROUND_TRIP_MAX = 5000
 const CONNECTING = 0
 const OPEN = 1
 
-/** A server closes a connection with this code if it has no place for it. */
+/** A server closes a connection with this code if it refuses it. */
 const TRY_LATER = 1013
+
+/** Why the server has refused a connection that ended so. Null: it has not. */
+export const refusalOf = ({ code, reason }: SocketEnd = {}): string | null => (code === TRY_LATER && reason) || null
 
 export interface ConnectionListener {
   opened(): void
-  /** The server has no place for this connection, and says why. Called once until it has one. */
+  /** The server refuses this connection, and says why. Called once until it accepts one. */
   refused(reason: string): void
   /** A JSON object, of unknown fields. */
   received(message: { readonly [field: string]: unknown }): void
@@ -78,7 +87,7 @@ export class ServerConnection {
   roundTrip = 0
   #links = false
   #keeps = false
-  /** Why the server has no place for this connection. */
+  /** Why the server refuses this connection. */
   #refusal: string | null = null
   #hurry = false
   #ended = false
@@ -114,7 +123,7 @@ export class ServerConnection {
     return this.open && this.#keeps
   }
 
-  /** Why the server has no place for this connection. Null: it has one, or has not answered. */
+  /** Why the server refuses this connection. Null: it accepts it, or has not answered. */
   get refusal(): string | null {
     return this.#refusal
   }
@@ -168,10 +177,12 @@ export class ServerConnection {
         this.#isNew = false
         this.#links = message['links'] === true
         this.#keeps = message['keeps'] === true
-      } else if (message !== null) this.#listener.received(message)
+      }
+      if (message !== null) this.#listener.received(message)
     }
-    socket.onclose = ({ code, reason }: { readonly code?: number; readonly reason?: string } = {}) => {
-      if (code === TRY_LATER && reason) this.#refused(reason)
+    socket.onclose = (end?: SocketEnd) => {
+      const reason = refusalOf(end)
+      if (reason !== null) this.#refused(reason)
       this.#lost(socket)
     }
   }

@@ -1,6 +1,6 @@
 import type { ReplicaId } from '../base/ids.ts'
 import { parseEnvelope } from './parse-signal.ts'
-import { type ConnectionParts, ServerConnection, type ServerSocket } from './server-connection.ts'
+import { type ConnectionParts, refusalOf, ServerConnection, type ServerSocket } from './server-connection.ts'
 import type { Envelope } from './signal.ts'
 import type { Signaling } from './signaling.ts'
 
@@ -30,9 +30,14 @@ export interface ServerStatus {
   readonly url: string
   readonly open: boolean
   readonly connecting: boolean
-  /** Why the server has no place for this page. Null: it has one, or has not answered. */
+  /** Why the server refuses this page. Null: it accepts it, or has not answered. */
   readonly refused: string | null
+  /** More than one store has answered at this address. */
+  readonly hasTwoStores?: true
 }
+
+/** What is wrong with a server: it refuses this page for this reason, or has two stores (null). */
+export type ServerTrouble = (url: string, reason: string | null) => void
 
 /** Called for each signal, once for every server that it comes over. */
 type Receive = (signal: Envelope) => void
@@ -59,9 +64,14 @@ const REMIND_EVERY = 3_600_000
  * first of the sorted addresses is asked that, so that all pages ask the same server.
  */
 export class SignalServers {
-  readonly #connections: readonly ServerConnection[]
-  readonly #after: ConnectionParts['after']
-  readonly #connect: ConnectionParts['connect']
+  #connections: readonly ServerConnection[] = []
+  readonly #parts: ConnectionParts
+  readonly #trouble: ServerTrouble
+  /** The id of the store that has answered at each address. Null: several have. */
+  readonly #stores = new Map<string, string | null>()
+  /** The reasons for which further connections were refused. Each is reported once. */
+  readonly #refusals = new Set<string>()
+  #hurry = false
   readonly #topics = new Map<string, Set<Receive>>()
   readonly #reached = new Set<() => void>()
   readonly #questions = new Set<Question>()
@@ -81,27 +91,42 @@ export class SignalServers {
     this.#firstOpened = resolve
   })
 
-  /**
-   * `urls`: `ws:` or `wss:` addresses, one at least. `refused`: called when a server has no place
-   * for this page, with its address and the reason.
-   */
-  constructor(urls: readonly string[], parts: ConnectionParts, refused?: (url: string, reason: string) => void) {
-    this.#after = parts.after
-    this.#connect = parts.connect
+  /** `urls`: `ws:` or `wss:` addresses. With none, `start` must give them later. */
+  constructor(urls: readonly string[], parts: ConnectionParts, trouble: ServerTrouble = () => undefined) {
+    this.#parts = parts
+    this.#trouble = trouble
+    this.start(urls)
+  }
+
+  start(urls: readonly string[]): void {
+    if (this.#ended) return
     const sorted = [...new Set(urls.map((url) => new URL(url).href))].sort()
     this.#connections = sorted.map((url, i) => {
-      const connection: ServerConnection = new ServerConnection(url, parts, {
+      const connection: ServerConnection = new ServerConnection(url, this.#parts, {
         opened: () => this.#opened(connection, i === 0),
-        refused: (reason) => refused?.(url, reason),
-        received: (message) => this.#received(message, i === 0),
+        refused: (reason) => this.#trouble(url, reason),
+        received: (message) =>
+          message['type'] === 'pong' ? this.metStore(url, message['store']) : this.#received(message, i === 0),
       })
+      connection.hurry = this.#hurry
       return connection
     })
   }
 
   /** The state of the connection to each server. */
   get status(): readonly ServerStatus[] {
-    return this.#connections.map(({ url, open, connecting, refusal: refused }) => ({ url, open, connecting, refused }))
+    return this.#connections.map(({ url, open, connecting, refusal: refused }) => ({
+      ...{ url, open, connecting, refused },
+      ...(this.#stores.get(url) === null && { hasTwoStores: true }),
+    }))
+  }
+
+  /** A server has named its store. Older ones name none. */
+  metStore(url: string, id: unknown): void {
+    const known = this.#stores.get(url)
+    if (typeof id !== 'string' || known === id || known === null) return
+    this.#stores.set(url, known === undefined ? id : null)
+    if (known !== undefined) this.#trouble(url, null)
   }
 
   /** Is a server connected that carries links between members? */
@@ -111,7 +136,7 @@ export class SignalServers {
 
   /** Makes one more connection to each server that carries links. The caller closes them. */
   linkSockets(): ServerSocket[] {
-    return this.#connections.filter(({ links }) => links).map(({ url }) => this.#connect(url))
+    return this.#connections.filter(({ links }) => links).map(({ url }) => this.socket(url))
   }
 
   /** The addresses of those that are connected and keep the logs of ensembles. */
@@ -126,17 +151,25 @@ export class SignalServers {
 
   /** The longest of the round trips that were last measured to the servers, in milliseconds. */
   get roundTrip(): number {
-    return Math.max(...this.#connections.map(({ roundTrip }) => roundTrip))
+    return Math.max(0, ...this.#connections.map(({ roundTrip }) => roundTrip))
   }
 
   /** Is this page waiting for a server? Then it connects again within seconds. */
   set hurry(hurry: boolean) {
+    this.#hurry = hurry
     for (const connection of this.#connections) connection.hurry = hurry
   }
 
   /** Makes one more connection to this server. The caller closes it. */
   socket(url: string): ServerSocket {
-    return this.#connect(url)
+    const socket = this.#parts.connect(url)
+    socket.addEventListener?.('close', (end) => {
+      const reason = refusalOf(end)
+      if (reason === null || this.#refusals.has(reason) || this.status.some(({ refused }) => refused === reason)) return
+      this.#refusals.add(reason)
+      this.#trouble(url, reason)
+    })
+    return socket
   }
 
   /**
@@ -212,7 +245,7 @@ export class SignalServers {
     if (this.#ended) return
     this.#stopReminding()
     for (const [topic, ensemble] of this.#known) this.#connections[0]?.say({ type: 'founded', topic, ensemble })
-    this.#stopReminding = this.#after(REMIND_EVERY, () => this.#remind())
+    this.#stopReminding = this.#parts.after(REMIND_EVERY, () => this.#remind())
   }
 
   #received(message: Message, first: boolean): void {
@@ -241,7 +274,7 @@ export class SignalServers {
         resolve(given)
       }
       const question: Question = { topic: message.topic, claim: message.claim, types, answer }
-      const stop = this.#after(ANSWER_WITHIN, () => answer({ kind: 'silence' }))
+      const stop = this.#parts.after(ANSWER_WITHIN, () => answer({ kind: 'silence' }))
       this.#questions.add(question)
       first.say(message)
     })

@@ -2,6 +2,7 @@ import { deepEqual, equal } from 'node:assert/strict'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import type { Keeper } from '../../src/index.ts'
 import { SignalServer } from '../../src/node/index.ts'
 import type { Page, Play } from './play.ts'
 
@@ -140,6 +141,39 @@ export const STORIES: Readonly<Record<string, Story>> = {
       room.addEventListener('join', () => room.postMessage({ bytes: Uint8Array.of(1, 2) }))
     })
     deepEqual(await heard, ['typing', [1, 2]])
+  },
+
+  async 'A tab calls a function of another'(play) {
+    const [one, two] = await play.pages(2)
+    await two.do(async (keeper) => {
+      await keeper.services.offer('shop', {
+        take(count: number) {
+          if (count > 3) throw Object.assign(new Error('too many'), { code: 'SoldOut' })
+          return new Uint8Array(count * 1_000_000)
+        },
+      })
+    })
+    const answers = await one.do(async (keeper) => {
+      const shop = await keeper.services.get<{ take(count: number): Uint8Array }>('shop', { timeout: 20_000 })
+      const calls = [1, 2, 4].map((count) => shop.take(count))
+      return Promise.all(calls.map((call) => call.then(({ length }) => length).catch(({ code }) => code)))
+    })
+    deepEqual(answers, [1_000_000, 2_000_000, 'SoldOut'])
+  },
+
+  async 'A tab joins by an invitation that a mail program has encoded'(play) {
+    const [one, two] = await play.pages(2)
+    await write(one, '/invited', 'welcome')
+    const link = await one.do((keeper) => keeper.invitation({ page: location.href }))
+    const mail = `Come in: <https://filter.example/?url=${encodeURIComponent(link)}&scan=1>.`
+    const seen = await two.do(async (keeper, text) => {
+      const joined = await (keeper.constructor as typeof Keeper).join(text)
+      await joined.sync('/')
+      const { data } = await joined.getData('/invited')
+      await joined.close()
+      return new TextDecoder().decode(data ?? undefined)
+    }, mail)
+    equal(seen, 'welcome')
   },
 
   async 'A tab does the task of another, also in a Worker'(play) {

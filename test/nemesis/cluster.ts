@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Lifetime } from '../../src/base/lifetime.ts'
 import { AWAKE, type Puppet, Puppets } from '../browser/puppets.ts'
 import { Relay } from '../browser/relay.ts'
-import { LogServer } from '../browser/server-vote.ts'
+import type { ServerHost } from '../servers/hosts.ts'
 import type { Call } from './checks.ts'
 import { type Failure, install, type Operations } from './workload.ts'
 
@@ -34,7 +34,7 @@ export const within = <T>(ms: number, work: Promise<T>): Promise<T | undefined> 
 
 /** Three devices and a signaling server, with the history of all that their pages have done. */
 export class Cluster {
-  readonly server = new LogServer()
+  readonly server: ServerHost
   readonly devices: Device[] = []
   readonly calls: Call[] = []
   /** The calls of living pages that have no answer yet. */
@@ -49,7 +49,8 @@ export class Cluster {
   #ids = 0
 
   /** `origin`: where the test pages are served. */
-  constructor(origin: string) {
+  constructor(origin: string, server: ServerHost) {
+    this.server = server
     this.#origin = origin
   }
 

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { PostgresHost } from '../servers/hosts.ts'
 import { type Cluster, type Device, within } from './cluster.ts'
 
 export interface Strike {
@@ -15,6 +16,7 @@ export interface Fault {
   readonly needs?: 'server' | 'all devices'
   /** The library survives this only while the server has the vote, so nothing else is going on. */
   readonly needsVoteAtServer?: true
+  readonly needsPostgres?: true
   /** Causes the fault, and undoes it. Tabs that it ends are opened again afterwards. */
   strike(strike: Strike): Promise<unknown>
 }
@@ -33,6 +35,14 @@ const network = (mode: 'refuse' | 'hold'): Fault => ({
     await sleep(ms)
     relay.mode = 'pass'
   },
+})
+
+/** `one`: the number of a random process. */
+const withPostgres = (strike: (host: PostgresHost, ms: number, one: number) => Promise<void>): Fault => ({
+  needs: 'server',
+  needsPostgres: true,
+  strike: ({ cluster: { server }, ms, chance }) =>
+    strike(server as PostgresHost, ms, Math.floor(chance * server.urls.length)),
 })
 
 /** Writes enough for several snapshots at the server. */
@@ -106,7 +116,26 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
       await server.start()
     },
   },
-  'suspend the server': { needs: 'server', strike: ({ cluster, ms }) => suspend(cluster.server.pid, ms) },
+  'suspend the server': {
+    needs: 'server',
+    async strike({ cluster: { server }, ms }) {
+      server.signal('SIGSTOP')
+      await sleep(ms)
+      server.signal('SIGCONT')
+    },
+  },
+  'kill one process': withPostgres(async (host, ms, one) => {
+    await host.programs[one]?.stop()
+    await sleep(ms / 2)
+    await host.startOne(one)
+  }),
+  // It wakes with a cache and with connections that the others have long replaced.
+  'suspend one process': withPostgres((host, ms, one) => suspend(host.programs[one]?.pid as number, ms)),
+  'crash the database': withPostgres(async ({ database }, ms) => {
+    await database.crash()
+    await sleep(ms / 3)
+    await database.start()
+  }),
   // The quota stays until the next restart, so the pages must recover while the server is full.
   'fill the quota': {
     needs: 'server',

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Random } from '../simulation/random.ts'
 import { check } from './checks.ts'
-import { Cluster, type Device, within } from './cluster.ts'
+import { type Cluster, type Device, within } from './cluster.ts'
 import { FAULTS, type Fault } from './faults.ts'
 import type { Dump } from './workload.ts'
 
@@ -30,8 +30,8 @@ class Run {
   /** How long each recovery has taken, in milliseconds. */
   readonly recoveries: number[] = []
 
-  constructor(origin: string, seed: number, names: readonly string[]) {
-    this.cluster = new Cluster(origin)
+  constructor(cluster: Cluster, seed: number, names: readonly string[]) {
+    this.cluster = cluster
     this.#random = new Random(seed, 'nemesis')
     this.#names = names
   }
@@ -117,10 +117,10 @@ class Run {
   }
 }
 
-/** Runs the faults of these names for this many seconds, on pages from `origin`. */
-export async function run(origin: string, seed: number, seconds: number, names: readonly string[]): Promise<Report> {
-  const one = new Run(origin, seed, names)
-  const { cluster, recoveries } = one
+/** Runs the faults of these names for this many seconds, on a cluster that has not started. */
+export async function run(cluster: Cluster, seed: number, seconds: number, names: readonly string[]): Promise<Report> {
+  const one = new Run(cluster, seed, names)
+  const { recoveries } = one
   try {
     await cluster.start()
     let recovered = await one.recover()

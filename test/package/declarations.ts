@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { run } from './run.ts'
 
-const ENTRIES = ['index', 'node', 'react', 'testing', 'inspector', 'inline-worker']
+const ENTRIES = ['index', 'node', 'react', 'testing', 'inspector', 'inline-worker', 'cloudflare']
 
 const PROGRAM = `import { createElement } from 'react'
 import { type BackoffOptions, Cache, Cell, type InvitationOptions, Keeper, KeeperError, TaskQueue } from 'tabkeeper'

@@ -32,6 +32,7 @@ const options = {
   jsx: 'react-jsx',
   paths: {
     tabkeeper: ['../../src/index.ts'],
+    'tabkeeper/cloudflare': ['../../src/cloudflare/index.ts'],
     'tabkeeper/inspector': ['../../src/inspector/index.ts'],
     'tabkeeper/node': ['../../src/node/index.ts'],
     'tabkeeper/react': ['../../src/react/index.ts'],

@@ -1,10 +1,11 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
-import { type AddressInfo, connect, createServer } from 'node:net'
+import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { digestId } from '../../src/tree/acl.ts'
+import { freePort } from '../servers/process.ts'
 import { JAR } from './requirements.ts'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '../..')
@@ -40,13 +41,7 @@ export const removeFolders = (): void => {
   for (const made of folders.splice(0)) rmSync(made, { recursive: true, force: true, maxRetries: 5 })
 }
 
-export async function freePort(): Promise<number> {
-  const server = createServer()
-  await new Promise<void>((resolve) => server.listen(0, HOST, resolve))
-  const { port } = server.address() as AddressInfo
-  await new Promise((resolve) => server.close(resolve))
-  return port
-}
+export { freePort }
 
 /** Starts the built command, as a user does. */
 export async function startGateway(data: string, port: number, terms: Terms = {}): Promise<Running> {

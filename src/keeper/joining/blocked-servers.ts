@@ -1,3 +1,4 @@
+import { withoutQuery } from '../../signaling/fresh-addresses.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
 import { wait } from '../page/clock.ts'
 
@@ -36,12 +37,13 @@ export interface LinkStatus {
 /** The step on the way to other browsers that has not worked. Null: the voters are really away. */
 export function failedStep(servers: SignalServers | null, { connecting, transferred }: LinkStatus): string | null {
   const [first] = servers?.status ?? []
-  if (first === undefined) return null
-  if (servers?.status.some(({ open }) => open) !== true) {
+  if (servers === null) return null
+  if (first === undefined) return 'the function `signaling` has returned no address yet.'
+  if (!servers.status.some(({ open }) => open)) {
     const why = first.refused
       ? `refuses this page: ${first.refused}`
       : 'cannot be reached: it is down, or a filter blocks WebSockets'
-    return `the signaling server ${first.url} ${why}.`
+    return `the signaling server ${withoutQuery(first.url)} ${why}.`
   }
   return transferred.size === 0 && connecting.length > 0
     ? 'a member has answered, but no connection to it has opened yet: a firewall may block UDP.'

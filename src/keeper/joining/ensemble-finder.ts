@@ -5,6 +5,7 @@ import { TIMES } from '../../base/limits.ts'
 import { findEnsemble, findOrCreate } from '../../member/find-ensemble.ts'
 import { bootstrapMark, type SignalingSetup } from '../../member/signaling-setup.ts'
 import type { Started, StartOptions } from '../../replica/service/service-api.ts'
+import { withoutQuery } from '../../signaling/fresh-addresses.ts'
 import type { KeeperEvents } from '../api.ts'
 import type { CheckedOptions } from '../options.ts'
 import { wait } from '../page/clock.ts'
@@ -28,7 +29,7 @@ const ANSWER_WAIT = 800
 /** How long a page looks for another ensemble if nothing was written in its own yet. */
 const GIVE_WAY_WAIT = 1500
 
-/** What the notice says where a server refuses. See signal-grants. */
+/** What the notice says where a server refuses. See server/bootstrap.ts. */
 const DENIED: ReadonlyMap<string, string> = new Map([
   [
     'young',
@@ -36,7 +37,7 @@ const DENIED: ReadonlyMap<string, string> = new Map([
   ],
   ['leased', 'another page founds it now'],
   ['founded', 'it exists, and its members are away'],
-  ['full', 'the signaling server cannot remember another ensemble, because its memory is full or its disk fails'],
+  ['full', 'the signaling server cannot remember another ensemble, because it is full or its store fails'],
 ])
 
 /** This is advised only where no server can have the ensemble's data. */
@@ -48,12 +49,12 @@ interface Status {
   readonly refused: string | null
 }
 
-const silenceOf = (server: Status | undefined): string =>
-  server?.open === true
-    ? `the server ${server.url} does not say whether this page may found`
-    : server?.refused
-      ? `the server ${server.url} refuses this page: ${server.refused}`
-      : `the server ${server?.url} cannot be reached`
+function silenceOf(server: Status | undefined): string {
+  if (server === undefined) return 'the function `signaling` has returned no address yet'
+  const name = `the server ${withoutQuery(server.url)}`
+  if (server.open) return `${name} does not say whether this page may found`
+  return server.refused ? `${name} refuses this page: ${server.refused}` : `${name} cannot be reached`
+}
 
 /** Finds the ensemble for a page that may have members in other browsers, or founds it. */
 export class EnsembleFinder {

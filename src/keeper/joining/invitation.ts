@@ -205,6 +205,6 @@ async function demandHere({ ensemble, id, device }: Invitation): Promise<void> {
   const here = await ensemblesHere(ensemble).catch(() => null)
   if (here === null || here.has(id)) return
   const where = device === undefined ? '' : `, on ${device}`
-  const why = 'It names no signaling server, by which other browsers could find that one.'
+  const why = 'It names no signaling server, by which other browsers could find that one: give `signaling`.'
   throw new KeeperError('NoNode', `This link is good only in the browser that made it${where}. ${why}`)
 }

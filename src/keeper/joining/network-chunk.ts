@@ -6,7 +6,7 @@ import { deriveClientKeys, deriveSecretKeys } from '../../signaling/secret-keys.
 import { SeveralSignalings } from '../../signaling/several.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
 import type { MemberSignaling, Signaling } from '../../signaling/signaling.ts'
-import type { CheckedOptions } from '../options.ts'
+import { type CheckedOptions, isOwnSignaling, isSignaling } from '../options.ts'
 import { failedStep, type LinkStatus, reportBlockedServers } from './blocked-servers.ts'
 import { EnsembleFinder } from './ensemble-finder.ts'
 import type { PageSignaling } from './page-signaling.ts'
@@ -23,7 +23,7 @@ export interface ClientTopic {
 }
 
 const mediaOf = (signaling: CheckedOptions['signaling']) => ({
-  urls: Array.isArray(signaling) ? (signaling as readonly string[]) : [],
+  urls: isSignaling(signaling) ? [] : (signaling ?? []),
   connect: (url: string) => new WebSocket(url),
   openLocal: () => new BroadcastChannelSignaling(),
 })
@@ -33,10 +33,7 @@ export async function setUpPageSignaling(
   { ensemble: name, secret, signaling }: SignalingOptions,
   notice: (code: 'BadPeer' | 'LinkFailed', message: string) => void,
 ): Promise<SignalingSetup & Pick<PageSignaling, 'clients' | 'failedStep'>> {
-  const own =
-    signaling === undefined || Array.isArray(signaling) || signaling instanceof BroadcastChannelSignaling
-      ? {}
-      : { own: signaling as Signaling }
+  const own = isOwnSignaling(signaling) ? { own: signaling } : {}
   const setup = await setUpNetworkSignaling({ ...mediaOf(signaling), ...own, name, secret: secret || null, notice })
   const stop = watchServers(setup.servers, (message) => notice('LinkFailed', message))
   const end = (): void => {
@@ -54,13 +51,13 @@ export async function setUpNetworkClient(
 ): Promise<{ readonly clients: ClientTopic; readonly end: () => void }> {
   const { ensemble: name, secret, signaling, clientKey } = options
   const key = clientKey ?? (secret ? (await deriveSecretKeys(secret, name, crypto.subtle)).client : null)
-  const { servers, openMedia } = connectMedia(mediaOf(signaling))
-  const stop = watchServers(servers, failed)
+  const media = await connectMedia({ ...mediaOf(signaling), name }, failed)
+  const stop = watchServers(media.servers, failed)
   const end = (): void => {
     stop()
-    servers?.end()
+    media.end()
   }
-  return { clients: await clientTopic(key, name, new SeveralSignalings(openMedia())), end }
+  return { clients: await clientTopic(key, name, new SeveralSignalings(media.openMedia())), end }
 }
 
 /** See `reportBlockedServers`. Returns what ends it. */

@@ -8,6 +8,8 @@ import type { VotingReplica } from './server-vote.ts'
 
 const LOST =
   'has lost what it kept, and with it the only vote: nothing can be written. Go on by `recover` on the device that has the newest data.'
+const ELSEWHERE =
+  'has answered with another store, which lacks the vote. Writes continue when this page reaches the first store again. If that is lost permanently, reload the page.'
 const DAMAGED = 'keeps a damaged log. Open a device that has the newest data, which repairs it.'
 
 /** Why a server keeps nothing more. */
@@ -79,7 +81,9 @@ export class PageVote {
       mayMove: () => keepVote !== true && expectsOthers(ensemble),
       expectOthers: () => expectOthers(ensemble),
       lost: () => {
-        if (!this.#isLost) notice({ code: 'NoQuorum', message: `${this.#name} ${LOST}` })
+        // To follow the advice would fork an ensemble whose vote is probably still there.
+        const what = servers.status.some(({ hasTwoStores }) => hasTwoStores) ? ELSEWHERE : LOST
+        if (!this.#isLost) notice({ code: 'NoQuorum', message: `${this.#name} ${what}` })
         this.#isLost = true
       },
       refused: (why) => {
@@ -151,7 +155,9 @@ export class PageVote {
     }
     const peer = this.#noQuorum?.peer ?? this.#voter ?? undefined
     if (peer !== undefined && isWitness(this.#ensemble, peer)) {
-      const message = `${name} has the only vote, and ${WAITS_FOR_VOTE[step.name]}. Until then this page only reads.`
+      const refused = step.name === 'unreachable' && this.#servers.status.find((one) => one.refused)?.refused
+      const why = refused ? `refuses this page: ${refused}` : WAITS_FOR_VOTE[step.name]
+      const message = `${name} has the only vote, and ${why}. Until then this page only reads.`
       return { code: 'NoQuorum', message, peer }
     }
     if (step.name !== 'connecting' && step.name !== 'electing') return this.#noQuorum

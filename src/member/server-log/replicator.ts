@@ -45,7 +45,8 @@ export interface PageVoter extends VotingReplica {
 }
 
 export interface LogReplicatorParts {
-  readonly servers: Pick<SignalServers, 'keepers' | 'socket' | 'hurry' | 'status' | 'greeting' | 'roundTrip'>
+  readonly servers: Pick<SignalServers, 'keepers' | 'socket' | 'hurry' | 'status' | 'greeting' | 'roundTrip'> &
+    Partial<Pick<SignalServers, 'metStore'>>
   readonly key: SecretKeys
   readonly ensemble: EnsembleId
   readonly replica: RecordedReplica

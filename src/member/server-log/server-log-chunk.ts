@@ -61,7 +61,10 @@ export async function openLog(
   const mark = await bootstrapMark(topic, ensemble)
   const browser = replica.vote && (await browserMark(topic, replica.vote.browser))
   if (over.aborted) throw new NotKept('closed')
-  return SealedLog.open({ socket: servers.socket(url), key: log, topic, ensemble: mark, browser, over, now, activity })
+  const socket = servers.socket(url)
+  const opened = await SealedLog.open({ socket, key: log, topic, ensemble: mark, browser, over, now, activity })
+  servers.metStore?.(url, opened.summary.store)
+  return opened
 }
 
 /**

@@ -1,3 +1,5 @@
+import { randomBytes } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
@@ -17,6 +19,9 @@ import { signalDial } from './signal-dial.ts'
  * variable, so that no bundler follows the import.
  */
 const WEBRTC = 'node-datachannel'
+
+/** How long a gateway that creates an ensemble waits for its signaling server, in milliseconds. */
+const SERVER_WAIT = 2000
 
 /** Null, after a notice, if the package is missing or does not run on this machine. */
 async function loadWebRtc(notice: (message: string) => void): Promise<NativeWebRtc | null> {
@@ -113,7 +118,7 @@ export class GatewayMember {
    */
   async seek(signal: AbortSignal | undefined): Promise<EnsembleId | null> {
     const { create, name } = this.#options
-    if (create === 'always') return null
+    if (create === 'always') return this.#warnIfExists(signal).then(() => null)
     let reported = false
     const wait = (): number => {
       if (!reported)
@@ -125,6 +130,20 @@ export class GatewayMember {
       return TIMES.foundWait
     }
     return findOrCreate<never>(this.#setup, wait, { signal })
+  }
+
+  /** A gateway whose disk is missing would otherwise serve a second, empty ensemble without a word. */
+  async #warnIfExists(signal: AbortSignal | undefined): Promise<void> {
+    const { servers, topic } = this.#setup
+    const waited = sleep(SERVER_WAIT, undefined, { signal, ref: false }).catch(() => undefined)
+    await Promise.race([servers?.firstOpen, waited])
+    const answer = await servers?.mayFound(topic, randomBytes(16).toString('hex'))
+    if (answer?.kind === 'denied' && answer.reason === 'founded')
+      this.#notice(
+        `EnsembleMismatch: the signaling server knows an ensemble "${this.#options.name}", but this gateway's ` +
+          "folder is empty, and --create always (create: 'always') makes a second one. If its disk is missing, " +
+          'stop it. To join the first one, empty the folder and leave that option out.',
+      )
   }
 
   member(

@@ -26,11 +26,18 @@ export function pathOf({ url = '/' }: IncomingMessage): string {
  * Answers `GET /health` with `health` as JSON, and refuses all else: the rest needs a WebSocket.
  */
 export function answerHealth(request: IncomingMessage, response: ServerResponse, health: object): void {
-  const path = pathOf(request)
-  if (path !== '/health') {
-    response.writeHead(path === '/' ? 426 : 404, { 'content-type': 'text/plain' }).end('a WebSocket is needed\n')
-    return
-  }
+  if (pathOf(request) !== '/health') return refuseRequest(request, response)
   response.writeHead(200, { 'content-type': 'application/json', 'cache-control': 'no-store' })
   response.end(`${JSON.stringify(health)}\n`)
+}
+
+/** Refuses an ordinary request. `path`: where WebSockets are accepted. */
+export function refuseRequest(request: IncomingMessage, response: ServerResponse, path = '/'): void {
+  const status = ['/', path].includes(pathOf(request)) ? 426 : 404
+  response.writeHead(status, { 'content-type': 'text/plain' }).end('a WebSocket is needed\n')
+}
+
+/** Writes one line to stderr, with the time. */
+export function logLine(message: string): void {
+  process.stderr.write(`${new Date().toISOString()} ${message.replace(/\p{Cc}+/gu, ' ')}\n`)
 }

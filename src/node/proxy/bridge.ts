@@ -1,9 +1,9 @@
 import type { RawData, WebSocket } from 'ws'
 import { splitPackets } from '../../jute/packets.ts'
 import { DecodeError } from '../../jute/reader.ts'
+import { Throttle } from '../../server/throttle.ts'
 import type { Address } from '../net/address.ts'
 import { connectTcp, type TcpPipe } from '../net/tcp-pipe.ts'
-import { Throttle } from '../net/throttle.ts'
 
 /**
  * WebSocket close codes: the message was not made of whole packets; no ZooKeeper server could be

@@ -1,4 +1,5 @@
 import type { EnsembleId, LinkId, ReplicaId } from '../../base/ids.ts'
+import { TIMES } from '../../base/limits.ts'
 import { witnessId } from '../../base/witness-id.ts'
 import type { Zxid } from '../../base/zxid.ts'
 import type { ReplicaServer } from '../../sessions/orders.ts'
@@ -35,6 +36,9 @@ const FIRST_LINK_ID = 2 ** 41
 const ELECTED_WITHIN_MS = 4000
 /** After its lead has ended, it leaves the witness to other pages for so many milliseconds. */
 const PAUSE_MS = 3000
+
+/** While no `sync` waits, the server is asked only at every other heartbeat. */
+const IDLE_CONFIRM_MS = 1.8 * TIMES.heartbeat
 
 interface Run {
   readonly log: WitnessLog
@@ -163,13 +167,22 @@ export class Witness {
     const { main, browser } = this.#parts
     const { id, incarnation: own = 0 } = main.peer.options
     const both = { format: HIGHEST_FORMAT, roundTrip }
+    let confirmedAt = Number.NEGATIVE_INFINITY
+    const confirm = (): Promise<void> => {
+      const { role, now } = main.peer
+      const isIdle = role.kind === 'leading' && role.syncs.length === 0 && role.late === null
+      // To drop a pong is always safe. The witness's own goodbye travels in one, too.
+      if (isIdle && now - confirmedAt < IDLE_CONFIRM_MS && this.#run?.room === 'enough') return Promise.reject()
+      confirmedAt = now
+      return log.confirm()
+    }
     return localLink(
       {
         id: replica,
         about: { ...both, incarnation, browser: `server ${replica}`, adopted: true },
         // A pong says that this witness still follows this leader. That is true only if no other
         // page has run the witness since the leader asked.
-        mayLeave: (message) => (message.kind === 'pong' ? log.confirm() : null),
+        mayLeave: (message) => (message.kind === 'pong' ? confirm() : null),
       },
       { id, about: { ...both, incarnation: own, browser } },
       [this.#links++ as LinkId, this.#links++ as LinkId],

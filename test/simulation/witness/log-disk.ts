@@ -1,6 +1,10 @@
-import type { KeyRange, LogDisk } from '../../../src/node/server-log/log-disk.ts'
+import { writesOf } from '../../../src/server/batching-store.ts'
+import { type KeyRange, type Store, type StoreEntry, type Swap, textOf } from '../../../src/server/store.ts'
 
 export type Keys = ReadonlyMap<string, Uint8Array>
+
+/** What reads return in place of these values: other bytes, or nothing. */
+export type Damage = WeakMap<Uint8Array, Uint8Array | null>
 
 export interface SimulatedDiskParts {
   /** Runs `done` when a write has become durable. It does not if the process has ended by then. */
@@ -9,58 +13,44 @@ export interface SimulatedDiskParts {
   readonly issued: () => (keys: Keys) => void
 }
 
-/** A server's disk in virtual time. A crash loses the writes that are not durable yet. */
-export class SimulatedLogDisk implements LogDisk {
-  readonly wasDamaged = false
-  onrestored = (): Promise<void> => Promise.resolve()
-  written: Promise<boolean> = Promise.resolve(true)
-  /** What reads return in place of these values: other bytes, or nothing. */
-  readonly damage: WeakMap<Uint8Array, Uint8Array | null>
+/**
+ * A server's store in virtual time. A crash loses the swaps that are not durable yet. Each swap is a
+ * write of its own, so that the checks see every state.
+ */
+export class SimulatedLogDisk implements Store {
+  readonly #damage: Damage
   #durable: Keys
-  #batch: Map<string, Uint8Array | null> | null = null
+  #last: Promise<unknown> = Promise.resolve()
   readonly #parts: SimulatedDiskParts
 
-  constructor(keys: Keys, damage: SimulatedLogDisk['damage'], parts: SimulatedDiskParts) {
+  constructor(keys: Keys, damage: Damage, parts: SimulatedDiskParts) {
     this.#durable = keys
-    this.damage = damage
+    this.#damage = damage
     this.#parts = parts
   }
 
-  works = async (): Promise<boolean> => true
-  close = async (): Promise<void> => undefined
+  purge = async (): Promise<void> => undefined
+  get = async (key: string): Promise<Uint8Array | undefined> => this.#durable.get(key)
 
-  change(key: string, value: Uint8Array | null): void {
-    this.#batch ??= this.#nextBatch()
-    this.#batch.set(key, value)
-  }
-
-  async get(key: string): Promise<Uint8Array | undefined> {
-    await this.written
-    return this.#durable.get(key)
-  }
-
-  async *entries({ gte, lt, reverse }: KeyRange): AsyncGenerator<readonly [string, Uint8Array]> {
-    await this.written
+  async *entries({ gte, lt, reverse }: KeyRange): AsyncGenerator<StoreEntry> {
     const durable = this.#durable
     const keys = [...durable.keys()].filter((key) => key >= gte && key < lt).sort()
     for (const key of reverse ? keys.reverse() : keys) {
       const value = durable.get(key) as Uint8Array
-      const read = this.damage.has(value) ? this.damage.get(value) : value
+      const read = this.#damage.has(value) ? this.#damage.get(value) : value
       if (read != null) yield [key, read]
     }
   }
 
-  /** Each synchronous run of changes is a write of its own, so that the checks see every state. */
-  #nextBatch(): Map<string, Uint8Array | null> {
-    const batch = new Map<string, Uint8Array | null>()
+  swap(swap: Swap): Promise<boolean> {
+    const writes = writesOf(swap)
     const durable = this.#parts.issued()
-    const flushed = new Promise<void>((resolve) => this.#parts.flush(resolve))
-    queueMicrotask(() => {
-      this.#batch = null
-    })
-    this.written = Promise.all([this.written, flushed]).then(() => {
+    const flushed = writes.length > 0 && new Promise<void>((resolve) => this.#parts.flush(resolve))
+    const swapped = Promise.all([this.#last, flushed]).then(() => {
+      if (textOf(this.#durable.get(swap.key)) !== swap.expected) return false
+      if (writes.length === 0) return true
       const keys = new Map(this.#durable)
-      for (const [key, value] of batch) {
+      for (const [key, value] of writes) {
         if (value === null) keys.delete(key)
         else keys.set(key, value)
       }
@@ -68,6 +58,7 @@ export class SimulatedLogDisk implements LogDisk {
       durable(keys)
       return true
     })
-    return batch
+    this.#last = swapped
+    return swapped
   }
 }

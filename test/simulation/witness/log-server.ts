@@ -1,7 +1,8 @@
-import { LogConnection } from '../../../src/node/server-log/connection.ts'
-import { LogStore } from '../../../src/node/server-log/log-store.ts'
+import { LogConnection } from '../../../src/server/log/connection.ts'
+import { LogStore } from '../../../src/server/log/log-store.ts'
+import type { PeerMessage, Peers } from '../../../src/server/peers.ts'
 import type { World } from '../world.ts'
-import { SimulatedLogDisk } from './log-disk.ts'
+import { type Damage, SimulatedLogDisk } from './log-disk.ts'
 import type { Wire } from './server-path.ts'
 import { type KeptState, MARK, NOTHING, stateOf, TOPIC } from './stored-records.ts'
 
@@ -11,7 +12,9 @@ export interface ServerSite {
   readonly world: World
   /** A fault may change the quotas while the server runs. */
   readonly limits: { perEnsemble: number; inAll: number; readonly reserve: number }
-  readonly damage: SimulatedLogDisk['damage']
+  readonly damage: Damage
+  /** The number of processes that share the store. A connection reaches any of them. */
+  readonly processes: number
   /** The server claims to be of the previous release, so pages append their snapshots. */
   readonly isPrevious: boolean
   /** Called with the log before and after each write. `by`: whose request has caused it, if any. */
@@ -19,10 +22,10 @@ export interface ServerSite {
   readonly broken: (cause: unknown) => void
 }
 
-/** One process of a signaling server: the product's store and connections, over a simulated disk. */
+/** A signaling server from one start to its end: the product's store and connections, over a simulated disk. */
 export class LogServer {
   readonly site: ServerSite
-  readonly #store: Promise<LogStore>
+  readonly #stores: readonly Promise<LogStore>[]
   #state: KeptState
   /** All states that this folder has had. */
   readonly past: KeptState[]
@@ -43,7 +46,12 @@ export class LogServer {
         return (keys) => this.#stored(keys, by)
       },
     })
-    this.#store = LogStore.over(disk, limits, { notice: () => undefined, now: () => world.now })
+    const listeners: ((message: PeerMessage) => void)[] = []
+    // Days play no part here, and counting them would delay the start by a write.
+    const parts = { notice: () => undefined, now: () => world.now, alwaysOn: true }
+    this.#stores = Array.from({ length: site.processes }, () =>
+      LogStore.over(disk, limits, { ...parts, peers: site.processes > 1 ? peersOf(world, listeners) : null }),
+    )
   }
 
   get url(): string {
@@ -79,7 +87,10 @@ export class LogServer {
       pause: () => undefined,
       resume: () => undefined,
     }
-    const connection = this.#store.then((store) => new LogConnection(store, socket, Infinity, TOPIC, MARK))
+    const log = { topic: TOPIC, ensemble: MARK, browser: null }
+    const parts = { bytesPerSecond: Infinity, access: {}, isResumed: false }
+    const reached = this.site.world.random('balancer').pick(this.#stores)
+    const connection = reached.then((store) => new LogConnection(store, socket, log, parts))
     return (request) => {
       this.#current = wire
       void connection.then((open) => {
@@ -98,6 +109,23 @@ export class LogServer {
     } catch (error) {
       this.site.broken(error)
     }
+  }
+}
+
+/** One process's end of a broadcast that loses some messages. `all` has the listeners of all ends. */
+function peersOf(world: World, all: ((message: PeerMessage) => void)[]): Peers {
+  const own = new Set<unknown>()
+  const random = world.random('peers')
+  return {
+    listen(listener) {
+      own.add(listener)
+      all.push(listener)
+    },
+    send(message) {
+      for (const listener of all)
+        if (!own.has(listener) && !random.is(0.02)) world.after(random.exp(5), null, () => listener(message))
+    },
+    roundTrip: () => new Promise((resolve) => world.after(100, null, resolve)),
   }
 }
 

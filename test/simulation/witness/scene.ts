@@ -1,8 +1,8 @@
 import type { EnsembleId, ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import { SealedLog } from '../../../src/member/server-log/sealed-log.ts'
-import { footprint } from '../../../src/node/server-log/stored-log.ts'
 import { readEnd } from '../../../src/replica/server-log/records.ts'
+import { footprint } from '../../../src/server/log/stored-log.ts'
 import { bootstrapEntries } from '../../../src/zab/membership.ts'
 import type { Checkers } from '../checkers.ts'
 import { emptyDisk } from '../disk.ts'
@@ -116,9 +116,11 @@ export class Scene {
     this.#faults = new RandomFaults(world, only === null ? null : new Set(only), () => false)
     this.urls = shape.is(0.8) ? ['wss://one/'] : ['wss://one/', 'wss://two/']
     const isPrevious = shape.is(0.15)
+    const processes = !isPrevious && world.random('processes').is(0.3) ? 3 : 1
+    if (processes > 1) this.count('shared-store')
     for (const url of this.urls) {
       const site: ServerSite = {
-        ...{ url, world, isPrevious, damage: new WeakMap() },
+        ...{ url, world, isPrevious, processes, damage: new WeakMap() },
         limits: { perEnsemble: ROOMY, inAll: ROOMY, reserve: RESERVE },
         stored: (before, after, wire) => this.#stored(site, before, after, wire),
         broken: (cause) => this.breaks(cause),

@@ -3,7 +3,7 @@ import { editIn, type Mutant } from '../mutant.ts'
 const core = editIn('src/zab')
 const replica = editIn('src/replica/server-log')
 const member = editIn('src/member/server-log')
-const node = editIn('src/node/server-log')
+const server = editIn('src/server/log')
 
 const byRuns = (name: string, budget: number, why: string, ...edits: Mutant['edits']): Mutant => ({
   ...{ name, why, edits },
@@ -21,11 +21,19 @@ export const SERVER_LOG_MUTANTS: readonly Mutant[] = [
     'block-confirmed-before-durable',
     50,
     'the server confirms a block that a crash can still lose',
-    node(
-      'log-store',
-      "isSnapshot })\n return (await this.#disk.written) ? null : 'failed'",
-      'isSnapshot })\n return null',
-    ),
+    server('log-store', 'return this.#counted(await written)', 'return void written ?? null'),
+  ),
+  byTest(
+    'hold-from-the-cache',
+    'server/stores',
+    'a process confirms a leader from its memory, although another process has taken a later write',
+    server('log-store', 'return this.#counted(await open.verify())', 'return null'),
+  ),
+  byRuns(
+    'lost-swap-counts',
+    300,
+    'a process confirms a block although another process has written first',
+    server('open-log', "(swapped ? null : refuse('moved'))", '(void swapped ?? null)'),
   ),
   byRuns(
     'upload-without-later-entries',
@@ -37,25 +45,25 @@ export const SERVER_LOG_MUTANTS: readonly Mutant[] = [
     'upload-current-too-early',
     50,
     'a snapshot replaces the log before its last block has come',
-    node('stored-log', 'if (number + 1 < upload.at) return', 'if (number + 2 < upload.at) return'),
+    server('stored-log', 'if (number + 1 < upload.at) return', 'if (number + 2 < upload.at) return'),
   ),
   byRuns(
     'replaced-blocks-stay',
     50,
     'the blocks that a snapshot has replaced fill the disk',
-    node('stored-log', 'deleteBefore(edit, retained?.from ?? upload.at)', ''),
+    server('stored-log', 'deleteBefore(edit, retained?.from ?? upload.at)', ''),
   ),
   byRuns(
     'abandoned-upload-stays',
     300,
     'each interrupted upload leaves its blocks on the disk',
-    node('stored-log', 'dropUpload(edit)\n dropRetained(edit)', 'dropRetained(edit)'),
+    server('stored-log', 'dropUpload(edit)\n dropRetained(edit)', 'dropRetained(edit)'),
   ),
   byTest(
     'upload-without-a-follower',
     'node/log-store',
     'the log ends with an uploaded snapshot, whose tag no block can follow',
-    node('stored-log', '|| (begun?.at ?? next) <= upload.at', ''),
+    server('stored-log', '|| (begun?.at ?? next) <= upload.at', ''),
   ),
   byTest(
     'upload-of-another-place',
@@ -73,13 +81,13 @@ export const SERVER_LOG_MUTANTS: readonly Mutant[] = [
     'voter-without-reserve',
     100,
     'at the quota no page can promise an epoch, or take the vote back',
-    node('log-store', 'votes && !isSnapshot ? log : null', 'null'),
+    server('log-store', 'votes && !isSnapshot ? log : null', 'null'),
   ),
   byTest(
     'reserve-without-end',
     'node/log-store',
     'a page that votes can fill the whole server',
-    node('log-store', 'overdrawn.overdrawnAt ?? overdrawn.bytes', 'overdrawn.bytes'),
+    server('log-store', 'overdrawn.overdrawnAt ?? overdrawn.bytes', 'overdrawn.bytes'),
   ),
   byTest(
     'proposals-use-up-the-reserve',
@@ -91,7 +99,7 @@ export const SERVER_LOG_MUTANTS: readonly Mutant[] = [
     'half-record-counts',
     'node/log-store',
     'interrupted records use up the quota',
-    node('stored-log', 'snapshot === null ? continues :', 'snapshot === null ? false :'),
+    server('stored-log', 'snapshot === null ? continues :', 'snapshot === null ? false :'),
   ),
   byRuns(
     'damage-not-repaired',
@@ -109,7 +117,7 @@ export const SERVER_LOG_MUTANTS: readonly Mutant[] = [
     'replaced-block-taken-for-damage',
     'node/log-store',
     'a snapshot during a download looks like damage, and causes the next snapshot',
-    node('log-store', 'user.isStale = true', 'void user'),
+    server('open-log', 'user.isStale = true', 'void user'),
   ),
   byTest(
     'downloads-all',

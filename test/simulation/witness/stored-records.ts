@@ -1,8 +1,8 @@
 import { concat, equalBytes, fromUtf8 } from '../../../src/base/bytes.ts'
 import { TAG_BYTES } from '../../../src/base/server-log-protocol.ts'
 import { NONCE_BYTES } from '../../../src/member/server-log/blocks.ts'
-import { blockKey, footprint, type StoredLog, snapshotKey } from '../../../src/node/server-log/stored-log.ts'
 import type { ServerLogRecord } from '../../../src/replica/server-log/records.ts'
+import { blockKey, footprint, type StoredLog, snapshotKey } from '../../../src/server/log/stored-log.ts'
 import { Violation } from '../violation.ts'
 import type { Keys } from './log-disk.ts'
 

@@ -4,6 +4,7 @@ const core = editIn('src/zab')
 const replica = editIn('src/replica')
 const member = editIn('src/member')
 const node = editIn('src/node')
+const server = editIn('src/server/log')
 
 /** Mutants of the rules for the voter that a signaling server keeps. */
 export const WITNESS_MUTANTS: readonly Mutant[] = [
@@ -12,7 +13,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     why: 'a leader takes the witness for its own, although another page runs it by now',
     harness: 'witness',
     budget: 200,
-    edits: [replica('server-log/witness', "message.kind === 'pong' ? log.confirm() : null", 'null')],
+    edits: [replica('server-log/witness', "message.kind === 'pong' ? confirm() : null", 'null')],
   },
   {
     name: 'witness-refused-write-counts',
@@ -190,7 +191,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'node/log-store',
-    edits: [node('server-log/log-store', '(edit) => rollBack(edit, unfinished.after)', 'undefined')],
+    edits: [server('open-log', '(edit) => rollBack(edit, unfinished.after)', '() => undefined')],
   },
   {
     name: 'unread-answers-pile-up',
@@ -198,7 +199,7 @@ export const WITNESS_MUTANTS: readonly Mutant[] = [
     harness: 'test',
     budget: 1,
     shownBy: 'member/sealed-log',
-    edits: [node('server-log/connection', '> UNSENT_BYTES_MAX) return false', '< 0) return false')],
+    edits: [server('connection', '> UNSENT_BYTES_MAX) return false', '< 0) return false')],
   },
   {
     name: 'damaged-write-ahead-log-opens',

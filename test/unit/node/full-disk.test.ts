@@ -36,7 +36,7 @@ test('the disk of a server that has the vote is full: the page is told so, and i
       () => false,
     )
     await expect.poll(() => ann.tab.notices, { timeout: 10_000 }).toContain('refused: failed')
-    // The server has opened its folder again by then: see LogFolder.
+    // The server has opened its folder again by then: see FolderStore.
     await expect.poll(() => ann.tab.notices, { timeout: 20_000 }).toContain('refused: null')
     await written
     const client = ann.tab.client()

@@ -8,7 +8,7 @@ import { makeZxid, type Zxid } from '../../../src/base/zxid.ts'
 import { createLog } from '../../../src/node/leveldb/recover.ts'
 import { LevelStore, logKey } from '../../../src/node/leveldb/store.ts'
 import { claimLevelLog, openLevelLog } from '../../../src/node/leveldb/txn-log.ts'
-import { EnsembleRegistry } from '../../../src/node/signal/registry.ts'
+import { FolderStore } from '../../../src/node/stores/folder-store.ts'
 import { encodeConfig } from '../../../src/zab/membership.ts'
 import { run, txnLogContract } from '../../conformance/txn-log.contract.ts'
 
@@ -55,15 +55,15 @@ txnLogContract('LevelDB', async () => {
 
 it("the directory of a signaling server is refused, and stays that server's", async () => {
   const at = directory()
-  const memory = await EnsembleRegistry.open(at)
-  await memory.remember('a topic', 'a'.repeat(32))
+  const memory = await FolderStore.open(at)
+  await memory.swap({ key: 'founded/a topic', expected: null, value: '{}' })
   await memory.close()
   await expect(openLevelLog(at, { newIdentity })).rejects.toMatchObject({
     code: 'StorageFailed',
     message: expect.stringContaining('choose an empty directory'),
   })
-  const again = await EnsembleRegistry.open(at)
-  expect([...again.known.keys()]).toEqual(['a topic'])
+  const again = await FolderStore.open(at)
+  expect(await again.get('founded/a topic')).toHaveLength(2)
   await again.close()
 })
 

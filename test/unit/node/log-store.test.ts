@@ -4,15 +4,17 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { concat } from '../../../src/base/bytes.ts'
 import { LevelStore } from '../../../src/node/leveldb/store.ts'
-import { LogStore, type LogUser } from '../../../src/node/server-log/log-store.ts'
-import type { StoredBlock } from '../../../src/node/server-log/stored-log.ts'
+import { FolderStore } from '../../../src/node/stores/folder-store.ts'
+import { LogStore } from '../../../src/server/log/log-store.ts'
+import type { LogUser } from '../../../src/server/log/open-log.ts'
+import type { StoredBlock } from '../../../src/server/log/stored-log.ts'
 
 const [topic, ensemble] = ['a'.repeat(32), 'b'.repeat(32)]
 const id = `${topic}/${ensemble}`
 const ann: LogUser = { browser: null }
 
 let folder: string
-const open: LogStore[] = []
+const open: FolderStore[] = []
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'kept-logs-'))
 })
@@ -21,20 +23,18 @@ afterEach(async () => {
   await rm(folder, { recursive: true, force: true })
 })
 
-async function start(
-  limits: { perEnsemble?: number; inAll?: number; reserve?: number } = {},
-  firstStart = true,
-): Promise<LogStore> {
+async function start(limits: { perEnsemble?: number; inAll?: number; reserve?: number } = {}): Promise<LogStore> {
   const { perEnsemble = 10_000, inAll = 100_000, reserve = 0 } = limits
-  const logs = await LogStore.open(folder, { perEnsemble, inAll, reserve }, { firstStart, notice: () => undefined })
-  open.push(logs)
+  const store = await FolderStore.open(folder)
+  open.push(store)
+  const logs = await LogStore.over(store, { perEnsemble, inAll, reserve }, { notice: () => undefined })
   await logs.use(id, ann)
   return logs
 }
 
 async function restart(limits?: Parameters<typeof start>[0]): Promise<LogStore> {
   await open.pop()?.close()
-  return start(limits, false)
+  return start(limits)
 }
 
 const tag = (n: number): Uint8Array => new Uint8Array(16).fill(n)
@@ -98,8 +98,8 @@ describe('the folder of a server that keeps logs', () => {
     expect(await numbers(logs)).toEqual([0, 1, 2])
     await append(logs, block(3, ENDS))
     expect(await numbers(logs)).toEqual([2, 3])
-    expect(await numbers(await restart())).toEqual([2, 3])
-    expect(open[0]).toMatchObject({ bytes: 64 })
+    const again = await restart()
+    expect([await numbers(again), again.bytes]).toEqual([[2, 3], 64])
   })
 
   it('refuses what exceeds a limit, and takes a smaller snapshot in its place', async () => {
@@ -340,7 +340,7 @@ describe('the folder of a server that keeps logs', () => {
         await upload(logs, 8)
         logs.release(id, ann)
         vi.setSystemTime(Date.now() + 86_400_000)
-        await logs.deleteUnvisited(null)
+        await logs.deleteUnvisited(Infinity)
         expect([logs.size, logs.bytes]).toEqual([1, 1320 + 32])
       } finally {
         vi.useRealTimers()
@@ -357,7 +357,7 @@ describe('the folder of a server that keeps logs', () => {
     expect(logs.get(id)).toMatchObject({ next: 1 })
     const last = logs.append(id, block(1), bob)
     logs.release(id, bob)
-    expect(logs.get(id)).toBeNull()
+    await expect.poll(() => logs.get(id)).toBeNull()
     expect(await logs.append(id, block(0, WHOLE), bob)).toBe('moved')
     await logs.use(id, ann)
     expect([await last, logs.get(id)?.next, logs.size, logs.bytes]).toEqual(['moved', 1, 1, 32])
@@ -401,12 +401,15 @@ describe('the folder of a server that keeps logs', () => {
     }
   })
 
-  it('refuses an empty folder, unless this is the first start', async () => {
-    await expect(start({}, false)).rejects.toMatchObject({
-      code: 'StorageFailed',
-      message: expect.stringContaining('--first-start'),
-    })
-    await start()
-    await restart()
+  it("counts all logs of an owner against the owner's quota, which only the owner changes", async () => {
+    const logs = await start({ perEnsemble: 50 })
+    const user = (owner: string, quota: number): LogUser => ({ browser: null, access: { owner, quota } })
+    const other = `${topic}/${'c'.repeat(32)}`
+    expect(await append(logs, block(0, WHOLE, 168), user('ann', 300))).toBeNull()
+    expect(await append(logs, block(0, WHOLE, 100), user('ann', 300), other)).toBe('full')
+    expect(await append(logs, block(0, WHOLE, 18), user('ann', 300), other)).toBeNull()
+    expect(await append(logs, block(1, null, 100), user('bob', 1e4))).toBe('full')
+    expect(await append(logs, block(1), user('bob', 0))).toBeNull()
+    expect(await append(await restart(), block(2, null, 100), user('ann', 500))).toBeNull()
   })
 })

@@ -283,7 +283,7 @@ describe('a signaling server', () => {
     expect(await (await fetch(`http://${at}/`)).text()).toBe('a page')
   })
 
-  test('says that it remembers nothing only where it runs on without its directory', async () => {
+  test('reports a directory that cannot be opened only where it keeps trying', async () => {
     const notices: string[] = []
     const options = { data: import.meta.filename, notice: (message: string) => notices.push(message) }
     await expect(start(options)).rejects.toMatchObject({ code: 'StorageFailed' })
@@ -291,7 +291,8 @@ describe('a signaling server', () => {
     const attached = attachSignal(createServer(), options)
     ends.push(() => attached.close())
     await expect(attached.ready).rejects.toMatchObject({ code: 'StorageFailed' })
-    expect(notices).toEqual([expect.stringContaining('remembers nothing')])
+    await expect.poll(() => notices).toEqual([expect.stringContaining('tried again')])
+    expect(attached.health.status).toBe('failing')
   })
 
   test('refuses a path that no request can have', () => {

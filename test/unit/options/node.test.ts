@@ -6,9 +6,9 @@ import { afterAll, beforeAll } from 'vitest'
 import { type EnsembleOptions, Gateway, type GatewayOptions } from '../../../src/node/gateway/gateway.ts'
 import { type ConnectOptions, connectTcp } from '../../../src/node/net/tcp-pipe.ts'
 import { type ProxyOptions, WebSocketProxy } from '../../../src/node/proxy/proxy.ts'
-import type { GrantTerms } from '../../../src/node/signal/grants.ts'
-import type { SignalOptions } from '../../../src/node/signal/hub.ts'
+import type { SignalOptions } from '../../../src/node/signal/options.ts'
 import { attachSignal, SignalServer } from '../../../src/node/signal/server.ts'
+import type { GrantTerms } from '../../../src/server/bootstrap.ts'
 import { about, testOptions } from './table.ts'
 
 const HERE = { host: '127.0.0.1', port: 0 }
@@ -90,6 +90,12 @@ testOptions<null>(
         linkBytesPerSecond: 'number',
         topicsPerConnection: 'number',
         heartbeat: 'number',
+        signalBytesPerSecond: 'number',
+        logBytesPerSecond: 'number',
+        unsentBytesMax: 'number',
+        openTopicsMax: 'number',
+        subscribersPerTopic: 'number',
+        openTimeout: 'number',
         data: 'text',
         keep: 'text',
         keepBytes: 'number',

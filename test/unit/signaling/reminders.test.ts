@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { GRANT_TERMS, Grants } from '../../../src/node/signal/grants.ts'
-import { parseSignalMessage } from '../../../src/node/signal/messages.ts'
+import { GRANT_TERMS } from '../../../src/server/bootstrap.ts'
+import { parseSignalMessage } from '../../../src/server/messages.ts'
 import type { ServerSocket } from '../../../src/signaling/server-connection.ts'
 import { SignalServers } from '../../../src/signaling/signal-servers.ts'
 
@@ -10,7 +10,7 @@ const DAY = 24 * 3600 * 1000
 function server() {
   let now = 0
   const timers = new Set<{ readonly at: number; readonly then: () => void }>()
-  const grants = new Grants(GRANT_TERMS, now)
+  let reportedAt = Number.NEGATIVE_INFINITY
   const after = (ms: number, then: () => void) => {
     const timer = { at: now + ms, then }
     timers.add(timer)
@@ -28,7 +28,7 @@ function server() {
         const word = parseSignalMessage(text)
         const answer = (said: object) => after(1, () => socket.onmessage?.({ data: JSON.stringify(said) } as never))
         if (word?.type === 'ping') answer({ type: 'pong' })
-        if (word?.type === 'founded') answer(grants.founded(word.topic, word.ensemble, word.claim, now))
+        if (word?.type === 'founded') reportedAt = now
       },
     }
     after(1, () => {
@@ -49,18 +49,18 @@ function server() {
       next.then()
     }
   }
-  const mayFound = () => grants.found('t', '1'.repeat(32), now)
-  return { servers: new SignalServers(['ws://x'], { connect, after, random: () => 0.5 }), pass, mayFound, timers }
+  const silence = () => now - reportedAt
+  return { servers: new SignalServers(['ws://x'], { connect, after, random: () => 0.5 }), pass, silence, timers }
 }
 
 test('an ensemble is not founded again after its page was open for longer than a server remembers', () => {
-  const { servers, pass, mayFound, timers } = server()
+  const { servers, pass, silence, timers } = server()
   servers.report('t', 'e'.repeat(32))
   pass(8 * DAY)
   servers.end()
   expect(timers.size).toBe(0)
   pass(DAY)
-  expect(mayFound()).toMatchObject({ type: 'deny', reason: 'founded' })
+  expect(silence()).toBeLessThan(GRANT_TERMS.keep)
 })
 
 test('an ensemble that is reported after its page was left causes no reminders', () => {

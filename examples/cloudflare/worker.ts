@@ -1,0 +1,1 @@
+export { default, Ensemble } from 'tabkeeper/cloudflare'

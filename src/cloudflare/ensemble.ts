@@ -1,0 +1,137 @@
+import { GRANT_TERMS } from '../server/bootstrap.ts'
+import { Hub } from '../server/hub.ts'
+import { DEFAULT_LIMITS } from '../server/limits.ts'
+import { CLOSE } from '../server/line.ts'
+import { ALL_KEYS, firstKey } from '../server/store.ts'
+import { type Attachment, ObjectConnection } from './object-connection.ts'
+import { autoResponse, type ObjectSocket, type ObjectState, upgrade, type WorkerEnvironment } from './platform.ts'
+import { type Settings, settingsOf } from './settings.ts'
+import { SqlStore } from './sql-store.ts'
+import { ATTACHMENT_HEADER, dismiss } from './worker.ts'
+
+const CLOSING = 2
+const DAY = 24 * 3_600_000
+/** Without `keepDays`, only records of ensembles expire, and that can wait. */
+const SWEEP_DAYS = 30
+/** The runtime answers this without waking the object, and without charge. */
+const PING = '{"type":"ping","links":true}'
+
+/**
+ * The Durable Object that serves one route. Export it from your Worker, and bind it as `ENSEMBLES`.
+ * It hibernates while its connections are idle.
+ */
+export class Ensemble {
+  readonly #state: ObjectState
+  readonly #limits: Settings['limits']
+  readonly #hub: Hub
+  readonly #store: SqlStore
+  readonly #connections = new Map<ObjectSocket, ObjectConnection>()
+  #hasAlarm = false
+
+  /** Only the runtime calls this. */
+  constructor(state: object, env: WorkerEnvironment) {
+    const { limits } = settingsOf(env)
+    this.#state = state as ObjectState
+    this.#limits = limits
+    this.#store = new SqlStore(this.#state.storage, () => this.#scheduleSweep())
+    const notice = (message: string): void => console.warn(message)
+    this.#store.onfailure = (error) => notice(error === null ? 'The store works again.' : `StorageFailed: ${error}`)
+    const founding = { ...GRANT_TERMS, topicsMax: limits.foundingTopicsMax }
+    this.#hub = new Hub({ limits, founding, isComplete: true, keepsLogs: true, notice })
+    void this.#state.blockConcurrencyWhile(() => this.#wake())
+  }
+
+  /** @internal Only the Worker can reach an object, so its requests are trusted. */
+  async fetch(request: Request): Promise<Response> {
+    if (request.method === 'DELETE') {
+      const deleted = await this.#hub.delete(() => true)
+      return Response.json(deleted.length)
+    }
+    const attached = request.headers.get(ATTACHMENT_HEADER)
+    if (attached === null) {
+      await this.#store.check()
+      const works = this.#store.failure === null
+      return Response.json({ status: works ? 'ok' : 'failing' }, { status: works ? 200 : 503 })
+    }
+    const attachment = JSON.parse(decodeURIComponent(attached)) as Attachment
+    const crowded = this.#crowded(attachment.address)
+    if (crowded !== null) return dismiss(request, 429, crowded)
+    const [response, socket] = upgrade()
+    this.#state.acceptWebSocket(socket)
+    await this.#serve(socket, attachment)
+    return response
+  }
+
+  /** @internal */
+  async webSocketMessage(socket: ObjectSocket, data: string | ArrayBuffer): Promise<void> {
+    const message = typeof data === 'string' ? data : new Uint8Array(data)
+    const connection = this.#connections.get(socket)
+    if (message.length <= Math.max(this.#limits.messageBytesMax, DEFAULT_LIMITS.messageBytesMax))
+      await connection?.received(message)
+    else connection?.close(CLOSE.tooLarge, 'too large a message')
+  }
+
+  /** @internal */
+  webSocketClose(socket: ObjectSocket): void {
+    const connection = this.#connections.get(socket)
+    if (connection !== undefined) connection.close(CLOSE.normal, '')
+    // The close has woken the object, so the socket was not resumed.
+    else if (socket.readyState === CLOSING) socket.close(CLOSE.normal, '')
+  }
+
+  /** @internal */
+  webSocketError(socket: ObjectSocket): void {
+    this.webSocketClose(socket)
+  }
+
+  /** @internal */
+  async alarm(): Promise<void> {
+    this.#hasAlarm = false
+    await this.#hub.bootstrap.sweep(0)
+    await this.#hub.maintain()
+    if ((await firstKey(this.#store, ALL_KEYS)) === null) await this.#store.purge()
+    else await this.#scheduleSweep()
+  }
+
+  async #wake(): Promise<void> {
+    const [state, store] = [this.#state, this.#store]
+    await this.#hub.open({
+      marks: store,
+      logs: store,
+      id: state.id.toString().slice(0, 16),
+      peers: null,
+      alwaysOn: true,
+    })
+    state.setWebSocketAutoResponse(autoResponse(PING, this.#hub.pong))
+    for (const socket of state.getWebSockets()) {
+      const attachment = socket.deserializeAttachment() as Attachment | null
+      if (attachment !== null) await this.#serve(socket, attachment)
+    }
+  }
+
+  #serve(socket: ObjectSocket, attachment: Attachment): Promise<void> {
+    const connection = new ObjectConnection(this.#hub, socket, attachment, () => this.#connections.delete(socket))
+    this.#connections.set(socket, connection)
+    return connection.save()
+  }
+
+  /** Why there is no place for one more connection from this address. Null: there is one. */
+  #crowded(address: string): string | null {
+    const { connectionsMax, connectionsPerAddress } = this.#limits
+    const all = [...this.#connections.values()]
+    const isFull = all.length >= connectionsMax
+    if (!isFull && all.filter((one) => one.address === address).length < connectionsPerAddress) return null
+    const reason = isFull ? 'too many connections' : 'too many connections from its address'
+    this.#hub.refusals.atLimit(isFull ? 'connectionsMax' : 'connectionsPerAddress', `A page is refused: ${reason}`)
+    return reason
+  }
+
+  async #scheduleSweep(): Promise<void> {
+    if (this.#hasAlarm) return
+    this.#hasAlarm = true
+    const { storage } = this.#state
+    const time = Date.now() + (Number.isFinite(this.#limits.keepDays) ? 1 : SWEEP_DAYS) * DAY
+    const planned = await storage.getAlarm()
+    if (planned === null || planned > time) await storage.setAlarm(time)
+  }
+}

@@ -1,0 +1,11 @@
+import { type SignalWorker, signalWorker } from './worker.ts'
+
+export { routeOf } from '../member/signaling-setup.ts'
+export type { Authorization } from '../server/access.ts'
+export { Ensemble } from './ensemble.ts'
+export type { WorkerEnvironment } from './platform.ts'
+export { deleteEnsemble, type SignalWorker, type SignalWorkerOptions, signalWorker } from './worker.ts'
+
+/** The Worker without `authorize`: `export { default, Ensemble } from 'tabkeeper/cloudflare'`. */
+const worker: SignalWorker = signalWorker()
+export default worker

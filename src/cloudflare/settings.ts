@@ -1,0 +1,52 @@
+import { KeeperError } from '../base/errors.ts'
+import { DEFAULT_LIMITS, type Limits, MiB, variableOf } from '../server/limits.ts'
+import type { WorkerEnvironment } from './platform.ts'
+
+export interface Settings {
+  /** These apply to each route, because each has an object of its own. */
+  readonly limits: Limits & { readonly connectionsPerMinute: number; readonly foundingTopicsMax: number }
+  readonly origins: readonly string[] | null
+  readonly token: string | null
+}
+
+/** Anyone who knows a Worker's address can use it, and an object has 128 MB of memory. */
+const DEFAULTS: Settings['limits'] = {
+  ...DEFAULT_LIMITS,
+  connectionsMax: 1000,
+  connectionsPerAddress: 200,
+  connectionsPerMinute: 600,
+  keepBytes: 128 * MiB,
+  keepBytesPerEnsemble: 32 * MiB,
+  foundingTopicsMax: 1000,
+}
+
+const known = new WeakMap<WorkerEnvironment, Settings>()
+
+const refuse = (name: string, why: string): KeeperError =>
+  new KeeperError('BadArguments', `${name} ${why}`, { path: name })
+
+/** Reads the Worker's variables. Throws BadArguments. */
+export function settingsOf(env: WorkerEnvironment): Settings {
+  const settings = known.get(env) ?? read(env)
+  known.set(env, settings)
+  return settings
+}
+
+function read(env: WorkerEnvironment): Settings {
+  if (typeof env.ENSEMBLES?.idFromName !== 'function')
+    throw refuse('ENSEMBLES', 'must be a Durable Object binding of the class Ensemble')
+  const text = (option: string): string | null => String(Reflect.get(env, variableOf(option)) ?? '') || null
+  const limits = Object.entries(DEFAULTS).map(([name, standard]) => {
+    const value = Number(text(name) ?? standard)
+    if (!(value >= 0)) throw refuse(variableOf(name), 'must be a number, 0 or more')
+    return [name, value]
+  })
+  return {
+    limits: Object.fromEntries(limits),
+    origins:
+      text('origin')
+        ?.split(',')
+        .map((one) => one.trim().replace(/\/$/, '')) ?? null,
+    token: text('token'),
+  }
+}

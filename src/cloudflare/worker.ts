@@ -1,0 +1,106 @@
+import { equalBytes, utf8 } from '../base/bytes.ts'
+import { KeeperError } from '../base/errors.ts'
+import { routeOf } from '../member/signaling-setup.ts'
+import { type Authorization, decideAccess, routeIn } from '../server/access.ts'
+import { CLOSE, UNAUTHORIZED } from '../server/line.ts'
+import { RateLimit } from '../server/rate-limit.ts'
+import type { Attachment } from './object-connection.ts'
+import { upgrade, type WorkerEnvironment } from './platform.ts'
+import { settingsOf } from './settings.ts'
+
+export interface SignalWorkerOptions<Env = WorkerEnvironment> {
+  /**
+   * Decides whether a request may connect, after its origin and token were accepted. `true` or an
+   * owner and a quota accept it. Anything else refuses it, and so does a rejection. `route` is
+   * `routeOf` the ensemble's name. A quota counts only the logs of that route.
+   */
+  readonly authorize?: (
+    request: Request,
+    route: string,
+    env: Env,
+  ) => boolean | Authorization | Promise<boolean | Authorization>
+}
+
+/** A Worker's default export. A Worker of your own can call `fetch` for some of its paths. */
+export interface SignalWorker<Env = WorkerEnvironment> {
+  fetch(request: Request, env: Env): Promise<Response>
+}
+
+/** The header in which the Worker tells the object who connects. */
+export const ATTACHMENT_HEADER = 'x-tabkeeper-attachment'
+/** The rates of all addresses are forgotten when there are this many. */
+const ADDRESSES_MAX = 10_000
+
+/**
+ * Makes a signaling server for Cloudflare Workers, which keeps logs as `tabkeeper signal --keep`
+ * does. Its limits are variables of the Worker. Throws BadArguments.
+ */
+export function signalWorker<Env extends WorkerEnvironment = WorkerEnvironment>(
+  options: SignalWorkerOptions<Env> = {},
+): SignalWorker<Env> {
+  const { authorize = () => true, ...others } = options
+  const [path = typeof authorize === 'function' ? null : 'authorize'] = Object.keys(others)
+  if (path !== null) {
+    const why = path === 'authorize' ? 'must be a function' : 'is no option: set a variable, such as TABKEEPER_ORIGIN'
+    throw new KeeperError('BadArguments', `${path} ${why}`, { path })
+  }
+  // Each instance of the Worker counts for itself.
+  const rates = new Map<string, RateLimit>()
+  const mayConnect = (address: string, perMinute: number): boolean => {
+    if (rates.size >= ADDRESSES_MAX) rates.clear()
+    const rate = rates.get(address) ?? new RateLimit(perMinute / 60, perMinute, Date.now())
+    rates.set(address, rate)
+    return rate.take(1, Date.now())
+  }
+  return {
+    async fetch(request, env) {
+      const { limits, origins, token } = settingsOf(env)
+      const { headers } = request
+      const url = new URL(request.url)
+      const [origin, address] = [headers.get('origin'), headers.get('cf-connecting-ip') ?? '']
+      if (origins !== null && origin !== null && !origins.includes(origin)) return refuse(403, 'not for this origin')
+      if (!mayConnect(address, limits.connectionsPerMinute))
+        return dismiss(request, 429, 'too many connections a minute from its address')
+      if (!isUpgrade(request))
+        return url.pathname.endsWith('/health') ? callObject(env, 'health', {}) : refuse(426, 'a WebSocket is needed')
+      if (token !== null && !(await isSame(url.searchParams.get('token') ?? '', token)))
+        return dismiss(request, 401, UNAUTHORIZED)
+      const route = routeIn(url)
+      if (route === null) return dismiss(request, 400, 'it is of an older release, and names no route; reload it')
+      const access = await decideAccess(() => authorize(request, route, env), route, console.warn)
+      if (access === null) return dismiss(request, 401, UNAUTHORIZED)
+      const attachment = encodeURIComponent(JSON.stringify({ address, access } satisfies Attachment))
+      const passed = { upgrade: 'websocket', [ATTACHMENT_HEADER]: attachment, ...(origin !== null && { origin }) }
+      return callObject(env, route, { headers: passed })
+    },
+  }
+}
+
+/** Deletes the logs of all ensembles with this name, and resolves with their number. */
+export async function deleteEnsemble(env: WorkerEnvironment, name: string): Promise<number> {
+  if (typeof name !== 'string') throw new KeeperError('BadArguments', 'name must be a string', { path: 'name' })
+  return (await callObject(env, await routeOf(name), { method: 'DELETE' })).json()
+}
+
+/** Browsers hide the HTTP status from pages, so a page gets a WebSocket that closes with the reason. */
+export function dismiss(request: Request, status: number, reason: string): Response {
+  if (!isUpgrade(request) || !request.headers.has('origin')) return refuse(status, reason)
+  const [response, socket] = upgrade()
+  socket.accept()
+  socket.close(CLOSE.tryLater, reason)
+  return response
+}
+
+const callObject = ({ ENSEMBLES }: WorkerEnvironment, name: string, init: RequestInit): Promise<Response> =>
+  ENSEMBLES.get(ENSEMBLES.idFromName(name) as never).fetch('https://ensemble/', init) as Promise<Response>
+
+const isUpgrade = ({ headers }: Request): boolean => headers.get('upgrade')?.toLowerCase() === 'websocket'
+
+const refuse = (status: number, reason: string): Response => new Response(`${reason}\n`, { status })
+
+/** Compares digests, so that the time tells nothing of the token. */
+async function isSame(given: string, token: string): Promise<boolean> {
+  const digest = async (text: string): Promise<Uint8Array> =>
+    new Uint8Array(await crypto.subtle.digest('SHA-256', utf8(text)))
+  return equalBytes(await digest(given), await digest(token))
+}

@@ -1,0 +1,177 @@
+import type { IncomingMessage } from 'node:http'
+import type { Duplex } from 'node:stream'
+import { type WebSocket, WebSocketServer } from 'ws'
+import { type Access, decideAccess, routeIn } from '../../server/access.ts'
+import type { Hub } from '../../server/hub.ts'
+import { DEFAULT_LIMITS, type Limits } from '../../server/limits.ts'
+import { CLOSE, type Line, UNAUTHORIZED } from '../../server/line.ts'
+import { addressOfClient } from '../net/address.ts'
+import { crowdedNotice, dismiss, type HttpRefusal, OpenByAddress, refuseUpgrade } from '../net/admission.ts'
+import type { SignalOptions } from './options.ts'
+
+export interface SocketOptions extends Pick<SignalOptions, 'authorize' | 'addressOf' | 'heartbeat'> {
+  readonly limits: Limits
+  /** Checks the origin and the token. */
+  readonly admit: (request: IncomingMessage) => HttpRefusal | null
+  /** Connections wait for this, so that the first pages do not find the store still closed. */
+  readonly attempted: Promise<unknown>
+}
+
+const HEARTBEAT = 30_000
+/** So many refused pages may be being told the reason; all others get an HTTP error. */
+const DISMISSING_MAX = 100
+
+interface Upgrade {
+  readonly request: IncomingMessage
+  readonly socket: Duplex
+  readonly head: Buffer
+}
+
+/** Admits WebSockets, connects them with a hub, and closes those that fall silent. */
+export class SignalSockets {
+  readonly #hub: Hub
+  readonly #options: SocketOptions
+  readonly #server: WebSocketServer
+  /** Whether each client has sent anything since the last heartbeat. */
+  readonly #clients = new Map<WebSocket, boolean>()
+  /** The sockets of requests that wait for `authorize`. */
+  readonly #waiting = new Set<Duplex>()
+  readonly #openByAddress = new OpenByAddress()
+  readonly #heartbeat: NodeJS.Timeout
+  #dismissing = 0
+  #isOpen = true
+  /** The number of connections that were not accepted. */
+  refused = 0
+
+  constructor(hub: Hub, options: SocketOptions) {
+    this.#hub = hub
+    this.#options = options
+    this.#server = new WebSocketServer({
+      noServer: true,
+      // The hub applies a lower limit to signals alone, because blocks of logs need this size.
+      maxPayload: Math.max(options.limits.messageBytesMax, DEFAULT_LIMITS.messageBytesMax),
+      perMessageDeflate: false,
+      clientTracking: false,
+    })
+    this.#heartbeat = setInterval(() => this.#beat(), options.heartbeat ?? HEARTBEAT).unref()
+  }
+
+  get size(): number {
+    return this.#clients.size
+  }
+
+  /** Takes over an HTTP upgrade: accepts the connection or refuses it. */
+  async upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
+    const { admit, addressOf, authorize = () => true, attempted } = this.#options
+    const { refusals } = this.#hub
+    const upgrade = { request, socket, head }
+    socket.on('error', () => socket.destroy())
+    const refusal = admit(request)
+    if (refusal !== null) {
+      refusals.count(refusal === '403 Forbidden' ? 'origin' : 'unauthorized')
+      return this.#refuse(upgrade, refusal, refusal === '401 Unauthorized' ? UNAUTHORIZED : null)
+    }
+    const address = addressOfClient(request, addressOf)
+    const crowded = this.#crowded(address)
+    if (crowded !== null) return this.#refuse(upgrade, '429 Too Many Requests', crowded)
+    // Requests count while they wait for `authorize`, too: otherwise many simultaneous ones would
+    // exceed the limits together.
+    this.#waiting.add(socket)
+    this.#openByAddress.add(address, socket)
+    socket.once('close', () => this.#waiting.delete(socket))
+    const url = request.url ?? '/'
+    const route = URL.canParse(url, 'http://server') ? routeIn(new URL(url, 'http://server')) : null
+    const failed = (message: string): void => refusals.report('unauthorized', message)
+    const access = await decideAccess(() => authorize(request, route), route, failed)
+    await attempted
+    this.#waiting.delete(socket)
+    if (!this.#isOpen || socket.destroyed) return void socket.destroy()
+    if (access === null) {
+      refusals.count('unauthorized')
+      return this.#refuse(upgrade, '401 Unauthorized', UNAUTHORIZED)
+    }
+    this.#server.handleUpgrade(request, socket, head, (webSocket) => this.#connected(webSocket, access))
+  }
+
+  /** Closes all connections, and accepts no more. Idempotent. */
+  close(): void {
+    if (!this.#isOpen) return
+    this.#isOpen = false
+    clearInterval(this.#heartbeat)
+    for (const socket of this.#clients.keys()) {
+      socket.close(1001, 'the server ends')
+      setTimeout(() => socket.terminate(), 500).unref()
+    }
+    // An HTTP server does not close sockets that it has handed over, but waits for them when it
+    // ends.
+    for (const socket of this.#waiting) socket.destroy()
+    this.#server.close()
+  }
+
+  /** Why there is no place for one more connection from this address. Null: there is one. */
+  #crowded(address: string): string | null {
+    const { connectionsPerAddress, connectionsMax } = this.#options.limits
+    const { refusals } = this.#hub
+    if (this.#openByAddress.count(address) >= connectionsPerAddress) {
+      refusals.count('connectionsPerAddress')
+      refusals.report('connectionsPerAddress', crowdedNotice(address, connectionsPerAddress))
+      return 'too many connections from its address'
+    }
+    if (this.#clients.size + this.#waiting.size < connectionsMax) return null
+    refusals.atLimit('connectionsMax', `Connections are refused: ${connectionsMax} are open, the most of this server`)
+    return 'too many connections'
+  }
+
+  /**
+   * Browsers hide the HTTP status from pages, so a page gets a WebSocket that closes with the
+   * `reason`, if there is one. Browsers send an origin, other programs need not.
+   */
+  #refuse({ request, socket, head }: Upgrade, refusal: HttpRefusal, reason: string | null): void {
+    this.refused += 1
+    const isPage = request.headers.origin !== undefined
+    if (reason === null || !isPage || this.#dismissing >= DISMISSING_MAX) return refuseUpgrade(socket, refusal)
+    this.#dismissing += 1
+    socket.once('close', () => void this.#dismissing--)
+    this.#server.handleUpgrade(request, socket, head, (webSocket) => dismiss(webSocket, CLOSE.tryLater, reason))
+  }
+
+  #connected(socket: WebSocket, access: Access): void {
+    const client = this.#hub.connect(lineOf(socket), access)
+    const heard = (): void => void this.#clients.set(socket, true)
+    heard()
+    socket.on('message', (data, isBinary) => {
+      heard()
+      client.received(isBinary ? (data as Buffer) : String(data))
+    })
+    socket.on('pong', heard)
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      // ws itself closes connections that send too large a message, or none of the WebSocket
+      // protocol.
+      if (error.code?.startsWith('WS_ERR_')) {
+        this.#hub.counts.cut += 1
+        this.#hub.refusals.count(error.code.endsWith('_LENGTH') ? 'messageBytesMax' : 'badMessage')
+      }
+      socket.terminate()
+    })
+    socket.on('close', () => {
+      this.#clients.delete(socket)
+      client.closed()
+    })
+  }
+
+  #beat(): void {
+    for (const [socket, wasHeard] of this.#clients) {
+      if (!wasHeard) socket.terminate()
+      this.#clients.set(socket, false)
+      socket.ping()
+    }
+  }
+}
+
+const lineOf = (socket: WebSocket): Line => ({
+  send: (message, sent) => socket.send(message, sent),
+  unsentBytes: () => socket.bufferedAmount,
+  close: (code, reason) => dismiss(socket, code, reason),
+  pause: () => socket.pause(),
+  resume: () => socket.resume(),
+})

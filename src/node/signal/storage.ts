@@ -1,0 +1,118 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { KeeperError } from '../../base/errors.ts'
+import type { Hub } from '../../server/hub.ts'
+import { reasonOf, storageFailed } from '../leveldb/store.ts'
+import { isPostgresUrl } from '../stores/node-store.ts'
+import { isTransient, ServerStores } from '../stores/server-stores.ts'
+import { localAdmin } from './admin.ts'
+import { serveAdmin } from './admin-port.ts'
+import type { SignalOptions } from './options.ts'
+
+// Times are in milliseconds.
+const RETRY_EVERY = 1000
+const CHECK_EVERY = 2000
+
+/** Opens the stores of a hub, keeps trying if that fails, and checks them until `close`. */
+export class SignalStorage {
+  readonly #hub: Hub
+  readonly #options: SignalOptions
+  readonly #notice: (message: string) => void
+  readonly #ended = new AbortController()
+  #stores: ServerStores | null = null
+  /** Resolves when the first attempt to open is over, whatever its outcome. */
+  readonly attempted: Promise<unknown>
+  /** See `AttachedSignal.ready`. */
+  readonly ready: Promise<void>
+  /** Resolves after `close`, once the stores are closed. */
+  readonly closed: Promise<void>
+
+  /** `keepsTrying`: attempts continue after `ready` has rejected. */
+  constructor(hub: Hub, options: SignalOptions, notice: (message: string) => void, keepsTrying: boolean) {
+    this.#hub = hub
+    this.#options = options
+    this.#notice = notice
+    const first = this.#open()
+    const deadline = performance.now() + Number(options.openTimeout ?? 0)
+    this.attempted = first.catch(() => undefined)
+    this.ready = this.#retry(first, (error) => isTransient(error) && performance.now() < deadline, true)
+    const opened = keepsTrying ? this.#retry(this.ready, () => true, false) : this.ready
+    this.closed = opened.then(
+      () => this.#run(),
+      // The failure was reported by `ready`.
+      () => this.#pause(null),
+    )
+  }
+
+  get works(): boolean {
+    return this.#stores?.works === true
+  }
+
+  close(): void {
+    this.#ended.abort()
+  }
+
+  async #open(): Promise<void> {
+    const { firstStart } = this.#options
+    const stores = await ServerStores.open(this.#options, firstStart ? 'create' : 'serve', this.#notice)
+    try {
+      await this.#hub.open(stores)
+    } catch (error) {
+      await stores.close()
+      throw error instanceof KeeperError ? error : storageFailed(`the store cannot be read: ${reasonOf(error)}`, error)
+    }
+    this.#stores = stores
+    // The periodic check repeats this if it fails.
+    await this.#hub.bootstrap.flush().catch(() => undefined)
+    if (firstStart && stores.logs !== null && !stores.isNew)
+      this.#notice(
+        'Remove --first-start (firstStart): the store is initialized. With it, a missing disk would be taken for a new, empty store.',
+      )
+  }
+
+  /** `isAwaited`: the caller waits for the outcome, so the process must stay alive. */
+  async #retry(first: Promise<void>, continues: (error: unknown) => boolean, isAwaited: boolean): Promise<void> {
+    let reported = ''
+    for (let attempt = first; ; attempt = this.#open()) {
+      try {
+        await attempt
+        if (reported !== '') this.#notice('The store is open.')
+        return
+      } catch (error) {
+        if (this.#ended.signal.aborted || !continues(error)) throw error
+        if (reported !== String(error))
+          this.#notice(`${String(error)}. This is tried again; until then no page may create an ensemble.`)
+        reported = String(error)
+        await this.#pause(RETRY_EVERY, isAwaited)
+        if (this.#ended.signal.aborted) throw error
+      }
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { keep } = this.#options
+    const hub = this.#hub
+    const stores = this.#stores as ServerStores
+    const isFolder = keep !== undefined && !isPostgresUrl(keep)
+    const stopAdmin = isFolder ? await serveAdmin(keep, localAdmin(hub, stores), this.#notice) : null
+    // A store reports its own failure, and the work is due again when it has recovered.
+    const repeat = async (work: () => Promise<unknown>): Promise<void> => {
+      while (!this.#ended.signal.aborted) {
+        await work().catch(() => undefined)
+        await this.#pause(CHECK_EVERY)
+      }
+    }
+    // A sweep may take minutes. It must delay neither the health check nor the end.
+    void repeat(async () => stores.works && hub.maintain())
+    await repeat(() => stores.check().then(() => hub.bootstrap.flush()))
+    await hub.bootstrap.flush().catch(() => undefined)
+    await stopAdmin?.()
+    await stores.close()
+  }
+
+  /** Resolves after this time (null: never), or at `close`. `ref`: it keeps the process alive. */
+  async #pause(ms: number | null, ref = false): Promise<void> {
+    const { signal } = this.#ended
+    if (ms !== null) await sleep(ms, undefined, { signal, ref }).catch(() => undefined)
+    else if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
+  }
+}

@@ -1,0 +1,230 @@
+import { fromUtf8 } from '../base/bytes.ts'
+import type { Refusals } from './refusals.ts'
+import { type KeyRange, type Store, textOf, withPrefix } from './store.ts'
+
+/** Times are in milliseconds. */
+export interface GrantTerms {
+  /**
+   * For this long after a start without records, the server grants nothing: it does not know yet
+   * which ensembles exist, and waits for their members to report them. Default: 30 s.
+   */
+  readonly youth: number
+  /** For this long a grant keeps other pages from creating the ensemble. Default: 10 s. */
+  readonly lease: number
+  /** For this long the server remembers an ensemble after its last report. Default: 7 days. */
+  readonly keep: number
+  /**
+   * The most ensembles that are remembered. When there are that many, nothing is granted. Default:
+   * 10 million, or 100 000 for a server that has only its memory.
+   */
+  readonly topicsMax: number
+}
+
+export const GRANT_TERMS: GrantTerms = {
+  youth: 30_000,
+  lease: 10_000,
+  keep: 7 * 24 * 3_600_000,
+  topicsMax: 10_000_000,
+}
+export const TOPICS_IN_MEMORY_MAX = 100_000
+
+export type Verdict =
+  /** The asker may create the ensemble. It has `lease` milliseconds to confirm. */
+  | { readonly type: 'grant'; readonly lease: number }
+  /** The asker may ask again after `retryAfter` milliseconds. */
+  | { readonly type: 'deny'; readonly reason: 'young' | 'leased' | 'full'; readonly retryAfter: number }
+  /** The topic has an ensemble already. */
+  | { readonly type: 'deny'; readonly reason: 'founded'; readonly retryAfter: number; readonly ensemble: string }
+
+export type Confirmation =
+  | { readonly type: 'confirmed' }
+  /**
+   * The topic belongs to this other ensemble. Null: another page has the grant now, or the server
+   * could not store the record.
+   */
+  | { readonly type: 'refused'; readonly ensemble: string | null }
+
+/** What the store has for a topic, as JSON. Times are in milliseconds since 1970. */
+type Mark = { readonly ensemble: string; readonly heard: number } | { readonly claim: string; readonly until: number }
+
+const PREFIX = 'founded/'
+export const MARKS: KeyRange = withPrefix(PREFIX)
+/** This key exists once the store knows all ensembles that members had to report. */
+export const WHOLE = 'whole'
+
+const RETRY_AFTER = 5000
+const SWEEP_EVERY = 3_600_000
+/** To save writes, a report renews its record only after this part of the time to live. */
+const RENEW_AFTER = 1 / 7
+/** The protocol has no reason of its own for a store that fails. */
+const FULL: Verdict = { type: 'deny', reason: 'full', retryAfter: RETRY_AFTER }
+const REFUSED: Confirmation = { type: 'refused', ensemble: null }
+
+/** A topic may be any string, but PostgreSQL takes neither NUL nor half of a surrogate pair. */
+const keyOf = (topic: string): string => PREFIX + topic.replace(/[\0\p{Surrogate}]/gu, '\ufffd')
+
+/**
+ * Decides which page may create the ensemble of a topic. The first confirmation wins, by
+ * compare-and-swap, and a page writes nothing before it is confirmed. The lease of a grant only
+ * saves the others from trying in vain, so clocks that disagree do no harm.
+ */
+export class Bootstrap {
+  readonly #terms: GrantTerms
+  readonly #refusals: Refusals
+  readonly #isComplete: boolean
+  #store: Store | null = null
+  /** Nothing is granted until then, in monotonic milliseconds. */
+  #youngUntil: number
+  #hasWhole = false
+  /** Records up to `newest` are older by `duration` only because no server ran. */
+  #downtime = { newest: 0, duration: 0 }
+  /** Reports of members that the store has not taken yet: the ensemble by its topic. */
+  readonly #unrecorded = new Map<string, string>()
+  #sweptAt = performance.now()
+  /** The number of records. In a shared store, each sweep corrects it. */
+  size = 0
+
+  /** `isComplete`: no ensemble exists that the store lacks, so there is no pause. */
+  constructor(terms: GrantTerms, refusals: Refusals, isComplete: boolean) {
+    this.#terms = terms
+    this.#refusals = refusals
+    this.#isComplete = isComplete
+    this.#youngUntil = isComplete ? 0 : performance.now() + terms.youth
+  }
+
+  /** Nothing is granted before this has resolved. `alwaysOn`: the host has no downtime. */
+  async open(store: Store, alwaysOn = false): Promise<void> {
+    let [newest, size] = [0, 0]
+    for await (const [, value] of store.entries(MARKS)) {
+      const mark = JSON.parse(fromUtf8(value)) as Mark
+      if ('heard' in mark) newest = Math.max(newest, mark.heard)
+      size += 1
+    }
+    this.size = size
+    if (!alwaysOn) this.#downtime = { newest, duration: Math.max(0, Date.now() - newest) }
+    this.#hasWhole = alwaysOn || (await store.get(WHOLE)) !== undefined
+    this.#youngUntil = this.#hasWhole || this.#isComplete ? 0 : performance.now() + this.#terms.youth
+    this.#store = store
+  }
+
+  /** Milliseconds until the first page may create an ensemble. */
+  get pause(): number {
+    return Math.max(0, this.#youngUntil - performance.now())
+  }
+
+  /** Answers a page that asks whether it may create the topic's ensemble. */
+  found(topic: string, claim: string): Promise<Verdict> {
+    const { lease } = this.#terms
+    return this.#decide<Verdict>(topic, FULL, FULL, (mark, now) => {
+      const ensemble = mark !== null && 'ensemble' in mark ? mark.ensemble : this.#unrecorded.get(topic)
+      if (ensemble !== undefined) return [{ type: 'deny', reason: 'founded', retryAfter: RETRY_AFTER, ensemble }]
+      if (this.pause > 0) return [{ type: 'deny', reason: 'young', retryAfter: this.pause }]
+      if (mark !== null && 'claim' in mark && mark.claim !== claim)
+        return [{ type: 'deny', reason: 'leased', retryAfter: mark.until - now }]
+      return [
+        { type: 'grant', lease },
+        { claim, until: now + lease },
+      ]
+    })
+  }
+
+  /**
+   * Records that the topic has an ensemble. The `claim` of its creator is confirmed only when the
+   * record is durable. The report of a member (null) overrides a grant, and is stored later if the
+   * store fails now.
+   */
+  async founded(topic: string, ensemble: string, claim: string | null): Promise<Confirmation> {
+    const answer = await this.#decide<Confirmation | null>(topic, REFUSED, null, (mark, now) => {
+      if (mark !== null && 'ensemble' in mark) {
+        if (mark.ensemble !== ensemble) return [{ type: 'refused', ensemble: mark.ensemble }]
+        if (Math.abs(now - mark.heard) < this.#terms.keep * RENEW_AFTER) return [{ type: 'confirmed' }]
+      } else if (claim !== null && ((mark !== null && mark.claim !== claim) || this.#unrecorded.has(topic)))
+        return [REFUSED]
+      return [{ type: 'confirmed' }, { ensemble, heard: now }]
+    })
+    if (claim !== null) return answer ?? REFUSED
+    if (answer !== null) this.#unrecorded.delete(topic)
+    else if (this.#unrecorded.size < TOPICS_IN_MEMORY_MAX) this.#unrecorded.set(topic, ensemble)
+    return answer ?? { type: 'confirmed' }
+  }
+
+  /** Forgets an ensemble whose log was deleted, so that its topic can have a new one. */
+  async forget(topic: string, ensemble: string): Promise<void> {
+    const key = keyOf(topic)
+    const expected = textOf(await this.#store?.get(key))
+    if (expected === null || (JSON.parse(expected) as { readonly ensemble?: string }).ensemble !== ensemble) return
+    if (await this.#store?.swap({ key, expected, value: null })) this.size -= 1
+  }
+
+  /** Stores what is due. To be called every few seconds, and before the store closes. */
+  async flush(): Promise<void> {
+    if (this.#store === null) return
+    await Promise.all([...this.#unrecorded].map(([topic, ensemble]) => this.founded(topic, ensemble, null)))
+    if (this.#hasWhole || this.pause > 0 || this.#unrecorded.size > 0) return
+    await this.#store.swap({ key: WHOLE, expected: null, value: '1' })
+    this.#hasWhole = true
+  }
+
+  /** Deletes the records that have expired, unless that was done within `interval` milliseconds. */
+  async sweep(interval = SWEEP_EVERY): Promise<void> {
+    const store = this.#store
+    if (store === null || performance.now() - this.#sweptAt < interval) return
+    this.#sweptAt = performance.now()
+    let size = 0
+    const deletions: Promise<boolean>[] = []
+    for await (const [key, value] of store.entries(MARKS)) {
+      const expected = fromUtf8(value)
+      if (this.#unlessExpired(expected, Date.now()) !== null) size += 1
+      // The next sweep tries again.
+      else deletions.push(store.swap({ key, expected, value: null }).catch(() => false))
+      if (deletions.length >= 1000) await Promise.all(deletions.splice(0))
+    }
+    await Promise.all(deletions)
+    this.size = size
+  }
+
+  /** Applies `rule`, which returns the answer and the topic's next record, until no race is lost. */
+  async #decide<Answer>(
+    topic: string,
+    full: Answer,
+    failed: Answer,
+    rule: (mark: Mark | null, now: number) => readonly [Answer, Mark?],
+  ): Promise<Answer> {
+    const [store, key] = [this.#store, keyOf(topic)]
+    try {
+      while (store !== null) {
+        const expected = textOf(await store.get(key))
+        const now = Date.now()
+        const [answer, next] = rule(this.#unlessExpired(expected, now), now)
+        if (next === undefined) return answer
+        if (expected === null && !(await this.#hasRoom())) return full
+        if (!(await store.swap({ key, expected, value: JSON.stringify(next) }))) continue
+        if (expected === null) this.size += 1
+        return answer
+      }
+    } catch {
+      // The store reports its own failure.
+    }
+    this.#refusals.count('storeFailed')
+    return failed
+  }
+
+  async #hasRoom(): Promise<boolean> {
+    const { topicsMax, lease } = this.#terms
+    // A sweep reads every record, so a full server spends only a small part of its time on it.
+    if (this.size >= topicsMax) await this.sweep(Math.max(lease, topicsMax / 10))
+    if (this.size < topicsMax) return true
+    this.#refusals.atLimit('founding.topicsMax', `No page may create an ensemble: this server remembers ${topicsMax}`)
+    return false
+  }
+
+  #unlessExpired(stored: string | null, now: number): Mark | null {
+    if (stored === null) return null
+    const mark = JSON.parse(stored) as Mark
+    const { lease, keep } = this.#terms
+    // A lease that ends far in the future was granted before the clock was set back.
+    if ('claim' in mark) return mark.until > now && mark.until < now + 2 * lease ? mark : null
+    const { newest, duration } = this.#downtime
+    return now - mark.heard - (mark.heard <= newest ? duration : 0) < keep * (1 + RENEW_AFTER) ? mark : null
+  }
+}

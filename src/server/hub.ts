@@ -1,0 +1,257 @@
+import type { Access } from './access.ts'
+import { Bootstrap, type GrantTerms } from './bootstrap.ts'
+import type { LimitName, Limits } from './limits.ts'
+import { type BinaryReceiver, CLOSE, type Line } from './line.ts'
+import { SignalLinks } from './links.ts'
+import { LogConnection, type OpenedLog } from './log/connection.ts'
+import { type LogListing, LogStore } from './log/log-store.ts'
+import { parseSignalMessage, type SignalMessage } from './messages.ts'
+import type { Peers } from './peers.ts'
+import { RateLimit } from './rate-limit.ts'
+import { Refusals } from './refusals.ts'
+import type { Store } from './store.ts'
+import { Topics } from './topics.ts'
+
+export interface HubOptions {
+  readonly limits: Limits
+  readonly founding: GrantTerms
+  /** No ensemble exists that the store lacks. */
+  readonly isComplete: boolean
+  /** The hub will get a store for logs. Until then it tells pages that the store fails. */
+  readonly keepsLogs: boolean
+  readonly notice: (message: string) => void
+}
+
+export interface HubStores {
+  /** Records which topics have an ensemble. */
+  readonly marks: Store
+  readonly logs: Store | null
+  /** A random name of the log store, by which pages notice two stores at one address. */
+  readonly id: string | null
+  /** The other processes that use these stores. Null: there can be none. */
+  readonly peers: Peers | null
+  /** The log store may have lost earlier writes. */
+  readonly wasDamaged?: boolean
+  /** The host has no downtime, although its processes come and go. */
+  readonly alwaysOn?: boolean
+}
+
+/** What a host must keep of a connection in order to resume it in another process. */
+export type ClientState =
+  | { readonly role: 'signals'; readonly topics: readonly string[] }
+  | { readonly role: 'link' }
+  | ({ readonly role: 'log' } & OpenedLog)
+
+/** A connection, as its host drives it. */
+export interface HubClient {
+  received(data: string | Uint8Array): void
+  closed(): void
+  /** Resolves with the connection's state, once the messages so far have taken effect. */
+  state(): Promise<ClientState>
+}
+
+interface Client {
+  readonly line: Line
+  readonly access: Access
+  readonly messages: RateLimit
+  readonly bytes: RateLimit
+  /** Null: this connection is for signals. */
+  receiver: BinaryReceiver | null
+  isCut: boolean
+}
+
+const BURST_SECONDS = 10
+
+/**
+ * Introduces pages to each other with the y-webrtc signaling protocol (subscribe, unsubscribe,
+ * publish, ping), and passes other requests to the bootstrap, the links and the logs. It does not
+ * look into published messages, and does not return them to their sender. It has no periodic timer:
+ * the host calls `maintain`.
+ */
+export class Hub {
+  readonly #options: HubOptions
+  readonly #topics: Topics<Client>
+  /** Null: this server carries no links. */
+  readonly #links: SignalLinks | null
+  #stores: HubStores | null = null
+  readonly refusals: Refusals
+  readonly bootstrap: Bootstrap
+  /** Null: this server keeps no logs, or its store is not open yet. */
+  logs: LogStore | null = null
+  readonly counts = { published: 0, granted: 0, cut: 0 }
+
+  constructor(options: HubOptions) {
+    const { limits, founding, isComplete, notice } = options
+    this.#options = options
+    this.refusals = new Refusals(notice)
+    this.#topics = new Topics(limits)
+    this.bootstrap = new Bootstrap(founding, this.refusals, isComplete)
+    this.#links = limits.linkBytesPerSecond === 0 ? null : new SignalLinks(limits.linkBytesPerSecond, this.refusals)
+  }
+
+  /** Reads the stores, and uses them from then on. If this rejects, it may be called again. */
+  async open(stores: HubStores): Promise<void> {
+    const { limits, notice } = this.#options
+    const quotas = { perEnsemble: limits.keepBytesPerEnsemble, inAll: limits.keepBytes }
+    const logs =
+      stores.logs && (await LogStore.over(stores.logs, quotas, { ...stores, notice, refusals: this.refusals }))
+    await this.bootstrap.open(stores.marks, stores.alwaysOn)
+    this.logs = logs
+    this.#stores = stores
+    if (stores.peers === null) return
+    this.#links?.detectSplits(stores.peers)
+    stores.peers.listen((message) => message.type === 'publish' && this.#deliver(message.topic, message.text, null))
+  }
+
+  get topics(): number {
+    return this.#topics.size
+  }
+
+  get links(): number {
+    return this.#links?.open ?? 0
+  }
+
+  /** The answer to a page's ping, which says what this server offers. */
+  get pong(): string {
+    const keeps = this.#options.keepsLogs && { keeps: true, store: this.#stores?.id ?? undefined }
+    return JSON.stringify({ type: 'pong', links: this.#links !== null, ...keeps })
+  }
+
+  /** Deletes what has expired. Calls may be frequent: each part does its work only when it is due. */
+  async maintain(): Promise<void> {
+    await this.bootstrap.sweep()
+    await this.logs?.recount()
+    await this.logs?.deleteUnvisited(this.#options.limits.keepDays)
+  }
+
+  /** Deletes these logs, and forgets their ensembles. Resolves when they have left the disk. */
+  async delete(applies: (log: LogListing) => boolean): Promise<readonly LogListing[]> {
+    return this.logs?.delete(applies, (topic, ensemble) => this.bootstrap.forget(topic, ensemble)) ?? []
+  }
+
+  /** Serves a connection. `resumed`: its state in an earlier process. */
+  connect(line: Line, access: Access, resumed?: ClientState): HubClient {
+    const { messagesPerSecond, signalBytesPerSecond } = this.#options.limits
+    const bucket = (rate: number): RateLimit => new RateLimit(rate, rate * BURST_SECONDS, performance.now())
+    const [messages, bytes] = [bucket(messagesPerSecond), bucket(signalBytesPerSecond)]
+    const client: Client = { line, access, messages, bytes, receiver: null, isCut: false }
+    if (resumed?.role === 'signals') this.#subscribe(client, resumed.topics)
+    else if (resumed?.role === 'log') this.#openLog(client, resumed, true)
+    // An open link is never idle, so its ends have given it up.
+    else if (resumed?.role === 'link') line.close(CLOSE.normal, 'the link was idle')
+    return {
+      received: (data) => this.#received(client, data),
+      closed: () => {
+        this.#topics.leave(client)
+        client.receiver?.closed()
+      },
+      state: async () => {
+        const { receiver } = client
+        if (receiver instanceof LogConnection) return { role: 'log', ...(await receiver.opened()) }
+        return receiver === null ? { role: 'signals', topics: this.#topics.of(client) } : { role: 'link' }
+      },
+    }
+  }
+
+  #received(client: Client, data: string | Uint8Array): void {
+    if (client.isCut) return
+    if (client.receiver !== null) {
+      if (typeof data === 'string' || !client.receiver.pass(data)) this.#cutForBadData(client, 'a link')
+      return
+    }
+    const now = performance.now()
+    if (data.length > this.#options.limits.messageBytesMax)
+      return this.#cutAtLimit(client, 'messageBytesMax', 'too large a message', CLOSE.tooLarge)
+    if (!client.messages.take(1, now)) return this.#cutAtLimit(client, 'messagesPerSecond', 'too much at once')
+    if (!client.bytes.take(data.length, now))
+      return this.#cutAtLimit(client, 'signalBytesPerSecond', 'too much at once')
+    const message = typeof data === 'string' ? parseSignalMessage(data) : null
+    if (message === null) return this.#cutForBadData(client, 'this protocol')
+    this.#handle(client, message, data as string)
+  }
+
+  #handle(client: Client, message: SignalMessage, text: string): void {
+    switch (message.type) {
+      case 'subscribe':
+        return this.#subscribe(client, message.topics)
+      case 'unsubscribe':
+        for (const topic of message.topics) this.#topics.unsubscribe(client, topic)
+        return
+      case 'publish':
+        this.counts.published += 1
+        this.#stores?.peers?.send({ type: 'publish', topic: message.topic, text })
+        return this.#deliver(message.topic, text, client)
+      case 'ping':
+        return this.#send(client, message.links ? this.pong : '{"type":"pong"}')
+      case 'link':
+        this.#topics.leave(client)
+        client.receiver = this.#links?.join(message.id, client.line) ?? null
+        return
+      case 'keep':
+        return this.#openLog(client, { ...message, browser: null }, false)
+      case 'found':
+      case 'founded':
+        void this.#grant(client, message)
+        return
+      case 'other':
+        return
+    }
+  }
+
+  #subscribe(client: Client, topics: readonly string[]): void {
+    for (const topic of topics) {
+      const limit = this.#topics.subscribe(client, topic)
+      if (limit !== null) return this.#cutAtLimit(client, limit, 'too many topics')
+    }
+  }
+
+  #deliver(topic: string, text: string, from: Client | null): void {
+    for (const client of this.#topics.subscribers(topic)) if (client !== from) this.#send(client, text)
+  }
+
+  #openLog(client: Client, log: OpenedLog, isResumed: boolean): void {
+    const { keepsLogs, limits } = this.#options
+    this.#topics.leave(client)
+    if (this.logs !== null) {
+      const parts = { bytesPerSecond: limits.logBytesPerSecond, access: client.access, isResumed }
+      client.receiver = new LogConnection(this.logs, client.line, log, parts)
+    } else if (keepsLogs) {
+      this.refusals.count('storeFailed')
+      client.line.send('{"type":"refused","reason":"failed"}')
+      client.line.close(CLOSE.normal, 'failed')
+    } else this.#cut(client, CLOSE.tryLater, 'this server keeps nothing')
+  }
+
+  async #grant(client: Client, message: Extract<SignalMessage, { readonly type: 'found' | 'founded' }>): Promise<void> {
+    const { topic, claim } = message
+    const answer =
+      message.type === 'found'
+        ? await this.bootstrap.found(topic, message.claim)
+        : await this.bootstrap.founded(topic, message.ensemble, claim)
+    if (answer.type === 'grant') this.counts.granted += 1
+    this.#send(client, JSON.stringify({ ...answer, topic, claim }))
+  }
+
+  #send(client: Client, text: string): void {
+    if (client.isCut) return
+    if (client.line.unsentBytes() <= this.#options.limits.unsentBytesMax) client.line.send(text)
+    else this.#cutAtLimit(client, 'unsentBytesMax', 'it does not read its messages')
+  }
+
+  #cutAtLimit(client: Client, limit: LimitName, reason: string, code: number = CLOSE.overLimit): void {
+    this.refusals.atLimit(limit, `A connection was closed: ${reason}; the limit is ${this.#options.limits[limit]}`)
+    this.#cut(client, code, reason)
+  }
+
+  #cutForBadData(client: Client, expected: string): void {
+    this.refusals.count('badMessage')
+    this.#cut(client, CLOSE.badData, `not a message of ${expected}`)
+  }
+
+  #cut(client: Client, code: number, reason: string): void {
+    client.isCut = true
+    this.counts.cut += 1
+    this.#topics.leave(client)
+    client.line.close(code, reason)
+  }
+}

@@ -1,0 +1,94 @@
+import { type BinaryReceiver, CLOSE, type Line } from './line.ts'
+import type { Peers } from './peers.ts'
+import type { Refusals } from './refusals.ts'
+import { Throttle } from './throttle.ts'
+
+/** If more bytes than this wait for one end of a link, the other end is not read. */
+const BUFFERED_BYTES_MAX = 256 * 1024
+
+const SPLIT = 'the ends of a link have reached different processes; the load balancer must hash the route'
+
+interface End {
+  readonly line: Line
+  readonly throttle: Throttle
+  peer: End | null
+}
+
+/**
+ * Joins connections in pairs, for members that find no direct way to each other. What one end sends
+ * goes to the other end, unread: members encrypt it for each other.
+ */
+export class SignalLinks {
+  readonly #bytesPerSecond: number
+  readonly #refusals: Refusals
+  #peers: Peers | null = null
+  /** Ends whose other end has not come yet. */
+  readonly #waiting = new Map<string, End>()
+  /** The number of pairs. */
+  open = 0
+
+  /** `bytesPerSecond`: what one end may send. A faster one is read more slowly. */
+  constructor(bytesPerSecond: number, refusals: Refusals) {
+    this.#bytesPerSecond = bytesPerSecond
+    this.#refusals = refusals
+  }
+
+  /** Refuses ends whose other end waits at one of these processes, because they would never meet. */
+  detectSplits(peers: Peers): void {
+    this.#peers = peers
+    peers.listen((message) => {
+      if (message.type !== 'linkWaits' && message.type !== 'linkSplit') return
+      const { type, id } = message
+      const end = this.#waiting.get(id)
+      if (end === undefined) return
+      this.#waiting.delete(id)
+      if (type === 'linkWaits') peers.send({ type: 'linkSplit', id })
+      this.#refusals.count('splitLink')
+      this.#refusals.report('splitLink', `A link is refused: ${SPLIT} (nginx: hash $arg_route consistent).`)
+      end.line.close(CLOSE.tryLater, SPLIT)
+    })
+  }
+
+  /** The connection becomes one end of the link with this id, which both ends have agreed on. */
+  join(id: string, line: Line): BinaryReceiver {
+    const peer = this.#waiting.get(id) ?? null
+    const end: End = { line, throttle: new Throttle(this.#bytesPerSecond, line), peer }
+    if (peer === null) {
+      this.#waiting.set(id, end)
+      this.#peers?.send({ type: 'linkWaits', id })
+    } else {
+      this.#waiting.delete(id)
+      this.open += 1
+      peer.peer = end
+      for (const one of [end, peer]) one.line.send('{"type":"linked"}')
+    }
+    return { pass: (data) => pass(end, data), closed: () => this.#closed(id, end) }
+  }
+
+  #closed(id: string, end: End): void {
+    if (this.#waiting.get(id) === end) this.#waiting.delete(id)
+    end.throttle.stop()
+    const { peer } = end
+    if (peer === null) return
+    end.peer = null
+    // Only the first end that closes finds the other one still paired.
+    if (peer.peer === null) return
+    this.open -= 1
+    peer.throttle.stop()
+    // A paused connection would not notice its end.
+    peer.line.resume()
+    peer.line.close(CLOSE.normal, 'the other end has closed')
+  }
+}
+
+/** False: there is no other end yet. */
+function pass({ peer, throttle }: End, data: Uint8Array): boolean {
+  if (peer === null) return false
+  const { line } = peer
+  throttle.passed(data.length)
+  line.send(data, () => {
+    if (line.unsentBytes() <= BUFFERED_BYTES_MAX / 2) throttle.release()
+  })
+  if (line.unsentBytes() > BUFFERED_BYTES_MAX) throttle.hold()
+  return true
+}

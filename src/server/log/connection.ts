@@ -1,0 +1,215 @@
+import { toHex } from '../../base/bytes.ts'
+import {
+  ANSWER_BYTES,
+  APPEND,
+  DAMAGED,
+  FLAGS,
+  HEADER_BYTES,
+  HOLD,
+  type LogStatus,
+  READ,
+  READ_BACK,
+  type Refusal,
+  TAG_BYTES,
+  UPLOAD,
+  UPLOAD_BLOCK,
+  type UploadProgress,
+} from '../../base/server-log-protocol.ts'
+import type { Access } from '../access.ts'
+import { type BinaryReceiver, CLOSE, type Line } from '../line.ts'
+import { Throttle } from '../throttle.ts'
+import type { LogStore } from './log-store.ts'
+import type { LogUser } from './open-log.ts'
+
+const BROWSER_BYTES = 8
+const UPLOAD_ID_BYTES_MAX = 16
+/**
+ * A page asks for one answer at a time. A connection with more unsent bytes than this does not read
+ * its answers, and is closed.
+ */
+const UNSENT_BYTES_MAX = 4 * ANSWER_BYTES
+/** If more bytes than this wait for the disk, the connection is not read. */
+const WAITING_BYTES_MAX = 1024 * 1024
+
+/** Which log a connection uses. */
+export interface OpenedLog {
+  readonly topic: string
+  /** Null: the one of this topic that was written last. */
+  readonly ensemble: string | null
+  readonly browser: string | null
+}
+
+export interface LogConnectionParts {
+  readonly bytesPerSecond: number
+  readonly access: Access
+  /** An earlier process has sent `kept` on this connection. */
+  readonly isResumed: boolean
+}
+
+/**
+ * The server's side of a page's connection to one ensemble's log. It answers with `kept` once, then
+ * with `stored`, `holds`, `read` and `upload`, each type in the order of the requests. After
+ * `refused` it closes the connection. See server-log-protocol.ts.
+ */
+export class LogConnection implements BinaryReceiver, LogUser {
+  readonly #logs: LogStore
+  readonly #socket: Line
+  readonly #topic: string
+  readonly #throttle: Throttle
+  readonly #begun: Promise<void>
+  /**
+   * Null: the page was not told yet what there is; or nothing is kept of the topic, and the page
+   * names no ensemble.
+   */
+  #id: string | null = null
+  #waiting = 0
+  /** The number of reads whose blocks are being fetched from the disk. */
+  #reading = 0
+  /** Resolves when the last request of an upload is answered. */
+  #uploadAnswered: Promise<void> = Promise.resolve()
+  #refused = false
+  readonly access: Access
+  browser: string | null
+  isStale = false
+
+  constructor(logs: LogStore, socket: Line, log: OpenedLog, { bytesPerSecond, access, isResumed }: LogConnectionParts) {
+    this.#logs = logs
+    this.#socket = socket
+    this.#topic = log.topic
+    this.access = access
+    this.browser = log.browser
+    this.#throttle = new Throttle(bytesPerSecond, socket)
+    this.#begun = this.#begin(log, isResumed).catch(() => this.#refuse('failed'))
+  }
+
+  /** Resolves when the connection is ready for requests. */
+  async opened(): Promise<OpenedLog> {
+    await this.#begun
+    return { topic: this.#topic, ensemble: this.#ensemble, browser: this.browser }
+  }
+
+  closed(): void {
+    this.#throttle.stop()
+    void this.#begun.then(() => {
+      if (this.#id !== null) this.#logs.release(this.#id, this)
+    })
+  }
+
+  pass(data: Uint8Array): boolean {
+    if (this.#id === null || data.length < HEADER_BYTES) return false
+    if (this.#socket.unsentBytes() + this.#reading * ANSWER_BYTES > UNSENT_BYTES_MAX) return false
+    const view = new DataView(data.buffer, data.byteOffset, data.length)
+    const number = Number(view.getBigUint64(1))
+    const kind = data[0] as number
+    if (!Number.isSafeInteger(number)) return false
+    this.#throttle.passed(data.length)
+    const [id, logs, content] = [this.#id, this.#logs, data.subarray(HEADER_BYTES)]
+    if (kind === READ) {
+      if (content.length === BROWSER_BYTES) this.browser = toHex(content)
+      void this.#read(id, number, ANSWER_BYTES, false)
+    } else if (kind === READ_BACK && content.length === 4)
+      void this.#read(id, number, Math.min(ANSWER_BYTES, view.getUint32(HEADER_BYTES)), true)
+    else if (kind === HOLD) void this.#hold(id, number, content)
+    else if (kind === DAMAGED) logs.reportDamage(id, number, this)
+    else if (kind === UPLOAD && content.length <= TAG_BYTES + UPLOAD_ID_BYTES_MAX)
+      this.#answerUpload(id, logs.upload(id, number, content, toHex(content.subarray(TAG_BYTES)), this))
+    // A shorter block has no tag, and an empty one would be stored without counting.
+    else if (content.length < TAG_BYTES) return false
+    else if (kind === UPLOAD_BLOCK) {
+      const stored = this.#store(content, logs.uploadBlock(id, number, content, this))
+      this.#answerUpload(
+        id,
+        stored.then((refused) => (refused === null ? {} : { refused })),
+      )
+    } else if ((kind & APPEND) !== 0) void this.#append(id, kind, number, content)
+    else return false
+    return true
+  }
+
+  get #ensemble(): string | null {
+    return this.#id?.slice(this.#topic.length + 1) ?? null
+  }
+
+  async #begin({ topic, ensemble }: OpenedLog, isResumed: boolean): Promise<void> {
+    const logs = this.#logs
+    const id = ensemble === null ? await logs.newest(topic) : `${topic}/${ensemble}`
+    if (id !== null) await logs.use(id, this)
+    this.#id = id
+    // What the page of a resumed connection was told is unknown, so it must connect again to read.
+    this.isStale = isResumed
+    const store = logs.id ?? undefined
+    if (!isResumed) this.#say({ type: 'kept', ensemble: this.#ensemble, ...logs.summary(id, this), store })
+  }
+
+  async #append(id: string, kind: number, number: number, bytes: Uint8Array): Promise<void> {
+    const has = (flag: number): boolean => (kind & flag) !== 0
+    const snapshot = has(FLAGS.snapshot) ? { begins: has(FLAGS.begins), ends: has(FLAGS.ends) } : null
+    const block = { number, bytes, snapshot, continues: has(FLAGS.continues) }
+    const refused = await this.#store(bytes, this.#logs.append(id, block, this))
+    if (refused === null) this.#answer(id, { type: 'stored', next: number + 1 })
+    else this.#refuse(refused)
+  }
+
+  /** Applies backpressure while this block waits for the disk. */
+  async #store({ length }: Uint8Array, storing: Promise<Refusal | null>): Promise<Refusal | null> {
+    this.#waiting += length
+    if (this.#waiting > WAITING_BYTES_MAX) this.#throttle.hold()
+    const refused = await storing.catch((): Refusal => 'failed')
+    this.#waiting -= length
+    if (this.#waiting <= WAITING_BYTES_MAX / 2) this.#throttle.release()
+    return refused
+  }
+
+  /** Keeps the answers in order: a refusal is known before earlier blocks are on the disk. */
+  #answerUpload(id: string, progress: Promise<UploadProgress>): void {
+    this.#uploadAnswered = this.#uploadAnswered.then(async () => {
+      const answer = await progress
+      if (answer.refused === 'failed' || answer.refused === 'held') this.#refuse(answer.refused)
+      else this.#answer(id, { type: 'upload', ...answer })
+    })
+  }
+
+  async #hold(id: string, number: number, tag: Uint8Array): Promise<void> {
+    const refused = await this.#logs.hold(id, number, tag, this)
+    if (refused === null) this.#answer(id, { type: 'holds', next: number })
+    else this.#refuse(refused)
+  }
+
+  async #read(id: string, number: number, bytes: number, backward: boolean): Promise<void> {
+    this.#reading += 1
+    const blocks = await this.#logs.read(id, { number, bytes, backward }, this).catch((): Refusal => 'failed')
+    this.#reading -= 1
+    if (typeof blocks === 'string') return this.#refuse(blocks)
+    for (const block of blocks) {
+      const message = new Uint8Array(8 + block.bytes.length)
+      new DataView(message.buffer).setBigUint64(0, BigInt(block.number))
+      message.set(block.bytes, 8)
+      this.#socket.send(message)
+      this.#throttle.passed(message.length)
+    }
+    this.#answer(id, { type: 'read', next: (blocks.at(-1)?.number ?? number - 1) + 1 })
+  }
+
+  #answer(id: string, answer: { readonly type: string; readonly next?: number }): void {
+    const log = this.#logs.get(id)
+    const full = this.#logs.shortage(id)
+    const status: LogStatus = {
+      bytes: log?.bytes ?? 0,
+      ...(full && { full }),
+      ...(this.#logs.visited(id, this.browser) && { others: true }),
+      ...(log?.damaged !== undefined && { damaged: true }),
+    }
+    this.#say({ ...answer, ...status })
+  }
+
+  #say(message: object): void {
+    this.#socket.send(JSON.stringify(message))
+  }
+
+  #refuse(reason: Refusal): void {
+    if (this.#refused) return
+    this.#refused = true
+    this.#say({ type: 'refused', reason })
+    this.#socket.close(CLOSE.normal, reason)
+  }
+}

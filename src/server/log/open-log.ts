@@ -1,0 +1,129 @@
+import { type Refusal, TAG_BYTES } from '../../base/server-log-protocol.ts'
+import type { Access } from '../access.ts'
+import { type Store, textOf } from '../store.ts'
+import { blockKey, emptyLog, headKey, type LogEdit, oldestOf, rollBack, type StoredLog } from './stored-log.ts'
+import { type Usage, weightOf } from './usage.ts'
+
+/** A connection that uses a log. */
+export interface LogUser {
+  /** The fingerprint of its browser, or null. */
+  readonly browser: string | null
+  readonly access?: Access
+  /** This is set when blocks that the page was told of are deleted or replaced. */
+  isStale?: boolean
+}
+
+/** A record of which only some blocks are stored. */
+interface Unfinished {
+  /** Who sends it. Null: a connection of another or an earlier process. */
+  readonly by: LogUser | null
+  /** The tag of the block before it. */
+  readonly after: Uint8Array
+  readonly isSnapshot: boolean
+}
+
+const layoutOf = (log: StoredLog): string => [log.first, log.boundary, oldestOf(log)].join()
+
+/**
+ * The head of a log that connections of this process use. It is only a cache: every edit is a
+ * compare-and-swap against the head that it was based on. Edits are pipelined, so the cache runs
+ * ahead of the store. If one fails, so do those after it, and the head is read again.
+ */
+export class OpenLog {
+  readonly id: string
+  readonly users = new Set<LogUser>()
+  readonly #store: Store
+  readonly #usage: () => Usage
+  /** The head as the store has it after all swaps so far. Null: nothing is stored. */
+  #head: string | null = null
+  #log: StoredLog | null = null
+  #isCurrent = false
+  #loading: Promise<boolean> | null = null
+  unfinished: Unfinished | null = null
+  /** The outcome of the last swap. Null: it and all before it are durable. */
+  written: Promise<Refusal | null> = Promise.resolve(null)
+
+  constructor(id: string, store: Store, usage: () => Usage) {
+    this.id = id
+    this.#store = store
+    this.#usage = usage
+  }
+
+  get log(): Readonly<StoredLog> | null {
+    return this.#log
+  }
+
+  /** Reads the head if it is unknown. False: the store has failed. Callers resume in order. */
+  async load(): Promise<boolean> {
+    if (!this.#isCurrent) this.#loading ??= this.#read()
+    return (await this.#loading) ?? true
+  }
+
+  /** Asks the store whether no other process has changed the log. Null: none has. */
+  verify(): Promise<Refusal | null> {
+    return this.#swap(this.#head)
+  }
+
+  /** Applies a rule of stored-log.ts, and writes its changes and the head in one transaction. */
+  edit(rule: (edit: LogEdit) => void): Promise<Refusal | null> {
+    const log = this.#log ?? emptyLog()
+    const [before, next, layout] = [weightOf(log), log.next, layoutOf(log)]
+    const changes = new Map<string, Uint8Array | null>()
+    rule({ id: this.id, log, change: (key, value) => changes.set(key, value) })
+    this.#log = log.bytes > 0 ? log : null
+    if (log.next < next || layoutOf(log) !== layout) this.#markUsersStale()
+    const [usage, after] = [this.#usage(), weightOf(log)]
+    usage.replace(before, after)
+    const written = this.#swap(this.#log && JSON.stringify(log), changes)
+    void written.then((refused) => refused === null || usage.replace(after, before))
+    return written
+  }
+
+  /** Discards the unfinished record. Returns false if there is none. */
+  discardUnfinished(): boolean {
+    const { unfinished } = this
+    if (unfinished === null) return false
+    this.unfinished = null
+    void this.edit((edit) => rollBack(edit, unfinished.after))
+    return true
+  }
+
+  #swap(value: string | null, changes: ReadonlyMap<string, Uint8Array | null> = new Map()): Promise<Refusal | null> {
+    const swapping = this.#store.swap({ key: headKey(this.id), expected: this.#head, value, changes })
+    const refuse = (reason: Refusal): Refusal => {
+      this.#isCurrent = false
+      return reason
+    }
+    this.#head = value
+    this.written = swapping.then(
+      (swapped) => (swapped ? null : refuse('moved')),
+      () => refuse('failed'),
+    )
+    return this.written
+  }
+
+  async #read(): Promise<boolean> {
+    try {
+      await this.written
+      const head = textOf(await this.#store.get(headKey(this.id)))
+      const log = head === null ? null : (JSON.parse(head) as StoredLog)
+      const first = log?.begun && (await this.#store.get(blockKey(this.id, log.begun.at)))
+      const [was, is] = [this.#log ?? emptyLog(), log ?? emptyLog()]
+      if (was.begun !== null || is.next < was.next || layoutOf(is) !== layoutOf(was)) this.#markUsersStale()
+      this.unfinished = first ? { by: null, after: first.subarray(0, TAG_BYTES), isSnapshot: false } : null
+      this.#head = head
+      this.#log = log
+      this.#isCurrent = true
+      return true
+    } catch {
+      // Callers refuse their requests, and the next one reads again.
+      return false
+    } finally {
+      this.#loading = null
+    }
+  }
+
+  #markUsersStale(): void {
+    for (const user of this.users) user.isStale = true
+  }
+}

@@ -1,0 +1,43 @@
+import { flagOf, type LimitName } from './limits.ts'
+
+/** The limit that was reached, or another cause. */
+export type RefusalReason =
+  | LimitName
+  | 'founding.topicsMax'
+  | 'quota'
+  | 'origin'
+  | 'unauthorized'
+  | 'badMessage'
+  | 'splitLink'
+  | 'storeFailed'
+
+/** A cause is reported at most once in this many milliseconds. */
+const REPORT_EVERY = 60_000
+
+/** Counts what a server has refused, and tells its operator without flooding the log. */
+export class Refusals {
+  readonly counts: Partial<Record<RefusalReason, number>> = {}
+  readonly #reportedAt = new Map<RefusalReason, number>()
+  readonly #notice: (message: string) => void
+
+  constructor(notice: (message: string) => void) {
+    this.#notice = notice
+  }
+
+  count(reason: RefusalReason): void {
+    this.counts[reason] = (this.counts[reason] ?? 0) + 1
+  }
+
+  report(reason: RefusalReason, message: string): void {
+    const now = performance.now()
+    if (now - (this.#reportedAt.get(reason) ?? Number.NEGATIVE_INFINITY) < REPORT_EVERY) return
+    this.#reportedAt.set(reason, now)
+    this.#notice(message)
+  }
+
+  /** Counts and reports a refusal at a limit, with the option that raises it. */
+  atLimit(option: LimitName | 'founding.topicsMax', what: string): void {
+    this.count(option)
+    this.report(option, `${what} (${option}, --${flagOf(option)}).`)
+  }
+}

@@ -1,0 +1,54 @@
+import { fromUtf8 } from '../base/bytes.ts'
+
+/** The keys from `gte` to just before `lt`. */
+export interface KeyRange {
+  readonly gte: string
+  readonly lt: string
+  readonly reverse?: boolean
+}
+
+export type StoreEntry = readonly [key: string, value: Uint8Array]
+
+/** A conditional write. Null stands for a key that does not exist. */
+export interface Swap {
+  readonly key: string
+  readonly expected: string | null
+  readonly value: string | null
+  /** Other keys that are written or deleted in the same transaction. Only `key` may guard them. */
+  readonly changes?: ReadonlyMap<string, Uint8Array | null>
+}
+
+/**
+ * The ordered key-value store of a signaling server. Every decision is a compare-and-swap, so any
+ * number of processes can share a store without trusting their own memory or a clock. Keys contain
+ * no NUL.
+ */
+export interface Store {
+  /** Reads see every swap that has resolved, in any process. */
+  get(key: string): Promise<Uint8Array | undefined>
+  entries(range: KeyRange): AsyncIterable<StoreEntry>
+  /**
+   * Resolves with true when the swap is durable, or with false if the key has another value. A swap
+   * that keeps the value only verifies it. Swaps of one key take effect in the order of the calls,
+   * so a caller may pipeline them; if one is refused, those that build on it may be refused, too.
+   * Rejects if the store fails, and the outcome is unknown then.
+   */
+  swap(swap: Swap): Promise<boolean>
+  /** Removes what was deleted in these ranges from the disk, as far as the engine can. */
+  purge(ranges: readonly KeyRange[]): Promise<void>
+}
+
+/** The range of all keys that begin with `prefix`, whose last character must be ASCII. */
+export const withPrefix = (prefix: string): KeyRange => ({
+  gte: prefix,
+  lt: prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1),
+})
+
+export const ALL_KEYS: KeyRange = { gte: '!!', lt: '~~' }
+
+export const textOf = (value: Uint8Array | undefined): string | null => (value === undefined ? null : fromUtf8(value))
+
+export async function firstKey(store: Store, range: KeyRange): Promise<string | null> {
+  for await (const [key] of store.entries(range)) return key
+  return null
+}

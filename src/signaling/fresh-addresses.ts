@@ -1,0 +1,129 @@
+import { backoff } from '../base/backoff.ts'
+import { CONNECTION, type ConnectionParts, type ServerSocket, type SocketEnd } from './server-connection.ts'
+
+/** Returns the addresses of the signaling servers, as for a token that expires. */
+export type AddressSource = () => readonly string[] | Promise<readonly string[]>
+
+const CONNECTING = 0
+const CLOSED = 3
+
+/** An address without its query and its user, which may hold a token. */
+export function withoutQuery(address: string): string {
+  const { protocol, host, pathname } = new URL(address)
+  return `${protocol}//${host}${pathname}`
+}
+
+/**
+ * Asks the application for an address before each connection. The first answer fixes the list of
+ * servers, each of which is known by its address without the query.
+ */
+export class FreshAddresses {
+  readonly #source: AddressSource
+  readonly #parts: ConnectionParts
+  readonly #failed: (message: string) => void
+  #hasFailed = false
+  #isEnded = false
+
+  /** `failed` is called once until the function works again. */
+  constructor(source: AddressSource, parts: ConnectionParts, failed: (message: string) => void) {
+    this.#source = source
+    this.#parts = parts
+    this.#failed = failed
+  }
+
+  /** Calls `found` with the servers when the function first works, which may be never. */
+  async start(found: (servers: readonly string[]) => void): Promise<void> {
+    const { after, random } = this.#parts
+    for (let failures = 0; !this.#isEnded; failures++) {
+      const addresses = await this.#ask()
+      if (addresses !== null) return found(addresses.map(withoutQuery))
+      const pause = random() * backoff(CONNECTION.backoffMin, failures, CONNECTION.backoffMax)
+      await new Promise<void>((resolve) => after(pause, resolve))
+    }
+  }
+
+  /** Connects to one of those servers. The socket closes if the function fails. */
+  connect(server: string): ServerSocket {
+    const socket = new LateSocket()
+    void this.#ask().then((addresses) => {
+      // An application that has moved its only server is followed.
+      const [only] = addresses?.length === 1 ? addresses : []
+      const address = addresses?.find((one) => withoutQuery(one) === server) ?? only
+      socket.open(address === undefined ? null : () => this.#parts.connect(address))
+    })
+    return socket
+  }
+
+  end(): void {
+    this.#isEnded = true
+  }
+
+  async #ask(): Promise<readonly string[] | null> {
+    let stop = (): void => undefined
+    const late = new Promise<never>((_, reject) => {
+      stop = this.#parts.after(CONNECTION.openWithin, () => reject('it does not answer'))
+    })
+    try {
+      const given: unknown = await Promise.race([this.#source(), late])
+      const addresses = Array.isArray(given) ? given.map((one) => new URL(one).href) : []
+      if (addresses.length === 0 || !addresses.every((one) => /^wss?:[^#]*$/.test(one)))
+        throw new TypeError('it must return a list of ws: or wss: addresses')
+      this.#hasFailed = false
+      return addresses
+    } catch (error) {
+      if (!this.#hasFailed && !this.#isEnded)
+        this.#failed(`The function \`signaling\` has failed, and is called again: ${String(error)}`)
+      this.#hasFailed = true
+      return null
+    } finally {
+      stop()
+    }
+  }
+}
+
+/** A socket whose address is not known yet. */
+class LateSocket implements ServerSocket {
+  onopen: ((event: never) => void) | null = null
+  onmessage: ((event: never) => void) | null = null
+  onclose: ((event: never) => void) | null = null
+  binaryType = 'arraybuffer'
+  readonly #closeListeners: ((event: SocketEnd) => void)[] = []
+  #socket: ServerSocket | null = null
+  #isClosed = false
+
+  get readyState(): number {
+    return this.#socket?.readyState ?? (this.#isClosed ? CLOSED : CONNECTING)
+  }
+
+  /** Null: there is no address. */
+  open(connect: (() => ServerSocket) | null): void {
+    const closed = (event: SocketEnd): void => {
+      this.#isClosed = true
+      for (const listener of [...this.#closeListeners, this.onclose]) listener?.(event as never)
+    }
+    try {
+      this.#socket = this.#isClosed ? null : (connect?.() ?? null)
+    } catch {
+      // The browser refuses the address, which the owner sees as a connection that has failed.
+    }
+    const socket = this.#socket
+    if (socket === null) return closed({})
+    socket.binaryType = 'arraybuffer'
+    socket.onopen = (event) => this.onopen?.(event)
+    socket.onmessage = (event) => this.onmessage?.(event)
+    socket.onclose = closed
+  }
+
+  addEventListener(_: 'close', listener: (event: SocketEnd) => void): void {
+    this.#closeListeners.push(listener)
+  }
+
+  send(data: string | Uint8Array<ArrayBuffer>): void {
+    this.#socket?.send(data)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.#socket?.close()
+  }
+}

@@ -1,0 +1,64 @@
+import { execFileSync } from 'node:child_process'
+import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import pg from 'pg'
+import { freePort, Program } from './process.ts'
+
+const DEBIAN = '/usr/lib/postgresql'
+/** The id of the user `nobody`, as whom root runs the server, because that refuses to run as root. */
+const NOBODY = 65_534
+
+/** Debian has the server's programs outside the PATH. */
+function programOf(name: string): string {
+  const versions = existsSync(DEBIAN) ? readdirSync(DEBIAN).sort((a, b) => Number(b) - Number(a)) : []
+  return versions.map((version) => join(DEBIAN, version, 'bin', name)).find(existsSync) ?? name
+}
+
+/** A PostgreSQL server on the loopback interface, in a folder of its own. */
+export class Postgres {
+  readonly #folder = mkdtempSync(join(tmpdir(), 'tabkeeper-postgres-'))
+  readonly #user = { cwd: this.#folder, ...(process.getuid?.() === 0 && { uid: NOBODY, gid: NOBODY }) }
+  #port = 0
+  #program: Program | null = null
+
+  static async start(): Promise<Postgres> {
+    const server = new Postgres()
+    if (server.#user.uid !== undefined) chownSync(server.#folder, NOBODY, NOBODY)
+    const args = ['-D', 'data', '-U', 'tabkeeper', '-A', 'trust', '-E', 'UTF8', '--no-locale', '--no-sync']
+    execFileSync(programOf('initdb'), args, { ...server.#user, stdio: 'pipe' })
+    server.#port = await freePort()
+    await server.start()
+    return server
+  }
+
+  get pid(): number {
+    return this.#program?.pid ?? 0
+  }
+
+  urlOf(database = 'postgres'): string {
+    return `postgres://tabkeeper:a-password@127.0.0.1:${this.#port}/${database}`
+  }
+
+  async query(text: string, database?: string): Promise<Record<string, unknown>[]> {
+    const client = new pg.Client(this.urlOf(database))
+    await client.connect()
+    return (await client.query(text).finally(() => client.end())).rows
+  }
+
+  async start(): Promise<void> {
+    const args = ['-D', 'data', '-h', '127.0.0.1', '-p', String(this.#port), '-k', '']
+    this.#program = new Program(programOf('postgres'), args, this.#user)
+    await this.#program.prints(/ready to accept connections/)
+  }
+
+  /** An immediate shutdown, after which the server needs crash recovery. */
+  async crash(): Promise<void> {
+    await this.#program?.stop('SIGQUIT')
+  }
+
+  async end(): Promise<void> {
+    await this.crash()
+    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 })
+  }
+}
