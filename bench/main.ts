@@ -19,6 +19,7 @@ import { openReplicas } from './replicas.ts'
 import { machine, ratiosOf, tableOf } from './report.ts'
 import { benchServerLog } from './server-log.ts'
 import { benchServerVote } from './server-vote.ts'
+import { benchServers } from './servers.ts'
 import { benchSnapshot } from './snapshot.ts'
 import { benchTasks } from './tasks.ts'
 import { benchTree } from './tree.ts'
@@ -80,6 +81,7 @@ const others: Readonly<Record<string, () => Promise<void> | void>> = {
   channels: benchChannels,
   'server-vote': benchServerVote,
   'server-log': benchServerLog,
+  servers: benchServers,
   snapshot: benchSnapshot,
 }
 

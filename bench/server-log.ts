@@ -21,6 +21,8 @@ const WATCH_MS = 10_000
 const SORTED_AFTER = 30_000
 /** Each ensemble writes once in so many milliseconds. */
 const WRITE_EVERY = 10_000
+/** An idle leader asks the server at every other heartbeat. */
+const HOLD_EVERY = 2 * TIMES.heartbeat
 
 const cli = fileURLToPath(new URL('../lib/cli.js', import.meta.url))
 
@@ -84,7 +86,7 @@ async function inParallel<T>(all: readonly T[], act: (one: T) => Promise<void>):
 }
 
 /**
- * Does what the pages of open ensembles do: at each heartbeat they ask whether they still have the
+ * Does what the pages of open ensembles do: twice a second they ask whether they still have the
  * vote, and now and then they write. Returns a function that stops it.
  */
 function live(ensembles: readonly Ensemble[], writes: boolean): () => void {
@@ -95,12 +97,12 @@ function live(ensembles: readonly Ensemble[], writes: boolean): () => void {
       beats += 1
       if (log === null || !free) return
       ensemble.free = false
-      const isTime = writes && beats % (WRITE_EVERY / TIMES.heartbeat) === 0
+      const isTime = writes && beats % (WRITE_EVERY / HOLD_EVERY) === 0
       const record = { snapshot: false, end: `{"beat":${beats}}`, content: [new Uint8Array(200)] }
       void (isTime ? log.append(record) : log.hold()).then(() => {
         ensemble.free = true
       })
-    }, TIMES.heartbeat)
+    }, HOLD_EVERY)
   })
   return () => timers.forEach(clearInterval)
 }

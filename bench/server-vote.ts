@@ -52,7 +52,12 @@ const inspect = (page: Page) =>
   })
 
 /** Opens two tabs, and waits until the vote is where it belongs. */
-async function openPair(browser: BrowserContext, origin: string, url: string, terms: Pick<Pair, 'vote' | 'roundTrip'>) {
+export async function openPair(
+  browser: BrowserContext,
+  origin: string,
+  url: string,
+  terms: Pick<Pair, 'vote' | 'roundTrip'>,
+) {
   const ensemble = `vote ${terms.vote}, ${terms.roundTrip} ms`
   const keepVote = terms.vote === 'at a page'
   const options = { ensemble, signaling: [url], secret: 'a secret of 16 bytes or more', keepVote }

@@ -31,6 +31,14 @@ export function costOf(pid: number): Cost {
   return { pid, cpu: cpuIn(fields), memory: Number(pss) * 1024 }
 }
 
+/** The CPU time of a process and of its children, living or ended, in milliseconds. */
+export function cpuWithChildren(pid: number): number {
+  const fields = fieldsOf(pid)
+  const children = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').split(' ').filter(Boolean)
+  const ended = (Number(fields[13]) + Number(fields[14])) * TICK_MS
+  return children.reduce((sum, child) => sum + cpuIn(fieldsOf(Number(child))), cpuIn(fields) + ended)
+}
+
 /**
  * The user and system time, in milliseconds, that the browser with this profile has used so far,
  * with all its living processes. Null where there is no /proc.
