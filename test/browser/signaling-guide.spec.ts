@@ -1,9 +1,13 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { blocksOf } from '../documents.ts'
 import { run } from './examples.ts'
 import { expect, type Page, test } from './fixtures.ts'
 
 const [example = ''] = blocksOf('test/browser/signaling-guide.spec.ts', 'docs/guides/signaling.md', 1)
+const [withTokens = ''] = blocksOf('test/browser/signaling-guide.spec.ts', 'docs/guides/hosting.md', 1)
 
 const noteOf = (page: Page): Promise<string | null> =>
   page.evaluate(async () => {
@@ -57,4 +61,35 @@ test('the example of docs/guides/signaling.md opens in one browser, and joins by
   for (const page of [a, b]) await page.close()
   await server.close()
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
+})
+
+test('the page of docs/guides/hosting.md uses a fresh token for each connection, and keeps it out of invitations', async ({
+  browsers,
+}) => {
+  const keep = mkdtempSync(join(tmpdir(), 'tabkeeper-tokens-'))
+  const used = new Set<string>()
+  const server = await SignalServer.start({
+    ...{ listen: { host: '127.0.0.1', port: 0 }, keep, firstStart: true },
+    authorize: ({ url = '' }) => used.size < used.add(url).size,
+  })
+  const address = `ws://127.0.0.1:${server.address.port}`
+  const freshToken = 'const freshToken = async () => crypto.randomUUID()'
+  const program = `${freshToken}\n${withTokens.replace('wss://signal.example.org', address)}\nwindow.keeper = keeper`
+  const [a, b] = (await browsers(2)) as [Page, Page]
+  await run(a, `import { Keeper } from 'tabkeeper'\n${program}`)
+  await a.evaluate(() => window.keeper.create('/note', 'from one browser').then(() => undefined))
+  const invitation = await a.evaluate(() => window.keeper.invitation())
+  expect(Buffer.from(invitation.slice(4), 'base64url').toString()).not.toContain('token')
+  await expect.poll(() => server.health.kept.ensembles).toBe(1)
+  await b.evaluate(
+    async ([text, url]) => {
+      const signaling = () => [`${url}/?token=${crypto.randomUUID()}`]
+      window.keeper = await window.tabkeeper.Keeper.join(text, { signaling })
+    },
+    [invitation, address] as const,
+  )
+  expect([await noteOf(b), server.health.refused]).toEqual(['from one browser', 0])
+  for (const page of [a, b]) await page.close()
+  await server.close()
+  rmSync(keep, { recursive: true })
 })

@@ -20,7 +20,7 @@ async function answers(url: string, holds: string): Promise<void> {
 async function inAnApplication(install: string, folder: string): Promise<void> {
   mkdirSync(folder)
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ name: 'app', private: true, type: 'module' }))
-  const [signal = ''] = blocksOf(TEST, 'docs/guides/signaling.md', 1)
+  const [signal = '', unit = '', image = '', admin = ''] = blocksOf(TEST, 'docs/guides/hosting.md', 4)
   const [gateway = '', proxy = '', shell = ''] = blocksOf(TEST, 'docs/guides/node.md', 3)
   const [signalPort, gatewayPort, proxyPort] = await freePorts(3)
   const signalUrl = `ws://${HOST}:${signalPort}`
@@ -34,6 +34,19 @@ async function inAnApplication(install: string, folder: string): Promise<void> {
   try {
     await type(`${install}\necho installed`).prints(/^installed/m)
     await type(signal.replace('0.0.0.0:8787', `${HOST}:${signalPort}`)).prints(/introducing pages at/)
+
+    await type(admin).prints(/copied [\s\S]*no log matches/)
+    // Neither systemd nor Docker runs here, so only their commands and variables are tried.
+    const lineOf = (file: string, start: string): string => new RegExp(`^${start}(.*)`, 'm').exec(file)?.[1] ?? ''
+    const entry = ['ENTRYPOINT ', 'CMD '].flatMap((start) => JSON.parse(lineOf(image, start))).join(' ')
+    for (const start of [
+      `${lineOf(unit, 'Environment=')} ${lineOf(unit, 'ExecStart=/usr/bin/')}`,
+      `${lineOf(image, 'ENV ')} ${entry}`,
+    ]) {
+      const restored = type(start.replace(/KEEP=\S+/, 'KEEP=./backup').replace('8787', '0'))
+      await restored.prints(/introducing pages at/)
+      await restored.close()
+    }
 
     // A gateway joins what is there: here another gateway, which begins the ensemble.
     const joins = gateway.replace('wss://signal.example.org', signalUrl)

@@ -1,8 +1,10 @@
 import { randomBytes } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { APPEND } from '../../src/base/server-log-protocol.ts'
 import { routeOf } from '../../src/node/index.ts'
+import { blocksOf } from '../documents.ts'
 import { Client, hex, type Message, SNAPSHOT } from './client.ts'
 import { WorkerdHost } from './workerd.ts'
 
@@ -22,6 +24,11 @@ const log = async (user: string) => Client.log(urlOf(user), await routeOf(user))
 const call = async (path: string): Promise<unknown> => (await fetch(host.url.replace('ws', 'http') + path)).json()
 const refusal = async (url: string, route: string | null): Promise<Message> =>
   (await Client.to(url, route, { origin })).next()
+
+test('the Worker of the guide is the example, which the other tests run', () => {
+  const example = readFileSync(new URL('../../examples/cloudflare/worker.ts', import.meta.url), 'utf8')
+  expect(blocksOf('test/servers/cloudflare.test.ts', 'docs/guides/hosting.md', 1)).toEqual([example])
+})
 
 test('the Worker refuses other origins, and tells pages why it refuses them', async () => {
   const route = await routeOf('ann')

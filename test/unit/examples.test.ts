@@ -16,7 +16,8 @@ const GIVEN: Readonly<Record<string, string>> = {
   keeper: "import('tabkeeper').Keeper",
   again: "import('tabkeeper').Keeper",
   httpServer: "import('node:http').Server",
-  isLoggedIn: "(request: import('node:http').IncomingMessage) => boolean",
+  userOf: "(request: import('node:http').IncomingMessage) => Promise<string | null>",
+  freshToken: '() => Promise<string>',
 }
 
 const options = {

@@ -8,11 +8,12 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import WebSocket from 'ws'
 import { Gateway } from '../../../src/node/gateway/gateway.ts'
+import { routeOf } from '../../../src/node/index.ts'
 import { blocksOf } from '../../documents.ts'
 
 const TEST = 'test/unit/node/guide.test.ts'
 const [gateway = '', both = ''] = blocksOf(TEST, 'docs/guides/node.md', 2)
-const [attached = ''] = blocksOf(TEST, 'docs/guides/signaling.md', 1)
+const [attached = ''] = blocksOf(TEST, 'docs/guides/hosting.md', 1)
 
 /**
  * Runs a program in a process and a folder of its own. Calls `whilePrinted` with its first output,
@@ -62,15 +63,16 @@ test('the program of docs/guides/node.md that is signaling server and gateway ha
   })
 })
 
-test('the server of docs/guides/signaling.md accepts only users that are logged in', () => {
+test('the server of docs/guides/hosting.md accepts users only for their own ensemble', async () => {
   const before = `
     import { createServer } from 'node:http'
     const httpServer = createServer().listen(0, '127.0.0.1', () => console.log(httpServer.address().port))
-    const isLoggedIn = ({ headers }) => headers.cookie === 'user=ann'`
-  return runExample(`${before}\n${attached}`, async (port) => {
+    const userOf = async ({ headers }) => /^user=(.*)/.exec(headers.cookie)?.[1] ?? null`
+  const route = await routeOf('notes-ann')
+  return runExample(`${before}\n${attached.replace('keep:', 'firstStart: true, keep:')}`, async (port) => {
     const answer = (cookie: string): Promise<string> =>
       new Promise((resolve) => {
-        const socket = new WebSocket(`ws://127.0.0.1:${port.trim()}/signal`, { headers: { cookie } })
+        const socket = new WebSocket(`ws://127.0.0.1:${port.trim()}/signal?route=${route}`, { headers: { cookie } })
         socket.once('open', () => resolve('welcome'))
         socket.once('error', ({ message }) => resolve(message))
       })
