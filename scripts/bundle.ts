@@ -82,7 +82,8 @@ const MAPPED_BYTES_MIN = 1500
 function dropSmallSourceMaps(): void {
   for (const file of readdirSync(lib).filter((one) => one.endsWith('.js'))) {
     const code = readFileSync(join(lib, file), 'utf8').replace(/\/\/# sourceMappingURL=.*\n?$/, '')
-    if (code.length >= MAPPED_BYTES_MIN) continue
+    // The inline worker is one string.
+    if (code.length >= MAPPED_BYTES_MIN && file !== 'inline-worker.js') continue
     writeFileSync(join(lib, file), code)
     rmSync(join(lib, `${file}.map`), { force: true })
   }
@@ -113,7 +114,13 @@ const sourcesOf = (entries: Readonly<Record<string, { readonly source: string }>
 /** Several files that are loaded later need it, and it is too small for a file of its own. */
 const SMALL = 'src/base/witness-id.ts'
 /** Members and pages without a replica both load these later. They become one file. */
-const CONNECTIONS = /mesh\/(rtc-connection|channel-pipe)|files\/port|simple-peer|slim-peer|peer-parts/
+const CONNECTIONS =
+  /mesh\/(rtc-connection|data-channels|channel-pipe|thin-client-)|files\/port|simple-peer|slim-peer|peer-parts/
+/** Several lazy chunks need each of these, and they are too small for a file each. */
+const SMALL_PARTS = new RegExp(
+  'guest-links|invitation-text|files/records|random-replica|signaling/signal.ts|value-text|devalue/src/parse|' +
+    'server-connection|fresh-addresses|blocked-servers|private-network',
+)
 const isShared = (id: string, keeper: ReadonlySet<string>): boolean => keeper.has(id) || id.endsWith(SMALL)
 
 /**
@@ -170,12 +177,13 @@ async function bundle(input: Record<string, string>, plugins: readonly Plugin[],
         // Node gains nothing from code that is loaded later.
         ...(isNode ? [{ name: 'code', test: (id: string) => !isEntry(id), priority: 1 }] : []),
         // An application that only opens a keeper loads this when it first uses a queue, or never.
-        { name: 'task-workers', test: (id) => taskWorkers.has(id) && !keeper.has(id) },
+        { name: 'task-workers', test: (id) => taskWorkers.has(id) && !keeper.has(id) && !SMALL_PARTS.test(id) },
         ...(shared === null
           ? []
           : [
               { name: shared, test: (id: string) => isShared(id, keeper) && later.has(id) },
               { name: 'connections', test: CONNECTIONS },
+              { name: 'small-parts', test: SMALL_PARTS },
             ]),
       ],
     },

@@ -22,13 +22,15 @@ const PARTS = [
  * Code that the entry and later chunks need becomes one chunk, and not one for each combination of
  * them, as in scripts/bundle.ts. `needed`: the modules that the entry imports at once.
  */
-const splitting = (needed: ReadonlySet<string>) => ({
+const splitting = (needed: ReadonlySet<string>, ofTaskWorkers: ReadonlySet<string>) => ({
   includeDependenciesRecursively: false,
   groups: [
-    // Queues and channels need it, and a keeper does not.
-    { name: 'values', test: /devalue|value-text/, priority: 1 },
+    // Only queues and channels read values.
+    { name: 'values', test: /devalue\/src\/parse|value-text/, priority: 2 },
+    // Queues, channels and `serveTasks` need it, and a keeper does not.
+    { name: 'task-workers', test: (id: string) => ofTaskWorkers.has(id), priority: 1 },
     // Pages need it after they have opened a keeper, or to open one without a replica.
-    { name: 'webrtc', test: /rtc-connection|slim-peer|peer-parts/, priority: 1 },
+    { name: 'webrtc', test: /rtc-connection|data-channels|slim-peer|peer-parts/, priority: 1 },
     { name: 'shared', test: (id: string) => needed.has(id), minShareCount: 2 },
   ],
 })
@@ -36,12 +38,17 @@ const splitting = (needed: ReadonlySet<string>) => ({
 async function chunksOf(code = '', worker = ''): Promise<readonly OutputChunk[]> {
   const path = join(top, worker === '' ? 'entry.ts' : `workers/${worker}.ts`)
   const needed = new Set([path])
+  const [ofKeeper, ofTaskWorkers] = ['keeper/keeper', 'tasks/worker/serve-tasks'].map(
+    (one) => new Set([join(top, `src/${one}.ts`)]),
+  ) as [Set<string>, Set<string>]
   const entry: Plugin = {
     name: 'entry',
     load: (id: string) => (id === path && code !== '' ? code : null),
     resolveId: (id: string) => (id === path ? path : null),
     buildEnd() {
-      for (const id of needed) for (const next of this.getModuleInfo(id)?.importedIds ?? []) needed.add(next)
+      for (const found of [needed, ofKeeper, ofTaskWorkers])
+        for (const id of found) for (const next of this.getModuleInfo(id)?.importedIds ?? []) found.add(next)
+      for (const id of ofKeeper) ofTaskWorkers.delete(id)
     },
   }
   const bundle = await rolldown({
@@ -56,7 +63,7 @@ async function chunksOf(code = '', worker = ''): Promise<readonly OutputChunk[]>
     format: 'es',
     minify: true,
     comments: NO_HINTS,
-    codeSplitting: splitting(needed),
+    codeSplitting: splitting(needed, ofTaskWorkers),
   })
   await bundle.close()
   return output.filter((one) => one.type === 'chunk')

@@ -7,7 +7,7 @@ import { portPipe } from '../src/client/port-pipe.ts'
 import { browserFiles } from '../src/files/browser-store.ts'
 import { ReplicaFiles } from '../src/files/replica-files.ts'
 import { bootstrapLog, demandReadable, votersOfEntry as votersOf } from '../src/replica/bootstrap.ts'
-import { makeFirstLog } from '../src/replica/service/first-log.ts'
+import { makeFirstLog, makeMovedLog } from '../src/replica/service/first-log.ts'
 import { answering } from '../src/replica/service/reply.ts'
 import { Service } from '../src/replica/service/service.ts'
 import type { WaitNotice } from '../src/replica/service/service-api.ts'
@@ -24,8 +24,6 @@ import { returnTasks } from '../src/tasks/worker/return-tasks.ts'
 
 // The composition root of a page's replica: its log is in this browser's storage. Its links come
 // from the page, and so do its clients, except those in this worker.
-const firstLog: MakeFirstLog = (parent, child) =>
-  makeFirstLog(parent, child, new Server(), { now: performance.now(), wall: Date.now() })
 const elapsed = new ElapsedTime({ now: () => performance.now(), wall: () => Date.now() })
 const clock: Clock = {
   now: () => elapsed.now(),
@@ -59,7 +57,12 @@ function onRead(bytes: number): void {
 }
 
 const service = new Service({
-  claim: async ({ ensemble: name, create, join, known = false, fork = false, linkKey }) => {
+  claim: async ({ ensemble: name, create, join, known = false, fork = false, move, linkKey }) => {
+    const time = { now: performance.now(), wall: Date.now() }
+    const firstLog: MakeFirstLog = (parent, child) =>
+      move
+        ? makeMovedLog(parent, move.logs, child, new Server(), time)
+        : makeFirstLog(parent, child, new Server(), time)
     const claim = await claimReplica({
       name,
       create,
@@ -70,7 +73,7 @@ const service = new Service({
       ...(linkKey === undefined ? {} : { secretTag: linkKey && (await secretTag(linkKey)) }),
       ...(join === undefined ? {} : { ensemble: join }),
       known,
-      ...(fork ? { fork: firstLog } : {}),
+      ...((fork || move) && { fork: firstLog, move }),
       onWaiting: () => tellPage({ waitsForTab: true }),
       onTurn: () => tellPage({ waitsForTab: false }),
       onRead,

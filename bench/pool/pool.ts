@@ -22,6 +22,8 @@ const VIRTUAL_JOBS: readonly (Job & { readonly target?: number })[] = [
   { ...LONG_TASKS, slowdown: { speed: 0, after: 0.9 }, speculative: true, target: 0.88 },
   { ...EIGHT, ms: 20, tasks: 1200, mbit: 20 },
   { ...EIGHT, devices: 100, ms: 1000, tasks: 1000, target: 0.82 },
+  { ...EIGHT, devices: 1, guests: 30, ms: 100, tasks: 3000, target: 0.85 },
+  { ...EIGHT, devices: 2, guests: 30, ms: 100, tasks: 3000, voteAtServer: true },
 ]
 const BROWSER_JOB = { devices: 4, roundTrip: 80, ms: 100, tasks: 240, target: 0.8 }
 const ROUNDS = 3
@@ -55,10 +57,10 @@ function lineOf(
   job: (typeof VIRTUAL_JOBS)[number],
   { ideal, took, extraRuns }: Omit<JobResult, 'bytesPerTask'>,
 ): string {
-  const { devices, roundTrip, tasks, ms, voteAtServer, mbit, slowdown, speculative, target } = job
+  const { devices, guests, roundTrip, tasks, ms, voteAtServer, mbit, slowdown, speculative, target } = job
   const how = slowdown?.speed === 0 ? 'silent' : `${1 / (slowdown?.speed ?? 1)} times slower`
   const terms = [
-    `${devices} devices, ${roundTrip} ms, ${tasks} tasks of ${ms} ms`,
+    `${guests === undefined ? `${devices} devices` : `${guests} guests`}, ${roundTrip} ms, ${tasks} tasks of ${ms} ms`,
     voteAtServer && 'vote at the server',
     mbit && `${mbit} Mbit/s`,
     slowdown && `one ${how}${slowdown.after > 0 ? ' near the end' : ''}`,

@@ -1,5 +1,7 @@
 import { TaskQueue } from '../../src/tasks/queue/task-queue.ts'
-import type { TaskType } from '../../src/tasks/task-types.ts'
+import type { TaskContext, TaskType } from '../../src/tasks/task-types.ts'
+import type { Device } from './device.ts'
+import { addGuests } from './virtual-guests.ts'
 import { type PoolShape, VirtualPool } from './virtual-pool.ts'
 
 interface Jobs {
@@ -11,6 +13,8 @@ export interface Job extends PoolShape {
   /** The mean work of a task in milliseconds. Each takes 0.8 to 1.2 times as long. */
   readonly ms: number
   readonly speculative?: boolean
+  /** This many guests do all the work, and the devices none. */
+  readonly guests?: number
   /** The last device gets this speed after this share of the ideal time. Speed 0 is silence. */
   readonly slowdown?: { readonly speed: number; readonly after: number }
 }
@@ -28,7 +32,8 @@ export interface JobResult {
 
 /** Runs a job in virtual time, with one slot on each device. The leader's tab adds the tasks. */
 export async function runVirtualJob(job: Job): Promise<JobResult> {
-  const { devices, tasks, ms, speculative = false, slowdown = { speed: 1, after: 0 } } = job
+  const { guests, tasks, ms, speculative = false, slowdown = { speed: 1, after: 0 } } = job
+  const devices = guests ?? job.devices
   const pool = await VirtualPool.open(job)
   const { world, tabs } = pool
   let runs = 0
@@ -36,19 +41,18 @@ export async function runVirtualJob(job: Job): Promise<JobResult> {
   const [first, last] = [members[0], members.at(-1)]
   if (first === undefined || last === undefined) throw new Error('A pool needs a device.')
   await pool.until(first.queue.configure({}))
-  const opening = members.map(({ device, queue }) =>
-    queue.worker(
-      {
-        async work([index, work], { signal }) {
-          runs++
-          await device.compute(work, signal)
-          return index
-        },
-      },
-      { speculative },
-    ),
-  )
-  await pool.until(Promise.all(opening))
+  const workOn =
+    (device: Device) =>
+    async ([index, work]: readonly [number, number], { signal }: TaskContext): Promise<number> => {
+      runs++
+      await device.compute(work, signal)
+      return index
+    }
+  if (guests !== undefined) await addGuests(pool, guests, workOn)
+  else
+    await pool.until(
+      Promise.all(members.map(({ device, queue }) => queue.worker({ work: workOn(device) }, { speculative }))),
+    )
   await world.run(world.now + 300 + 2 * job.roundTrip)
 
   const works = Array.from({ length: tasks }, () => ms * (0.8 + 0.4 * world.random('work').real()))

@@ -30,3 +30,6 @@ export const sessionToHex = (session: SessionId): string => BigInt.asUintN(64, s
 /** Reads what `sessionToHex` has written. Null: `hex` is something else. */
 export const sessionFromHex = (hex: string): SessionId | null =>
   /^[0-9a-f]{16}$/.test(hex) ? (BigInt.asIntN(64, BigInt(`0x${hex}`)) as SessionId) : null
+
+/** The beginning of an ensemble's id, which stays the same when its secret is changed. */
+export const familyOf = (ensemble: EnsembleId): string => ensemble.slice(0, 16)

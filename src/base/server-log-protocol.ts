@@ -45,9 +45,15 @@ export const ANSWER_BYTES: number = 1024 * 1024
 /**
  * Why the server refuses a request. `moved`: the log is not as the page thinks. `held`: another page
  * has the write lease. `full`: a quota is reached. `failed`: the disk fails. `damaged`: a block that
- * was asked for is missing or unreadable.
+ * was asked for is missing or unreadable. `retired`: the secret was changed.
  */
-export type Refusal = 'moved' | 'held' | 'full' | 'failed' | 'damaged'
+export type Refusal = 'moved' | 'held' | 'full' | 'failed' | 'damaged' | 'retired'
+
+/**
+ * The answer to `retire`. `retired`: nothing can be added to the topic's logs. `replaced`: the next
+ * log has begun, and the old ones are deleted. `taken`: another change was first.
+ */
+export type RetireOutcome = 'retired' | 'replaced' | 'taken' | 'failed'
 
 /** The server's first message. */
 export interface LogSummary {

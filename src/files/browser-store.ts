@@ -1,4 +1,4 @@
-import type { EnsembleId } from '../base/ids.ts'
+import { type EnsembleId, familyOf, isEnsembleId } from '../base/ids.ts'
 import { FolderStore } from './folder-store.ts'
 import type { HostParts } from './host.ts'
 import { databaseStore } from './indexeddb-store.ts'
@@ -16,17 +16,23 @@ async function storeOf(ensemble: EnsembleId): Promise<FileStore> {
 }
 
 /**
- * The store of an ensemble that `recover` has made. Its tasks also name files that were stored for
- * the former ensemble.
+ * The store of an ensemble with those of its ancestors, whose files its tasks also name: the one
+ * that `recover` has made it from, and those that it was before its secret changed.
  */
-async function withFormer(ensemble: EnsembleId, former: EnsembleId): Promise<FileStore> {
-  const [store, old] = [await storeOf(ensemble), await storeOf(former)]
+async function withAncestors(ensemble: EnsembleId, former = ensemble): Promise<FileStore> {
+  const families = [ensemble, former].map(familyOf)
+  // The name of a replica's database has its ensemble's id in the third place.
+  const held = (await indexedDB.databases()).map(({ name = '' }) => name.split('/')[2]).filter(isEnsembleId)
+  const ids = new Set([ensemble, former, ...held.filter((id) => families.includes(familyOf(id)))])
+  const stores = await Promise.all([...ids].map(storeOf))
+  const [own] = stores as [FileStore]
+  if (stores.length === 1) return own
   return {
-    find: async (id) => (await store.find(id)) ?? old.find(id),
-    draft: (id, size) => store.draft(id, size),
-    remove: async (id) => void (await Promise.all([store.remove(id), old.remove(id)])),
-    list: async () => [...(await store.list()), ...(await old.list())],
-    room: () => store.room(),
+    find: async (id) => (await Promise.all(stores.map((store) => store.find(id)))).find(Boolean) ?? null,
+    draft: (id, size) => own.draft(id, size),
+    remove: async (id) => void (await Promise.all(stores.map((store) => store.remove(id)))),
+    list: async () => (await Promise.all(stores.map((store) => store.list()))).flat(),
+    room: () => own.room(),
   }
 }
 
@@ -38,7 +44,7 @@ export const browserFiles = (
   ensemble: EnsembleId,
   former: EnsembleId | undefined,
 ): Pick<HostParts, 'store' | 'exclusive' | 'lasting'> => ({
-  store: () => (former === undefined ? storeOf(ensemble) : withFormer(ensemble, former)),
+  store: () => withAncestors(ensemble, former),
   exclusive: (name, signal, act) => navigator.locks.request(`tabkeeper:${ensemble}:${name}`, { signal }, act),
   lasting: false,
 })

@@ -1,5 +1,6 @@
-import type { AnyTasks, QueueStats, TaskQueue, TaskReport, TaskState } from '../index.ts'
+import type { AnyTasks, GuestInfo, QueueStats, TaskQueue, TaskReport, TaskState } from '../index.ts'
 import { h, Rows, setText } from './dom.ts'
+import { GuestRow } from './guest-row.ts'
 import { JobRow, type JobState } from './job-row.ts'
 import { Repeat } from './repeat.ts'
 import { Complaint, type Scene } from './scene.ts'
@@ -59,6 +60,12 @@ export class QueuePanel {
   readonly #list = h('ul', { class: 'tasks' })
   readonly #jobList = h('ul', { class: 'jobs', 'aria-label': 'Jobs', hidden: true })
   readonly #jobs: Rows<JobState>
+  readonly #guestList = h('ul', { class: 'jobs', 'aria-label': 'Guests', hidden: true })
+  readonly #guests = new Rows<GuestInfo>(
+    this.#guestList,
+    ({ id }) => id,
+    (guest) => new GuestRow(guest),
+  )
   #jobsReadAt = Number.NEGATIVE_INFINITY
   readonly #none = h('p', { class: 'lead' })
   readonly #more = h('button', { type: 'button', hidden: true, click: () => this.#showMore() })
@@ -101,6 +108,7 @@ export class QueuePanel {
       this.#complaint.element,
       this.#standstill,
       this.#jobList,
+      this.#guestList,
       this.#bar,
       h('div', { class: 'groups', role: 'group', 'aria-label': 'Tasks by state' }, ...groups),
       this.#none,
@@ -173,7 +181,10 @@ export class QueuePanel {
   }
 
   async #readAll(signal: AbortSignal): Promise<void> {
-    const [stats, { paused = false }] = await Promise.all([this.#queue.stats(), this.#queue.config()])
+    const queue = this.#queue
+    const [stats, { paused = false }, guests] = await Promise.all([queue.stats(), queue.config(), queue.guests()])
+    this.#guests.show(guests)
+    this.#guestList.hidden = guests.length === 0
     this.#isPaused = paused
     this.#showStats(stats)
     this.#chooseFor(stats)

@@ -137,6 +137,8 @@ export interface KeeperEvents {
    *   those about that replica.
    * - `Removed`: this browser has forgotten the ensemble (see `Keeper.forget`), and the keeper
    *   ends.
+   * - `SecretChanged`: a member has called `changeSecret`, and the keeper ends. This page needs the
+   *   new secret or a new link.
    */
   notice: {
     readonly code:
@@ -154,6 +156,7 @@ export interface KeeperEvents {
       | 'WorkerFailed'
       | 'UpdateNeeded'
       | 'Removed'
+      | 'SecretChanged'
       | 'LinkFailed'
       | 'NoPath'
       | 'NotKept'

@@ -8,7 +8,7 @@ import type { FileKeeper } from '../files/api.ts'
 import type { Port } from '../transport/port-byte-channel.ts'
 import type { SetAsideCopies } from './admin/set-aside.ts'
 import type { Inspection } from './api.ts'
-import type { Invitation } from './joining/invitation.ts'
+import type { Invitation } from './joining/invitation-text.ts'
 
 /** A link to the replica that serves this page, for what pages say. */
 export interface RelayPort {
@@ -80,7 +80,7 @@ export interface Backend {
    * What another page needs to become a member or a client. Rejects with `Unsupported` where this
    * page has no replica.
    */
-  invitation(role: Invitation['role']): Promise<Invitation>
+  invitation(role: 'member' | 'client'): Promise<Invitation>
   /** Idempotent. */
   close(): Promise<void>
 }

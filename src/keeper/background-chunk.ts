@@ -10,7 +10,9 @@ export { offerCopies } from './admin/set-aside.ts'
 export { attend } from './attend.ts'
 export { ThinClientServer } from './clients/thin-client-server.ts'
 export { openGroup } from './joining/groups.ts'
-export { invitationOf, invite, joining } from './joining/invitation.ts'
+export { invitationOf, invite, joining, revoke } from './joining/invitation.ts'
+export { changeSecret } from './secret/change-secret.ts'
+export { finishChange } from './secret/handover.ts'
 
 // What no page needs to open its keeper, and some need afterwards. Each page loads it as soon as
 // its keeper is open, because it may be offline when it needs it.

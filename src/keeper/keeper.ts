@@ -48,6 +48,7 @@ import { backgroundChunk, loadChunk, networkChunk } from './lazy.ts'
 import type { TimedNotice } from './notices.ts'
 import { type KeeperParts, openKeeper, startMember } from './open-keeper.ts'
 import { type CheckedOptions, checkOpenOptions, ELECTION, IDS, warnOfUnused } from './options.ts'
+import type { ChangeSecretOptions } from './secret/change-secret.ts'
 
 const ignore = (): void => undefined
 
@@ -99,7 +100,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * - `NoNode`: `create` is `never`, and there is no such ensemble (with `signaling` it waits for a
    *   member instead);
    * - `WrongSecret`: its members, or what this browser holds of it, have another secret (a page
-   *   without a replica waits instead, with the notice `LinkFailed`);
+   *   without a replica waits instead, with the notice `LinkFailed`); or the secret was changed;
    * - `TooManySessions`: the ensemble takes no more sessions; or this page has no replica, and no
    *   member (with `server`: the proxy) has a place for another client;
    * - `WorkerFailed`, `StorageFailed`, `UpdateNeeded`, or `Aborted` by `signal`.
@@ -432,14 +433,45 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * A text with which another page becomes a member, by `Keeper.join`. It holds the secret: give it
    * only to those that may be members. `role: 'client'`: the page becomes a client, and the text
    * holds a key with which it cannot become a member. A client can still read and change all data
-   * that has no ACL. With `server` the text leads to a gateway. `page`: returns a link to that
-   * address, with the text after its `#`. Rejects with `Unsupported` without a replica here.
+   * that has no ACL. With `server` the text leads to a gateway. `role: 'worker'`: the page becomes a
+   * guest, by `workFor`, and can only run the named tasks. `page`: returns a link to that address,
+   * with the text after its `#`. Rejects with `Unsupported` without a replica here, or for a guest
+   * without signaling servers.
+   *
+   * @example
+   * const link = await keeper.invitation({ role: 'worker', queue: 'frames', tasks: ['render'] })
    */
   async invitation(options: InvitationOptions = {}): Promise<string> {
-    const { backend, options: opened } = this.#parts
     const { invite } = await backgroundChunk()
     if (this.#closing !== null) throw new KeeperError('Closed')
-    return invite(backend, options, opened.device)
+    return invite(this.#parts, options)
+  }
+
+  /**
+   * Ends a guest's link, also for guests that are connected. Idempotent. Rejects with `BadArguments`
+   * for the link of a member or a client, which only `changeSecret` ends.
+   */
+  async revoke(link: string | URL): Promise<void> {
+    return (await backgroundChunk()).revoke(this.#parts, link)
+  }
+
+  /**
+   * Moves the ensemble under a new secret, which removes every device that is not given it, and
+   * ends all links. This keeper ends, and the result is a keeper with all data, files, versions and
+   * fencing tokens. Other pages get the notice `SecretChanged`. Store the new secret first: after a
+   * crash, `open` with it finishes the change. If a signaling server has the vote, no acknowledged
+   * write is lost, and the old ensemble stops.
+   *
+   * Nothing has changed if it rejects with `BadArguments`, `ConnectionLoss` (a signaling server is
+   * away) or `Unsupported` (this is no member with a secret and servers, or a server cannot retire
+   * topics). `WrongSecret`: another device has changed the secret first.
+   *
+   * @example
+   * localStorage.secret = crypto.randomUUID()
+   * keeper = await keeper.changeSecret({ secret: localStorage.secret })
+   */
+  async changeSecret(options: ChangeSecretOptions): Promise<Keeper> {
+    return (await backgroundChunk()).changeSecret(this, this.#parts.options, options, Keeper.#open)
   }
 
   /**

@@ -55,3 +55,6 @@ export const networkChunk = (): Promise<typeof import('./joining/network-chunk.t
 /** Loads both ends of the file transfer between a thin client and the member that serves it. */
 export const clientFilesChunk = (): Promise<typeof import('./clients/client-files-chunk.ts')> =>
   loadChunk('files', import('./clients/client-files-chunk.ts'))
+
+export const guestsChunk = (): Promise<typeof import('./guests/guests-chunk.ts')> =>
+  loadChunk('guests', import('./guests/guests-chunk.ts'))

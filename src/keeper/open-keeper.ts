@@ -1,4 +1,4 @@
-import { abortedBySignal } from '../base/errors.ts'
+import { abortedBySignal, KeeperError } from '../base/errors.ts'
 import { sessionToHex } from '../base/ids.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import { Sessions } from '../client/sessions.ts'
@@ -10,7 +10,7 @@ import { keeperEvent } from './events.ts'
 import type { Start } from './joining/ensemble-finder.ts'
 import { joinEnsemble } from './joining/join-ensemble.ts'
 import { setUpSignaling } from './joining/page-signaling.ts'
-import { backgroundChunk, loadChunk } from './lazy.ts'
+import { backgroundChunk, guestsChunk, loadChunk } from './lazy.ts'
 import { Notices, type TimedNotice } from './notices.ts'
 import { type CheckedOptions, mayHaveMembersElsewhere } from './options.ts'
 import { withOwnWorker } from './own-worker.ts'
@@ -52,8 +52,11 @@ export async function openKeeper<K extends OpenedKeeper>(
 ): Promise<K> {
   if (options.server !== undefined) checkWebSocket()
   else checkPlatform(options.role ?? 'member', mayHaveMembersElsewhere(options))
-  const { signal, onNotice, onProgress, onCopy } = options
-  if (signal?.aborted) throw abortedBySignal(signal)
+  const { onNotice, onProgress, onCopy } = options
+  /** Aborts when a signaling server reports that the secret was changed. */
+  const retired = new AbortController()
+  const signal = AbortSignal.any([retired.signal, options.signal ?? retired.signal])
+  if (signal.aborted) throw abortedBySignal(signal)
   let keeper: K | null = null
   let opened = false
   const dispatch = <E extends keyof KeeperEvents>(event: E, detail: KeeperEvents[E]): void =>
@@ -62,6 +65,9 @@ export async function openKeeper<K extends OpenedKeeper>(
     dispatch('notice', detail)
     if (onNotice !== undefined) attempt(() => onNotice(detail))
     else if (!opened) console.warn(`tabkeeper: ${detail.message}`)
+    if (detail.code !== 'SecretChanged') return
+    retired.abort(new KeeperError('WrongSecret', detail.message))
+    if (opened) void keeper?.close()
   })
   const notice = notices.say
   const progress = (detail: KeeperEvents['progress']): void => {
@@ -70,7 +76,9 @@ export async function openKeeper<K extends OpenedKeeper>(
   }
   const othersEnded = endRenewed(options)
   const listener: TabListener = { ensemble: (detail) => dispatch('ensemble', detail), notice, progress }
-  const backend = await startBackend(options, listener)
+  const backend = await startBackend({ ...options, signal }, listener).catch((error: unknown) => {
+    throw retired.signal.reason ?? error
+  })
   let client: (() => ZnodeClient) | null = null
   let isLate = false
   const offerOwn = (): void => {
@@ -87,7 +95,7 @@ export async function openKeeper<K extends OpenedKeeper>(
   })
   try {
     await backend.join()
-    const parts = { ...partsOf(options, backend), notices: notices.told }
+    const parts = { ...partsOf(options, backend, notice), notices: notices.told }
     const { sessions } = parts
     client = () => sessions.client
     notices.client = client
@@ -105,9 +113,10 @@ export async function openKeeper<K extends OpenedKeeper>(
         .catch(() => undefined)
     })
     keeper = make(parts)
-    await sessions.connected(signal === undefined ? {} : { signal })
+    await sessions.connected({ signal })
     const { sessionId, sessionTimeout } = sessions.client
     await Promise.all([othersEnded, backend.holdSession(sessionToHex(sessionId), sessionTimeout)])
+    retired.signal.throwIfAborted()
     attendSessions(sessions, backend, options, notices.late)
     backend.whenPageCloses?.(() => void sessions.close('The page was closed.'))
     opened = true
@@ -115,7 +124,7 @@ export async function openKeeper<K extends OpenedKeeper>(
   } catch (error) {
     // If the worker has died, the backend knows why. The client knows only that its session is
     // over.
-    const failure = backend.failure ?? error
+    const failure = retired.signal.reason ?? backend.failure ?? error
     await (keeper ?? backend).close()
     throw failure
   } finally {
@@ -130,7 +139,11 @@ const copyOf = (client: ZnodeClient): OwnCopy => ({
   getChildren: (path) => client.getChildren(path),
 })
 
-function partsOf(options: CheckedOptions, backend: Backend): Omit<KeeperParts, 'notices'> {
+function partsOf(
+  options: CheckedOptions,
+  backend: Backend,
+  notice: TabListener['notice'],
+): Omit<KeeperParts, 'notices'> {
   const { clock, files } = backend
   const sessions = new Sessions(connectorOf(backend), {
     clock,
@@ -148,6 +161,7 @@ function partsOf(options: CheckedOptions, backend: Backend): Omit<KeeperParts, '
     random: crypto.getRandomValues.bind(crypto),
     wallTime: () => Date.now(),
     nextTurn,
+    guestNetwork: async () => (await guestsChunk()).guestNetwork(options, backend.inspect(sessions.client), notice),
     device: options.device,
     isOnZooKeeper: options.server !== undefined,
     ...('document' in globalThis ? { page: pageLifecycle() } : {}),
@@ -159,7 +173,7 @@ function partsOf(options: CheckedOptions, backend: Backend): Omit<KeeperParts, '
 async function startBackend(options: CheckedOptions, listener: TabListener): Promise<Backend> {
   if (options.server !== undefined || options.role === 'client') {
     const { startClient } = await loadChunk('clients', import('./clients/clients-chunk.ts'))
-    return startClient(options, (message) => listener.notice({ code: 'LinkFailed', message }))
+    return startClient(options, listener.notice)
   }
   return startMember(options, listener)
 }

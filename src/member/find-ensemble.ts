@@ -82,7 +82,9 @@ export async function findOrCreate<T extends object>(
 ): Promise<EnsembleId | T> {
   let terms: FindTerms = { ms: TIMES.foundWait, signal, enough }
   for (;;) {
-    const ensemble = await findEnsemble(setup, terms)
+    const found = await findEnsemble(setup, terms)
+    // After a change of the secret, a removed device may be the only one that answers.
+    const ensemble = found === 'otherSecret' ? ((await setup.storedEnsemble?.().catch(() => null)) ?? found) : found
     if (ensemble === 'otherSecret')
       throw new KeeperError('WrongSecret', `Others use the name "${setup.name}" with another secret, or without one.`)
     if (ensemble !== null) return ensemble

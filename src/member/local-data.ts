@@ -2,6 +2,7 @@ import type { EnsembleId } from '../base/ids.ts'
 import { deleteDatabase } from '../storage/database.ts'
 import { OPFS } from '../storage/journal-files.ts'
 import { bootstrapLock, identityOf } from '../storage/names.ts'
+import { changesDatabase } from './signaling-setup.ts'
 
 export { storedReplicas } from '../storage/database.ts'
 
@@ -26,7 +27,7 @@ export function deleteAll(name: string): Promise<void> {
       // A copy that was set aside is called as its log, with one more part.
       const identity = identityOf(name, database) ?? identityOf(name, database.replace(/\/[^/]*$/, ''))
       const files = [...ensembles].some((ensemble) => database === `${FILES}/${ensemble}`)
-      if (identity !== null || files) await deleteDatabase(indexedDB, database)
+      if (identity !== null || files || database === changesDatabase(name)) await deleteDatabase(indexedDB, database)
       if (identity !== null) await OPFS.remove(identity)
     }
     for (const ensemble of ensembles) {

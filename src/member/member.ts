@@ -171,7 +171,7 @@ export class Member {
   get wrongSecret(): KeeperError | null {
     if (this.#wasLinked || this.#mismatchAt === null || performance.now() - this.#mismatchAt < GIVE_UP_MS) return null
     // A hidden page takes some seconds to connect to a member with the same secret.
-    if (this.mesh.status().connecting.length > 0) return null
+    if (this.mesh.status().connecting.length > 0 || this.#options.setup.isSecretProven?.()) return null
     return new KeeperError('WrongSecret', this.#mismatchOf('Others'))
   }
 

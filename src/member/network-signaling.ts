@@ -10,12 +10,10 @@ import type { MemberSignaling, Signaling } from '../signaling/signaling.ts'
 import { MemberConnections } from './links/member-connections.ts'
 import { PageVote } from './server-log/page-vote.ts'
 import { LogReplicator } from './server-log/replicator.ts'
-import { mismatchTopic, routeOf, type SignalingSetup } from './signaling-setup.ts'
+import { mismatchTopic, routeOf, type SignalingNotice, type SignalingSetup } from './signaling-setup.ts'
 
 /** The ways to all processes that know an ensemble's name. */
 export interface MediaOptions {
-  /** The ensemble's name. */
-  readonly name: string
   /** `ws:` or `wss:` addresses of signaling servers, or a function that returns them. */
   readonly urls: readonly string[] | AddressSource
   readonly connect: ConnectionParts['connect']
@@ -24,11 +22,13 @@ export interface MediaOptions {
 }
 
 export interface NetworkSignalingOptions extends MediaOptions {
+  /** The ensemble's name. */
+  readonly name: string
   /** Null: every process that reaches the signaling may be a member. */
   readonly secret: string | Uint8Array | null
   /** An application's own way to members. */
   readonly own?: Signaling
-  readonly notice: (code: 'BadPeer' | 'LinkFailed', message: string) => void
+  readonly notice: (code: SignalingNotice, message: string) => void
 }
 
 /** The setup of an ensemble with a secret. */
@@ -48,7 +48,11 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
   const { name, secret, urls, own, notice } = options
   const key = secret === null ? null : await deriveSecretKeys(secret, name, crypto.subtle)
   const topicOfMismatches = await mismatchTopic(name)
-  const { servers, openMedia, end } = await connectMedia(options, (message) => notice('LinkFailed', message))
+  const { servers, openMedia, end } = connectMedia(options, await routeOf(name), (message) =>
+    notice('LinkFailed', message),
+  )
+  if (servers !== null) reportRetirement(servers, key?.topic, name, notice)
+  let isProven = false
   const introductions = new Introductions()
   const medium = new SeveralSignalings([...openMedia(), ...(own === undefined ? [] : [own]), introductions])
   let warned = false
@@ -81,10 +85,28 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
             if (url === undefined) return null
             const { storedEnsemble } = await import('./server-log/server-log-chunk.ts')
             const over = AbortSignal.timeout(Math.ceil(ANSWER_WITHIN + ANSWER_ROUND_TRIPS * servers.roundTrip))
-            return storedEnsemble({ socket: servers.socket(url), key: key.log, topic: key.topic, ensemble: null, over })
+            const log = { key: key.log, topic: key.topic, ensemble: null }
+            const found = await storedEnsemble({ ...log, socket: servers.socket(url), over })
+            isProven ||= found !== null
+            return found
           },
+          isSecretProven: () => isProven,
         }),
     end,
+  }
+}
+
+/** Emits the notice `SecretChanged`, once, when a server reports that this topic is retired. */
+export function reportRetirement(
+  servers: SignalServers,
+  topic: string | undefined,
+  name: string,
+  notice: (code: 'SecretChanged', message: string) => void,
+): void {
+  servers.onretired = (retired) => {
+    if (topic === undefined || retired !== topic) return
+    servers.onretired = () => undefined
+    notice('SecretChanged', `The secret of "${name}" was changed. This device needs the new secret or a new link.`)
   }
 }
 
@@ -100,20 +122,20 @@ const TWO_STORES =
  * Connects to the servers. `openMedia` makes one more way over each medium, for one topic. `failed`
  * gets what is wrong with a server.
  */
-export async function connectMedia(
-  { name, urls, connect, openLocal }: MediaOptions,
+export function connectMedia(
+  { urls, connect, openLocal }: MediaOptions,
+  route: string,
   failed: (message: string) => void,
-): Promise<{
+): {
   readonly servers: SignalServers | null
   readonly openMedia: () => Signaling[]
   readonly end: () => void
-}> {
-  const route = await routeOf(name)
+} {
   const after: ConnectionParts['after'] = (ms, then) => {
     const timer = setTimeout(then, ms)
     return () => clearTimeout(timer)
   }
-  const routed = (url: string): string => `${url}${url.includes('?') ? '&' : '?'}route=${route}`
+  const routed = (url: string): string => `${url}${url.includes('?') ? '&' : '?'}route=${encodeURIComponent(route)}`
   const parts: ConnectionParts = { connect: (url) => connect(routed(url)), after, random: () => Math.random() }
   const tell = (url: string, reason: string | null): void => {
     const what = reason === null ? TWO_STORES : `refuses this page, and is asked again: ${reason}.`

@@ -12,6 +12,8 @@ import type { LogReplicator, RecordedReplica } from './server-log/replicator.ts'
 
 type Rest<All extends readonly unknown[]> = All extends readonly [unknown, ...infer R] ? R : never
 
+export type SignalingNotice = 'BadPeer' | 'LinkFailed' | 'SecretChanged'
+
 /** All by which a member finds the others of its ensemble. */
 export interface SignalingSetup {
   /** The ensemble's name. */
@@ -54,6 +56,8 @@ export interface SignalingSetup {
    * or the log cannot be read. Left out where `keeping` is.
    */
   readonly storedEnsemble?: () => Promise<EnsembleId | null>
+  /** Has `storedEnsemble` found one? Then the secret is right, whichever one others use. */
+  readonly isSecretProven?: () => boolean
   /** Closes all connections to signaling servers. */
   end(): void
 }
@@ -96,10 +100,17 @@ export const mismatchTopic = async (name: string): Promise<string> => toHex(awai
 
 /**
  * The route of the ensemble with this name: 32 hexadecimal digits, which pages add to the address
- * of each connection to a signaling server as `?route=`. It is not derived from the secret, because
- * addresses are written to logs.
+ * of each connection to a signaling server as `?route=`. It is no topic, because addresses are
+ * written to logs, and guests know it.
  */
-export const routeOf = (name: string): Promise<string> => mismatchTopic(name)
+export const routeOf = async (name: string): Promise<string> => toHex(await digestOf(`tabkeeper route\n${name}`))
+
+/** The database with the changes of the secret that this browser has begun. */
+export const changesDatabase = (name: string): string => `tabkeeper-secret/${name}`
+
+/** Where a page may store nothing, `Keeper.open` reports that. */
+export const hasChanges = async (name: string): Promise<boolean> =>
+  (await indexedDB.databases().catch(() => [])).some((one) => one.name === changesDatabase(name))
 
 const digestOf = async (text: string): Promise<Uint8Array> =>
   new Uint8Array(await crypto.subtle.digest('SHA-256', utf8(text))).subarray(0, 16)

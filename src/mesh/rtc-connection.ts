@@ -4,13 +4,13 @@ import {
   CLOSED_BY_PEER,
   type Connection,
   type ConnectionEvents,
-  channelsBy,
   FAILED,
   hasWebRtc,
   type OpenConnection,
   refuse,
   STEPS_MAX,
 } from './connection.ts'
+import { channelsBy } from './data-channels.ts'
 
 /**
  * Each time that a page has made this many connections, this module makes Chromium collect those

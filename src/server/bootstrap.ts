@@ -44,8 +44,13 @@ export type Confirmation =
    */
   | { readonly type: 'refused'; readonly ensemble: string | null }
 
-/** What the store has for a topic, as JSON. Times are in milliseconds since 1970. */
-type Mark = { readonly ensemble: string; readonly heard: number } | { readonly claim: string; readonly until: number }
+/**
+ * What the store has for a topic, as JSON. Times are in milliseconds since 1970. A retired topic has
+ * `next`, and an `ensemble` that no page can name.
+ */
+type Mark =
+  | { readonly ensemble: string; readonly heard: number; readonly next?: string }
+  | { readonly claim: string; readonly until: number }
 
 const PREFIX = 'founded/'
 export const MARKS: KeyRange = withPrefix(PREFIX)
@@ -53,6 +58,7 @@ export const MARKS: KeyRange = withPrefix(PREFIX)
 export const WHOLE = 'whole'
 
 const RETRY_AFTER = 5000
+const RETIRED_FOR = 366 * 24 * 3_600_000
 const SWEEP_EVERY = 3_600_000
 /** To save writes, a report renews its record only after this part of the time to live. */
 const RENEW_AFTER = 1 / 7
@@ -148,6 +154,22 @@ export class Bootstrap {
     return answer ?? { type: 'confirmed' }
   }
 
+  /**
+   * Retires a topic. Only the first call counts, and this resolves with its `next` when that is
+   * durable. Null: the store is full or has failed.
+   */
+  retire(topic: string, next: string): Promise<string | null> {
+    return this.#decide<string | null>(topic, null, null, (mark, now) =>
+      mark !== null && 'next' in mark ? [mark.next as string] : [next, { ensemble: 'retired', heard: now, next }],
+    )
+  }
+
+  /** The `next` of a retired topic, or null. Rejects if the store fails. */
+  async successorOf(topic: string): Promise<string | null> {
+    const mark = this.#unlessExpired(textOf(await this.#store?.get(keyOf(topic))), Date.now())
+    return mark !== null && 'next' in mark ? (mark.next as string) : null
+  }
+
   /** Forgets an ensemble whose log was deleted, so that its topic can have a new one. */
   async forget(topic: string, ensemble: string): Promise<void> {
     const key = keyOf(topic)
@@ -224,6 +246,7 @@ export class Bootstrap {
     const { lease, keep } = this.#terms
     // A lease that ends far in the future was granted before the clock was set back.
     if ('claim' in mark) return mark.until > now && mark.until < now + 2 * lease ? mark : null
+    if (mark.next !== undefined) return now - mark.heard < RETIRED_FOR ? mark : null
     const { newest, duration } = this.#downtime
     return now - mark.heard - (mark.heard <= newest ? duration : 0) < keep * (1 + RENEW_AFTER) ? mark : null
   }

@@ -1,3 +1,4 @@
+import type { RetireOutcome } from '../base/server-log-protocol.ts'
 import type { Access } from './access.ts'
 import { Bootstrap, type GrantTerms } from './bootstrap.ts'
 import type { LimitName, Limits } from './limits.ts'
@@ -5,7 +6,8 @@ import { type BinaryReceiver, CLOSE, type Line } from './line.ts'
 import { SignalLinks } from './links.ts'
 import { LogConnection, type OpenedLog } from './log/connection.ts'
 import { type LogListing, LogStore } from './log/log-store.ts'
-import { parseSignalMessage, type SignalMessage } from './messages.ts'
+import { MemoryStore } from './memory-store.ts'
+import { isKey, parseSignalMessage, type SignalMessage } from './messages.ts'
 import type { Peers } from './peers.ts'
 import { RateLimit } from './rate-limit.ts'
 import { Refusals } from './refusals.ts'
@@ -100,7 +102,11 @@ export class Hub {
     this.#stores = stores
     if (stores.peers === null) return
     this.#links?.detectSplits(stores.peers)
-    stores.peers.listen((message) => message.type === 'publish' && this.#deliver(message.topic, message.text, null))
+    stores.peers.listen((message) => {
+      if (message.type === 'publish') this.#deliver(message.topic, message.text, null)
+      // A page that writes here without a pause could win every race against the other process.
+      else if (message.type === 'retired') this.#endTopic(message.topic, message.next).catch(() => undefined)
+    })
   }
 
   get topics(): number {
@@ -114,7 +120,8 @@ export class Hub {
   /** The answer to a page's ping, which says what this server offers. */
   get pong(): string {
     const keeps = this.#options.keepsLogs && { keeps: true, store: this.#stores?.id ?? undefined }
-    return JSON.stringify({ type: 'pong', links: this.#links !== null, ...keeps })
+    const isDurable = this.#options.keepsLogs || (this.#stores !== null && !(this.#stores.marks instanceof MemoryStore))
+    return JSON.stringify({ type: 'pong', links: this.#links !== null, ...keeps, ...(isDurable && { retires: true }) })
   }
 
   /** Deletes what has expired. Calls may be frequent: each part does its work only when it is due. */
@@ -193,6 +200,9 @@ export class Hub {
       case 'founded':
         void this.#grant(client, message)
         return
+      case 'retire':
+        void this.#retire(client, message)
+        return
       case 'other':
         return
     }
@@ -202,6 +212,34 @@ export class Hub {
     for (const topic of topics) {
       const limit = this.#topics.subscribe(client, topic)
       if (limit !== null) return this.#cutAtLimit(client, limit, 'too many topics')
+      if (!isKey(topic)) continue
+      this.bootstrap.successorOf(topic).then(
+        (next) => next !== null && this.#dismiss(topic),
+        // The store reports its own failure. Safety rests on the log, and not on signals.
+        () => undefined,
+      )
+    }
+  }
+
+  async #retire(client: Client, { topic, next }: Extract<SignalMessage, { readonly type: 'retire' }>): Promise<void> {
+    const first = await this.bootstrap.retire(topic, next)
+    if (first === next) this.#stores?.peers?.send({ type: 'retired', topic, next })
+    let outcome: RetireOutcome = first === null ? 'failed' : 'taken'
+    // The answer leaves only when no process can add to the topic's logs any more.
+    if (first === next) outcome = await this.#endTopic(topic, next).catch((): RetireOutcome => 'failed')
+    this.#send(client, JSON.stringify({ type: 'retirement', topic, claim: next, outcome }))
+  }
+
+  async #endTopic(topic: string, next: string): Promise<RetireOutcome> {
+    this.#dismiss(topic)
+    return (await this.logs?.retire(topic, next)) ?? 'retired'
+  }
+
+  /** Notifies the subscribers of a retired topic, and passes no signals to them any more. */
+  #dismiss(topic: string): void {
+    for (const client of [...this.#topics.subscribers(topic)]) {
+      this.#topics.unsubscribe(client, topic)
+      this.#send(client, JSON.stringify({ type: 'retired', topic }))
     }
   }
 
@@ -213,7 +251,9 @@ export class Hub {
     const { keepsLogs, limits } = this.#options
     this.#topics.leave(client)
     if (this.logs !== null) {
-      const parts = { bytesPerSecond: limits.logBytesPerSecond, access: client.access, isResumed }
+      const admits = async (): Promise<boolean> =>
+        isResumed || [null, log.next].includes(await this.bootstrap.successorOf(log.topic))
+      const parts = { bytesPerSecond: limits.logBytesPerSecond, access: client.access, isResumed, admits }
       client.receiver = new LogConnection(this.logs, client.line, log, parts)
     } else if (keepsLogs) {
       this.refusals.count('storeFailed')

@@ -7,8 +7,13 @@ export type SignalMessage =
   | { readonly type: 'ping'; readonly links: boolean }
   /** The connection becomes one end of the link with this id. */
   | { readonly type: 'link'; readonly id: string }
-  /** The connection reads and writes what is kept of this ensemble; null: the topic's newest. */
-  | { readonly type: 'keep'; readonly topic: string; readonly ensemble: string | null }
+  /**
+   * The connection reads and writes what is kept of this ensemble; null: the topic's newest. The
+   * log of a retired topic can only be read, with the `next` that has retired it.
+   */
+  | { readonly type: 'keep'; readonly topic: string; readonly ensemble: string | null; readonly next?: string }
+  /** Ends a topic, because its secret has changed. `next`: the id of the log that follows it. */
+  | { readonly type: 'retire'; readonly topic: string; readonly next: string }
   /**
    * Asks whether the sender may found the ensemble of this topic. `claim` identifies the attempt.
    */
@@ -35,7 +40,7 @@ export function parseSignalMessage(text: string): SignalMessage | null {
     return null
   }
   if (!isRecord(value)) return null
-  const { type, topic, topics, claim = null, ensemble, links, id } = value
+  const { type, topic, topics, claim = null, ensemble, links, id, next } = value
   switch (type) {
     case 'subscribe':
     case 'unsubscribe':
@@ -47,7 +52,10 @@ export function parseSignalMessage(text: string): SignalMessage | null {
     case 'link':
       return isClaim(id) ? { type, id } : null
     case 'keep':
-      return isKey(topic) && (ensemble === null || isKey(ensemble)) ? { type, topic, ensemble } : null
+      if (!isKey(topic) || !(ensemble === null || isKey(ensemble))) return null
+      return { type, topic, ensemble, ...(isLogId(next) && { next }) }
+    case 'retire':
+      return isKey(topic) && isLogId(next) && !next.startsWith(topic) ? { type, topic, next } : null
     case 'found':
       return isTopic(topic) && isClaim(claim) ? { type, topic, claim } : null
     case 'founded':
@@ -58,7 +66,7 @@ export function parseSignalMessage(text: string): SignalMessage | null {
   }
 }
 
-type Field = 'type' | 'topic' | 'topics' | 'claim' | 'ensemble' | 'links' | 'id'
+type Field = 'type' | 'topic' | 'topics' | 'claim' | 'ensemble' | 'links' | 'id' | 'next'
 
 const isRecord = (value: unknown): value is { readonly [field in Field]?: unknown } =>
   typeof value === 'object' && value !== null && !Array.isArray(value)
@@ -68,4 +76,7 @@ const isTopic = (value: unknown): value is string =>
 
 const isClaim = (value: unknown): value is string => typeof value === 'string' && CLAIM.test(value)
 
-const isKey = (value: unknown): value is string => typeof value === 'string' && KEY.test(value)
+export const isKey = (value: unknown): value is string => typeof value === 'string' && KEY.test(value)
+
+const isLogId = (value: unknown): value is string =>
+  typeof value === 'string' && /^[0-9a-f]{32}\/[0-9a-f]{32}$/.test(value)

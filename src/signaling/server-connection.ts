@@ -87,6 +87,7 @@ export class ServerConnection {
   roundTrip = 0
   #links = false
   #keeps = false
+  #retires = false
   /** Why the server refuses this connection. */
   #refusal: string | null = null
   #hurry = false
@@ -121,6 +122,11 @@ export class ServerConnection {
   /** Is it connected with a server that keeps the logs of ensembles? */
   get keeps(): boolean {
     return this.open && this.#keeps
+  }
+
+  /** Is it connected with a server that can retire topics? */
+  get retires(): boolean {
+    return this.open && this.#retires
   }
 
   /** Why the server refuses this connection. Null: it accepts it, or has not answered. */
@@ -177,6 +183,7 @@ export class ServerConnection {
         this.#isNew = false
         this.#links = message['links'] === true
         this.#keeps = message['keeps'] === true
+        this.#retires = message['retires'] === true
       }
       if (message !== null) this.#listener.received(message)
     }

@@ -1,4 +1,5 @@
 import type { ReplicaId } from '../base/ids.ts'
+import type { RetireOutcome } from '../base/server-log-protocol.ts'
 import { parseEnvelope } from './parse-signal.ts'
 import { type ConnectionParts, refusalOf, ServerConnection, type ServerSocket } from './server-connection.ts'
 import type { Envelope } from './signal.ts'
@@ -43,10 +44,12 @@ export type ServerTrouble = (url: string, reason: string | null) => void
 type Receive = (signal: Envelope) => void
 
 interface Question {
+  readonly to: ServerConnection | undefined
   readonly topic: string
   readonly claim: string | null
   readonly types: readonly unknown[]
-  readonly answer: (answer: Answer) => void
+  /** Null: there is no answer. */
+  readonly answer: (answer: Message | null) => void
 }
 
 // Times in milliseconds.
@@ -83,6 +86,8 @@ export class SignalServers {
   #stopReminding: () => void = () => {}
   #ended = false
   #firstOpened: () => void = () => {}
+  /** Called when a server reports that a topic of this page was retired. */
+  onretired: (topic: unknown) => void = () => {}
   /**
    * Resolves when the first of the sorted addresses is connected, which decides on founding. That
    * may never happen.
@@ -106,7 +111,7 @@ export class SignalServers {
         opened: () => this.#opened(connection, i === 0),
         refused: (reason) => this.#trouble(url, reason),
         received: (message) =>
-          message['type'] === 'pong' ? this.metStore(url, message['store']) : this.#received(message, i === 0),
+          message['type'] === 'pong' ? this.metStore(url, message['store']) : this.#received(message, connection),
       })
       connection.hurry = this.#hurry
       return connection
@@ -142,6 +147,15 @@ export class SignalServers {
   /** The addresses of those that are connected and keep the logs of ensembles. */
   get keepers(): readonly string[] {
     return this.#connections.filter(({ keeps }) => keeps).map(({ url }) => url)
+  }
+
+  /** The addresses of those that are connected and can retire topics. */
+  get retirers(): readonly string[] {
+    return this.#connections.filter(({ retires }) => retires).map(({ url }) => url)
+  }
+
+  get hasEnded(): boolean {
+    return this.#ended
   }
 
   /** Is the first answer of a server, which says what it offers, still on its way? */
@@ -182,7 +196,7 @@ export class SignalServers {
 
   /** Asks whether this page may found an ensemble. `claim`: 32 random hexadecimal digits. */
   async mayFound(topic: string, claim: string): Promise<Answer> {
-    return this.#ask({ type: 'found', topic, claim }, ['grant', 'deny'])
+    return answerOf(await this.#ask({ type: 'found', topic, claim }, ['grant', 'deny']))
   }
 
   /**
@@ -191,7 +205,14 @@ export class SignalServers {
    * browser already had.
    */
   async confirm(topic: string, claim: string | null, ensemble: string): Promise<Answer> {
-    return this.#ask({ type: 'founded', topic, claim, ensemble }, ['confirmed', 'refused'])
+    return answerOf(await this.#ask({ type: 'founded', topic, claim, ensemble }, ['confirmed', 'refused']))
+  }
+
+  /** Asks one server to retire a topic for the log `next`. Undefined: it must be asked again. */
+  async retire(url: string, topic: string, next: string): Promise<Exclude<RetireOutcome, 'failed'> | undefined> {
+    const to = this.#connections.find((one) => one.url === url)
+    const answer = await this.#ask({ type: 'retire', topic, next, claim: next }, ['retirement'], to)
+    return (['retired', 'replaced', 'taken'] as const).find((one) => one === answer?.['outcome'])
   }
 
   /** Reports that this ensemble exists: now, and again before the server forgets it. */
@@ -205,7 +226,7 @@ export class SignalServers {
     this.#ended = true
     this.#stopReminding()
     for (const connection of this.#connections) connection.end()
-    for (const question of [...this.#questions]) question.answer({ kind: 'silence' })
+    for (const question of [...this.#questions]) question.answer(null)
     this.#topics.clear()
     this.#reached.clear()
   }
@@ -248,40 +269,41 @@ export class SignalServers {
     this.#stopReminding = this.#parts.after(REMIND_EVERY, () => this.#remind())
   }
 
-  #received(message: Message, first: boolean): void {
+  #received(message: Message, from: ServerConnection): void {
     const { type, topic, claim } = message
     if (type === 'publish') {
       const signal = parseEnvelope(message['signal'])
       if (signal === null || typeof topic !== 'string') return
       for (const receive of this.#topics.get(topic) ?? []) receive(signal)
-    } else if (first) {
-      for (const question of [...this.#questions])
-        if (question.topic === topic && question.claim === claim && question.types.includes(type))
-          question.answer(answerOf(message))
-    }
+    } else if (type === 'retired') this.onretired(topic)
+    else
+      for (const one of [...this.#questions])
+        if (one.to === from && one.topic === topic && one.claim === claim && one.types.includes(type))
+          one.answer(message)
   }
 
   #ask(
     message: Message & { readonly topic: string; readonly claim: string | null },
     types: readonly string[],
-  ): Promise<Answer> {
-    const first = this.#connections[0]
-    if (first?.open !== true) return Promise.resolve({ kind: 'silence' })
+    to = this.#connections[0],
+  ): Promise<Message | null> {
+    if (to?.open !== true) return Promise.resolve(null)
     return new Promise((resolve) => {
-      const answer = (given: Answer): void => {
+      const answer = (given: Message | null): void => {
         stop()
         this.#questions.delete(question)
         resolve(given)
       }
-      const question: Question = { topic: message.topic, claim: message.claim, types, answer }
-      const stop = this.#parts.after(ANSWER_WITHIN, () => answer({ kind: 'silence' }))
+      const question: Question = { to, topic: message.topic, claim: message.claim, types, answer }
+      const stop = this.#parts.after(ANSWER_WITHIN, () => answer(null))
       this.#questions.add(question)
-      first.say(message)
+      to.say(message)
     })
   }
 }
 
-function answerOf(message: Message): Answer {
+function answerOf(message: Message | null): Answer {
+  if (message === null) return { kind: 'silence' }
   const { type, lease, reason, retryAfter, ensemble } = message
   if (type === 'grant') return isTime(lease) ? { kind: 'granted', lease } : { kind: 'silence' }
   if (type === 'confirmed') return { kind: type }

@@ -53,6 +53,8 @@ export interface ClaimOptions extends JournalOptions {
   readonly known?: boolean
   /** Found a new ensemble with what this browser holds of `ensemble`, whose log stays as it is. */
   readonly fork?: MakeFirstLog
+  /** With `fork`: `ensemble` is the id of the fork, which is made only once. See StartOptions. */
+  readonly move?: { readonly parent: EnsembleId; readonly ignoresRunning: boolean } | undefined
   /**
    * The tag of the page's secret: see `secretTag`. Null: the page has no secret, and members may be
    * in other browsers. Left out: all members are in this browser, and could read its data anyway.
@@ -223,6 +225,12 @@ async function openKnown(
   const free = survey.candidates
   const tags = await storedTags(finished, readIdentity)
   const withOtherSecret = ensemblesWithOtherSecret(tags, options)
+  const { fork: makeFirstLog, move } = options
+  if (makeFirstLog && move && !ensemblesOf(finished).has(options.ensemble as EnsembleId)) {
+    const ignores = move.ignoresRunning && free.some((one) => one.local.identity.ensemble === move.parent)
+    const considered = local.filter(({ lock }) => !ignores || lock !== null)
+    return fork(move.parent, makeFirstLog, considered, survey, options, locks, databases)
+  }
   const ensemble =
     options.ensemble ??
     chooseEnsemble(local, free, new Set([...withOtherSecret, ...(await forkedHere(finished, readIdentity))]))
@@ -232,9 +240,9 @@ async function openKnown(
     const tag = tags.get(ensemble)
     const terms = tag === undefined ? options : { ...options, secretTag: tag }
     const runs = local.some(({ identity, lock }) => identity.ensemble === ensemble && lock === null)
-    return options.fork === undefined
+    return makeFirstLog === undefined || move
       ? takeUp(ensemble, free, runs || options.ensemble !== undefined, terms, locks, databases)
-      : fork(ensemble, options.fork, local, survey, terms, locks, databases)
+      : fork(ensemble, makeFirstLog, local, survey, terms, locks, databases)
   }
 
   for (const candidate of free) candidate.release()
@@ -367,11 +375,10 @@ async function fork(
     // Claims the parent's log, so that a worker that held it before cannot write to it any more.
     const held = await openIdentity(parent.identity, parent.lock as HeldLock, options, databases)
     try {
-      const { entries, base } = held.recovered
-      const child = { ensemble: randomEnsemble(), replica: randomReplica(crypto) }
+      const child = { ensemble: (options.move && options.ensemble) ?? randomEnsemble(), replica: randomReplica(crypto) }
       const firstLog = makeFirstLog(held.recovered, child)
       return await createIdentity(child, options, locks, databases, (db) =>
-        writeFork(db, child, firstLog, { ensemble, zxid: entries.at(-1)?.zxid ?? base }),
+        writeFork(db, child, firstLog, { ensemble, zxid: firstLog.from }),
       )
     } finally {
       await held.release()

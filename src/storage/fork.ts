@@ -14,6 +14,8 @@ import type { Ancestry, Recovered } from './txn-log.ts'
 export interface FirstLog {
   /** Higher than every epoch in the parent's log. */
   readonly epoch: number
+  /** The last entry of the parent that it has. */
+  readonly from: Zxid
   /** The snapshot's zxid, which is of that epoch. */
   readonly base: Zxid
   /** The configuration record that says who votes, at or below `base`. */

@@ -2,6 +2,7 @@ import type { PreparedListener } from '../base/prepared-change.ts'
 import type { FileKeeper } from '../files/api.ts'
 import type { RecipeContext } from '../recipes/context.ts'
 import type { NodeData } from '../recipes/nodes.ts'
+import type { GuestNetwork } from './guests/guest-types.ts'
 
 /** `frozen`: the browser may stop the page's code at any moment, and may never let it go on. */
 export type PageState = 'visible' | 'hidden' | 'frozen'
@@ -24,6 +25,8 @@ export interface QueueContext extends RecipeContext {
    * servers.
    */
   readonly files?: FileKeeper
+  /** Missing where no guest can come. Rejects with Unsupported. */
+  readonly guestNetwork?: () => Promise<GuestNetwork>
   /** The name that the application has given this device. */
   readonly device?: string | undefined
   /** True if the client may be served by ZooKeeper servers, which do not repeat a lost reply. */

@@ -1,7 +1,7 @@
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { EnsembleId } from '../../src/base/ids.ts'
-import { writeInvitation } from '../../src/keeper/joining/invitation.ts'
+import { writeInvitation } from '../../src/keeper/joining/invitation-text.ts'
 import { expect, type Page, test } from './fixtures.ts'
 
 test('a page joins by a link as a mail has changed it, and calls the page that has invited it', {

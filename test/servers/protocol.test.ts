@@ -20,7 +20,7 @@ describe.each(Object.entries(HOSTS))('a server on %s', (_, make) => {
     const pongs = await six(async () => (await Client.to(url(), route)).ask({ type: 'ping', links: true }))
     const { store } = (await Client.log(url(), route)).kept
     expect(store).toMatch(/^[0-9a-f]{16}$/)
-    expect(pongs).toEqual(Array(6).fill({ type: 'pong', links: true, keeps: true, store }))
+    expect(pongs).toEqual(Array(6).fill({ type: 'pong', links: true, keeps: true, store, retires: true }))
     expect(await healthAt(url())).toMatchObject({ status: 'ok' })
   })
 
@@ -53,6 +53,41 @@ describe.each(Object.entries(HOSTS))('a server on %s', (_, make) => {
       expect(await reader.read()).toEqual([contents[writes.findIndex(({ type }) => type === 'stored')]])
       await Promise.all([reader, ...pages].map((page) => page.close()))
     }
+  })
+
+  test('retires a topic once, fences its log at all processes, and deletes it when the next one has begun', async () => {
+    const [topic, successor] = [hex(), hex()]
+    const next = `${successor}/${successor}`
+    const [leader, listener, changer] = [
+      await Client.log(url(), topic),
+      await Client.to(url(), topic),
+      await Client.to(url(), topic),
+    ]
+    const retire = async (to: string) => (await changer.ask({ type: 'retire', topic, next: to }))['outcome']
+    const reader = async (proof?: string) => {
+      const client = await Client.to(url(), topic)
+      return Object.assign(client, { kept: await client.ask({ type: 'keep', topic, ensemble: topic, next: proof }) })
+    }
+    await leader.append(SNAPSHOT)
+    listener.say({ type: 'subscribe', topics: [topic] })
+    await listener.ask({ type: 'ping' })
+    const writing = (async () => {
+      let stored = 1
+      while ((await leader.append()).type === 'stored') stored++
+      return stored
+    })()
+    expect(await retire(next)).toBe('retired')
+    expect((await (await reader(next)).read()).length).toBe(await writing)
+    expect(await (await reader(next)).hold()).toMatchObject({ reason: 'retired' })
+    expect(await listener.next()).toEqual({ type: 'retired', topic })
+    expect(await listener.ask({ type: 'subscribe', topics: [topic] })).toEqual({ type: 'retired', topic })
+    expect(await changer.ask({ type: 'found', topic, claim: hex() })).toMatchObject({ type: 'deny' })
+    const other = `${hex()}/${hex()}`
+    expect([await retire(other), await retire(next)]).toEqual(['taken', 'retired'])
+    for (const proof of [undefined, other]) expect((await reader(proof)).kept).toMatchObject({ reason: 'retired' })
+    await (await Client.log(url(), topic, successor)).append(SNAPSHOT)
+    expect(await retire(next)).toBe('replaced')
+    expect((await reader(next)).kept).toMatchObject({ bytes: 0 })
   })
 
   test('keeps others from a log while a page votes with it, and deposes that page when it is silent', async () => {

@@ -2,13 +2,15 @@ import { RestoredRun } from './restored/run.ts'
 import { live } from './run.ts'
 import { VisitsRun } from './visits/run.ts'
 import { walkOnce } from './walk-once.ts'
+import { SecretRun } from './witness/secret-run.ts'
 import { witnessRun } from './witness/witness-run.ts'
 
 /**
  * The ways to play a seed: a timed life with the smallest state machine; the same with journals
  * from the beginning; one with the product's server and clients; one with a member that lies; one
  * with a task queue; browsers that keep files of tasks; jobs; disks that are restored from backups;
- * people who open and close pages; a signaling server with the only vote; and an untimed walk.
+ * people who open and close pages; a signaling server with the only vote; a change of the secret;
+ * and an untimed walk.
  */
 export const HARNESSES = [
   'zab',
@@ -22,6 +24,7 @@ export const HARNESSES = [
   'restored',
   'visits',
   'witness',
+  'secret',
   'walk',
 ] as const
 export type Harness = (typeof HARNESSES)[number]
@@ -54,8 +57,8 @@ export async function play(harness: Harness, seed: number): Promise<Outcome> {
     const report = await new VisitsRun(seed).live()
     return { ...report, steps: report.events }
   }
-  if (harness === 'witness') {
-    const report = await witnessRun(seed).live()
+  if (harness === 'witness' || harness === 'secret') {
+    const report = await (harness === 'secret' ? new SecretRun(seed) : witnessRun(seed)).live()
     return { ...report, steps: report.events }
   }
   const report = await live(seed, { profile: harness })

@@ -18,6 +18,7 @@ export interface Mutant {
     | 'restored'
     | 'visits'
     | 'witness'
+    | 'secret'
     | 'scenario'
     | 'test'
   /** The number of walks or seeds within which the harness must notice it. */

@@ -13,6 +13,7 @@ import { SCALE_MUTANTS } from './scale-mutants.ts'
 import { SERVICE_MUTANTS } from './service-mutants.ts'
 import { POOL_MUTANTS } from './tasks/pool-mutants.ts'
 import { TASK_MUTANTS } from './tasks/task-mutants.ts'
+import { SECRET_MUTANTS } from './witness/secret-mutants.ts'
 import { SERVER_LOG_MUTANTS } from './witness/server-log-mutants.ts'
 import { WITNESS_MUTANTS } from './witness/witness-mutants.ts'
 
@@ -43,6 +44,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SCALE_MUTANTS,
   ...WITNESS_MUTANTS,
   ...SERVER_LOG_MUTANTS,
+  ...SECRET_MUTANTS,
   ...RESTORED_MUTANTS,
   {
     name: 'ack-before-durable',

@@ -158,6 +158,7 @@ async function tryMutant(mutant: Mutant, exhaustive: boolean): Promise<Verdict> 
     restored: 'seeds',
     visits: 'seeds',
     witness: 'seeds',
+    secret: 'seeds',
   }[harness]
   const took = exhaustive ? `${by?.[1] ?? 'all'} states` : `${Number(counts[1]) + Number(counts[2])} ${unit}`
   const steps = /seeds, (\d+) steps/.exec(out)?.[1]

@@ -16,6 +16,7 @@ const PORTION: Record<Harness, number> = {
   restored: 20,
   visits: 20,
   witness: 20,
+  secret: 20,
   walk: 200,
 }
 const FAILURES_MAX = 10

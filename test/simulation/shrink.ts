@@ -4,6 +4,7 @@ import { live } from './run.ts'
 import type { Shape } from './shape.ts'
 import { VisitsRun } from './visits/run.ts'
 import { walkOnce } from './walk-once.ts'
+import { SecretRun } from './witness/secret-run.ts'
 import { witnessRun } from './witness/witness-run.ts'
 
 /**
@@ -37,9 +38,14 @@ export async function playPart(harness: Harness, seed: number, part: Part): Prom
     const { failure, log, faults } = await new RestoredRun(seed, part.only ?? null).live()
     return { failure, lines: log, faults, shape: null }
   }
-  if (harness === 'visits' || harness === 'witness') {
+  if (harness === 'visits' || harness === 'witness' || harness === 'secret') {
     const only = part.only ?? null
-    const life = harness === 'visits' ? new VisitsRun(seed, only) : witnessRun(seed, only)
+    const life =
+      harness === 'visits'
+        ? new VisitsRun(seed, only)
+        : harness === 'secret'
+          ? new SecretRun(seed, only)
+          : witnessRun(seed, only)
     const { failure, log, faults } = await life.live()
     return { failure, lines: log, faults, shape: null }
   }

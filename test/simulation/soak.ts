@@ -31,6 +31,7 @@ const PORTION: Record<Harness, number> = {
   restored: 20,
   visits: 20,
   witness: 20,
+  secret: 20,
   walk: 500,
 }
 /** The share of the time that each harness gets. */
@@ -46,6 +47,7 @@ const SHARE: Record<Harness, number> = {
   restored: 1,
   visits: 1,
   witness: 1,
+  secret: 1,
   walk: 1,
 }
 

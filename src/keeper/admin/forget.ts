@@ -9,8 +9,8 @@ import type { Keeper } from '../keeper.ts'
 import { type CheckedOptions, checkOpenOptions, mayHaveMembersElsewhere } from '../options.ts'
 import { wait } from '../page/clock.ts'
 import { checkPlatform } from '../page/platform.ts'
-import { runsElsewhere } from '../tab/page-locks.ts'
 import { devicesElsewhere } from './device-names.ts'
+import { runsElsewhere } from './other-pages.ts'
 import { askOthersToEnd, openedWith } from './signed-out.ts'
 
 /** How long this page may take to find its ensemble, and then a page to take over. Milliseconds. */
@@ -69,7 +69,7 @@ async function openHere(options: CheckedOptions, open: Open): Promise<Keeper> {
  * Has a signaling server the only vote? Then it has all that was saved, and other devices go on
  * with that. While the voters change, it may still lack something.
  */
-async function votesAtServer(keeper: Keeper): Promise<boolean> {
+export async function votesAtServer(keeper: Keeper): Promise<boolean> {
   const { ensembleId, voters, joint } = await keeper.inspect()
   return !joint && voters.length > 0 && voters.every((id) => isWitness(ensembleId as EnsembleId, id))
 }

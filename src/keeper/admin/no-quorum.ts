@@ -1,7 +1,7 @@
 import { KeeperError } from '../../base/errors.ts'
 import type { Started } from '../../replica/service/service-api.ts'
 import type { LastState } from '../tab/last-state.ts'
-import { runsElsewhere } from '../tab/page-locks.ts'
+import { runsElsewhere } from './other-pages.ts'
 
 /**
  * How long there must be no quorum, in milliseconds. Elections take less, and so does the adoption

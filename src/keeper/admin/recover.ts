@@ -2,7 +2,7 @@ import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
 import { attempt } from '../../signaling/uncaught.ts'
-import type { Entered, Start } from '../joining/ensemble-finder.ts'
+import type { Entered } from '../joining/ensemble-finder.ts'
 import type { startMember } from '../open-keeper.ts'
 import { type CheckedOptions, mayHaveMembersElsewhere } from '../options.ts'
 import { wait } from '../page/clock.ts'
@@ -48,15 +48,15 @@ export async function heldEnsembleToFork(options: CheckedOptions, start: typeof 
 }
 
 /**
- * Starts a new ensemble with the data of `parent`. This page's earlier worker ran a replica of
- * `parent` until a moment ago, and the browser may still hold its locks. So this tries again while
+ * Starts a new ensemble with the data of another one. This page's earlier worker ran a replica of
+ * that until a moment ago, and the browser may still hold its locks. So this tries again while
  * they are held.
  */
-export async function startFork(start: Start, parent: EnsembleId): Promise<Entered> {
+export async function startFork(start: () => Promise<Entered>): Promise<Entered> {
   const until = performance.now() + RELEASE_WAIT
   for (;;) {
     try {
-      return await start({ create: 'never', join: parent, fork: true })
+      return await start()
     } catch (error) {
       const held = error instanceof KeeperError && error.code === 'StillRunning'
       if (!held || performance.now() >= until) throw error

@@ -1,6 +1,7 @@
 import { withoutQuery } from '../../signaling/fresh-addresses.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
 import { wait } from '../page/clock.ts'
+import { reportPermission } from './private-network.ts'
 
 /** A page that has no connection after this time asks whether the browser forbids it. */
 const SLOW_MS = 1000
@@ -20,12 +21,8 @@ export async function reportBlockedServers(
 ): Promise<void> {
   await wait(SLOW_MS)
   if (signal.aborted || servers.status.every(({ open }) => open)) return
-  try {
-    const { reportPermission } = await import('./private-network.ts')
-    await reportPermission(servers, tell, signal)
-  } catch {
-    // The page goes on trying to connect, and says so. Only this reason is missing.
-  }
+  // The page continues to connect, and reports that. Only this reason would be missing.
+  await reportPermission(servers, tell, signal).catch(() => undefined)
 }
 
 /** Whom a page is linked to, and to whom it is still connecting. */

@@ -14,7 +14,7 @@ import type { WorkerHost } from '../tab/worker-host.ts'
 /** A worker, and the identity that its replica has. */
 export type Entered = readonly [WorkerHost, Started]
 /** Starts this page's worker. */
-export type Start = (options: Pick<StartOptions, 'create' | 'join' | 'fork'>) => Promise<Entered>
+export type Start = (options: Pick<StartOptions, 'create' | 'join' | 'fork' | 'move'>) => Promise<Entered>
 
 // All times are in milliseconds.
 
@@ -106,9 +106,11 @@ export class EnsembleFinder {
       const code = error instanceof KeeperError ? error.code : null
       if (code === 'NoNode') return null
       if (code !== 'WrongSecret') throw error
-      // The ensemble that this browser holds may have been founded with a mistyped secret.
-      const ensemble = await findEnsemble(this.#setup, { ms: TIMES.foundWait, signal: this.#options.signal })
-      if (ensemble === null || ensemble === 'otherSecret') throw error
+      // The secret may have been changed, or this browser's ensemble was created with a typo in it.
+      const found = await findEnsemble(this.#setup, { ms: TIMES.foundWait, signal: this.#options.signal })
+      const isMember = found !== null && found !== 'otherSecret'
+      const ensemble = isMember ? found : await this.#setup.storedEnsemble?.().catch(() => null)
+      if (!ensemble) throw error
       return this.#join(ensemble)
     }
   }

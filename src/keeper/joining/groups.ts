@@ -1,11 +1,19 @@
 import { KeeperError } from '../../base/errors.ts'
+import type { EnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions } from '../../client/known-options.ts'
 import { uncaught } from '../../client/state-listeners.ts'
 import type { KeeperOpenOptions } from '../api.ts'
 import type { Keeper } from '../keeper.ts'
 import { checkOpenOptions, OPEN, warnOfUnused } from '../options.ts'
-import { findInvitation, type Invitation, readInvitation, withoutInvitation, writeInvitation } from './invitation.ts'
+import { storedChanges } from '../secret/stored-changes.ts'
+import {
+  findInvitation,
+  type Invitation,
+  readInvitation,
+  withoutInvitation,
+  writeInvitation,
+} from './invitation-text.ts'
 
 /** See `Keeper.openGroup`. The other options are those of `Keeper.open`. */
 export interface GroupOptions extends Omit<KeeperOpenOptions, 'ensemble' | 'role' | 'secret' | 'create' | 'server'> {
@@ -23,8 +31,8 @@ interface Group {
   readonly ensemble: string
   readonly secret?: string
   readonly invitation?: string
-  /** True once its invitation has worked. */
-  readonly hasOpened?: boolean
+  /** The ensemble's id, once the group has been opened. */
+  readonly id?: string
 }
 
 const GROUP = { ...OPEN, ensemble: '', name: 'group app', onInvitation: 'onInvite confirm' }
@@ -43,9 +51,20 @@ function store(key: string, groups: readonly Group[]): void {
   else localStorage.setItem(key, JSON.stringify(groups))
 }
 
+const storedKeys = (): string[] => Object.keys(localStorage).filter((one) => one.startsWith(KEY))
+
+export function isRemembered(ensemble: string): boolean {
+  try {
+    return storedKeys().some((key) => groupsAt(key).some((group) => group.ensemble === ensemble))
+  } catch {
+    // This page may not use localStorage, so it has no groups.
+    return false
+  }
+}
+
 /** Deletes what `openGroup` has remembered of this ensemble. */
 export function forgetGroup(ensemble: string): void {
-  for (const key of Object.keys(localStorage).filter((one) => one.startsWith(KEY))) {
+  for (const key of storedKeys()) {
     store(
       key,
       groupsAt(key).filter((group) => group.ensemble !== ensemble),
@@ -71,10 +90,12 @@ export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper
   }
 
   await followAddress(key, onInvitation)
+  await followChange(key)
   const group: Group = groupsAt(key)[0] ?? { ensemble: `${name}-${crypto.randomUUID()}`, secret: crypto.randomUUID() }
   if (groupsAt(key).length === 0) store(key, [group])
   const { ensemble, secret = null, invitation } = group
   const opening = invitation === undefined ? keepers.open({ ...own, ensemble, secret }) : keepers.join(invitation, own)
+  const isThis = (one: Group): boolean => one.ensemble === ensemble && one.invitation === invitation
   // A link may also be pasted while this page still waits for its group.
   const over = new AbortController()
   const follow = async (): Promise<void> => {
@@ -83,10 +104,11 @@ export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper
   addEventListener('hashchange', () => void follow().catch(uncaught), { signal: over.signal })
   try {
     const keeper = await opening
-    if (invitation !== undefined && group.hasOpened !== true)
+    const { ensembleId: id } = await keeper.inspect()
+    if (group.id !== id)
       store(
         key,
-        groupsAt(key).map((one) => (one.invitation === invitation ? { ...one, hasOpened: true } : one)),
+        groupsAt(key).map((one) => (isThis(one) ? { ...one, id } : one)),
       )
     keeper.onState(({ state }) => {
       if (state === 'closed') over.abort()
@@ -96,13 +118,25 @@ export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper
     over.abort()
     // A link that leads nowhere must not replace a group that works.
     const isDeadEnd = error instanceof KeeperError && ['NoNode', 'WrongSecret', 'BadArguments'].includes(error.code)
-    if (isDeadEnd && invitation !== undefined && group.hasOpened !== true)
-      store(
-        key,
-        groupsAt(key).filter((one) => one.invitation !== invitation),
-      )
+    const others = groupsAt(key).filter((one) => !isThis(one))
+    if (isDeadEnd && invitation !== undefined && group.id === undefined) store(key, others)
+    // An old link has led back to a secret that was changed since.
+    else if (isDeadEnd && others[0]?.ensemble === ensemble) store(key, [...others, group])
     throw error
   }
+}
+
+/** Replaces the current group if this browser has changed its secret. */
+async function followChange(key: string): Promise<void> {
+  const [current] = groupsAt(key)
+  if (current === undefined) return
+  const { ensemble, invitation } = current
+  const id = invitation === undefined ? current.id : readInvitation(invitation).id
+  const groups = (await storedChanges(ensemble)).flatMap(({ group }) => group ?? [])
+  const next = groups.findLast(({ replaces }) => id === undefined || replaces.includes(id as EnsembleId))
+  if (next === undefined) return
+  const earlier = groupsAt(key).filter((one) => one.invitation !== next.invitation)
+  store(key, [{ ensemble, invitation: next.invitation }, ...earlier])
 }
 
 /**
@@ -112,7 +146,7 @@ export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper
  */
 async function followAddress(key: string, ask: GroupOptions['onInvitation']): Promise<boolean> {
   const invited = findInvitation(location.href)
-  if (invited === null) return false
+  if (invited === null || invited.role === 'worker') return false
   const [current] = groupsAt(key)
   const changes =
     current === undefined ||
@@ -127,8 +161,8 @@ async function followAddress(key: string, ask: GroupOptions['onInvitation']): Pr
   return changes
 }
 
-function isSame({ ensemble, invitation }: Group, invited: Invitation): boolean {
-  if (invitation === undefined) return ensemble === invited.ensemble
+function isSame({ ensemble, invitation, id: opened }: Group, invited: Invitation): boolean {
+  if (invitation === undefined) return ensemble === invited.ensemble && (opened ?? invited.id) === invited.id
   const { id, role } = readInvitation(invitation)
   return id === invited.id && (role === 'member' || invited.role === 'client')
 }

@@ -3,20 +3,24 @@ import type { KeeperEvents } from '../api.ts'
 import { backgroundChunk, networkChunk } from '../lazy.ts'
 import type { CheckedOptions } from '../options.ts'
 import type { Entered, Start } from './ensemble-finder.ts'
+import type { PageSignaling } from './page-signaling.ts'
 
 /**
  * Starts this page's replica in the ensemble that the options name. If its members may be in other
  * browsers, EnsembleFinder looks for them there. Rejects as `Keeper.open` does.
  */
 export async function joinEnsemble(
-  setup: SignalingSetup,
+  setup: SignalingSetup & Pick<PageSignaling, 'finishChange'>,
   options: CheckedOptions,
   start: Start,
   notice: (notice: KeeperEvents['notice']) => void,
 ): Promise<Entered> {
   const { create, join, fork, heldHere } = options
+  const changed = await setup.finishChange?.(options, start, notice)
+  if (changed) return changed
   if (join !== undefined) return start({ create: 'never', join })
-  if (fork !== undefined) return (await backgroundChunk()).startFork(start, fork)
+  if (fork !== undefined)
+    return (await backgroundChunk()).startFork(() => start({ create: 'never', join: fork, fork: true }))
   if (heldHere === true) return start({ create: 'never' })
   if (!setup.acrossBrowsers || create === 'always') return start({ create })
   return (await networkChunk()).enterEnsemble(setup, options, start, notice)

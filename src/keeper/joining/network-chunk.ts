@@ -1,15 +1,19 @@
-import { connectMedia, sealedBy, setUpNetworkSignaling } from '../../member/network-signaling.ts'
-import type { SignalingSetup } from '../../member/signaling-setup.ts'
+import { KeeperError } from '../../base/errors.ts'
+import { connectMedia, reportRetirement, sealedBy, setUpNetworkSignaling } from '../../member/network-signaling.ts'
+import { hasChanges, routeOf, type SignalingNotice, type SignalingSetup } from '../../member/signaling-setup.ts'
 import { type IceServers, IceSource } from '../../mesh/ice-source.ts'
 import { BroadcastChannelSignaling } from '../../signaling/broadcast-channel.ts'
-import { deriveClientKeys, deriveSecretKeys } from '../../signaling/secret-keys.ts'
+import { deriveClientKeys, deriveSecretKeys, type SecretKeys } from '../../signaling/secret-keys.ts'
 import { SeveralSignalings } from '../../signaling/several.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
 import type { MemberSignaling, Signaling } from '../../signaling/signaling.ts'
+import { backgroundChunk } from '../lazy.ts'
 import { type CheckedOptions, isOwnSignaling, isSignaling } from '../options.ts'
 import { failedStep, type LinkStatus, reportBlockedServers } from './blocked-servers.ts'
 import { EnsembleFinder } from './ensemble-finder.ts'
 import type { PageSignaling } from './page-signaling.ts'
+
+export { expectOthers, expectsOthers } from '../../member/server-log/expected-devices.ts'
 
 // A page loads this only if its ensemble has a secret or may have members in other browsers, or if
 // the option `iceServers` is a function.
@@ -31,8 +35,8 @@ const mediaOf = (signaling: CheckedOptions['signaling']) => ({
 /** See `setUpSignaling`. */
 export async function setUpPageSignaling(
   { ensemble: name, secret, signaling }: SignalingOptions,
-  notice: (code: 'BadPeer' | 'LinkFailed', message: string) => void,
-): Promise<SignalingSetup & Pick<PageSignaling, 'clients' | 'failedStep'>> {
+  notice: (code: SignalingNotice, message: string) => void,
+): Promise<SignalingSetup & Pick<PageSignaling, 'clients' | 'failedStep' | 'finishChange'>> {
   const own = isOwnSignaling(signaling) ? { own: signaling } : {}
   const setup = await setUpNetworkSignaling({ ...mediaOf(signaling), ...own, name, secret: secret || null, notice })
   const stop = watchServers(setup.servers, (message) => notice('LinkFailed', message))
@@ -41,23 +45,78 @@ export async function setUpPageSignaling(
     setup.end()
   }
   const clients = await clientTopic(setup.key?.client ?? null, name, setup.openMedium())
-  return { ...setup, end, clients, failedStep: (links: LinkStatus) => failedStep(setup.servers, links) }
+  return {
+    ...{ ...setup, end, clients },
+    failedStep: (links: LinkStatus) => failedStep(setup.servers, links),
+    finishChange: async (...opening) =>
+      setup.servers !== null && (await hasChanges(name))
+        ? (await backgroundChunk()).finishChange(setup, ...opening)
+        : null,
+  }
+}
+
+/** The keys of a secret, and the topic of its clients. */
+export async function keysOf(
+  secret: string | Uint8Array,
+  name: string,
+): Promise<{ readonly key: SecretKeys; readonly clientTopic: string }> {
+  const key = await deriveSecretKeys(secret, name, crypto.subtle)
+  return { key, clientTopic: (await deriveClientKeys(key.client, name, crypto.subtle)).topic }
 }
 
 /** See `setUpClientSignaling`. */
 export async function setUpNetworkClient(
   options: SignalingOptions & Pick<CheckedOptions, 'clientKey'>,
-  failed: (message: string) => void,
+  notice: (code: SignalingNotice, message: string) => void,
 ): Promise<{ readonly clients: ClientTopic; readonly end: () => void }> {
   const { ensemble: name, secret, signaling, clientKey } = options
+  const failed = (message: string): void => notice('LinkFailed', message)
   const key = clientKey ?? (secret ? (await deriveSecretKeys(secret, name, crypto.subtle)).client : null)
-  const media = await connectMedia({ ...mediaOf(signaling), name }, failed)
+  const media = connectMedia(mediaOf(signaling), await routeOf(name), failed)
   const stop = watchServers(media.servers, failed)
   const end = (): void => {
     stop()
     media.end()
   }
-  return { clients: await clientTopic(key, name, new SeveralSignalings(media.openMedia())), end }
+  const clients = await clientTopic(key, name, new SeveralSignalings(media.openMedia()))
+  if (media.servers !== null) reportRetirement(media.servers, clients.topic, name, notice)
+  return { clients, end }
+}
+
+/** What a guest and a serving page need in order to meet. */
+export interface GuestMedia {
+  readonly topicOf: (link: string, key: Uint8Array) => Promise<ClientTopic>
+  readonly iceServers: () => ReturnType<IceSource['servers']> | readonly RTCIceServer[]
+  readonly end: () => void
+}
+
+/** Rejects with Unsupported unless the keeper has signaling servers. */
+export async function routeForGuests({
+  ensemble,
+  signaling,
+}: Pick<CheckedOptions, 'ensemble' | 'signaling'>): Promise<string> {
+  if (signaling !== undefined && !isSignaling(signaling)) return routeOf(ensemble)
+  throw new KeeperError('Unsupported', 'Guests need signaling servers: give their addresses as `signaling`.', {
+    path: 'signaling',
+  })
+}
+
+export async function guestMedia(
+  { signaling, iceServers = [] }: Pick<CheckedOptions, 'signaling' | 'iceServers'>,
+  route: string,
+  failed: (message: string) => void,
+): Promise<GuestMedia> {
+  const { servers, openMedia, end } = connectMedia(mediaOf(signaling), route, failed)
+  const stop = watchServers(servers, failed)
+  const source = typeof iceServers === 'function' ? iceSource(iceServers, failed) : { servers: () => iceServers }
+  return {
+    topicOf: (link, key) => clientTopic(key, link, new SeveralSignalings(openMedia())),
+    iceServers: () => source.servers(),
+    end: () => {
+      stop()
+      end()
+    },
+  }
 }
 
 /** See `reportBlockedServers`. Returns what ends it. */

@@ -1,11 +1,13 @@
-import { mismatchTopic, type SignalingSetup } from '../../member/signaling-setup.ts'
+import { mismatchTopic, type SignalingNotice, type SignalingSetup } from '../../member/signaling-setup.ts'
 import type { MeshOptions } from '../../mesh/mesh-api.ts'
 import { type Exchange, PortExchange } from '../../mesh/port-exchange.ts'
 import { BroadcastChannelSignaling } from '../../signaling/broadcast-channel.ts'
 import { PlainSignaling } from '../../signaling/plain-signaling.ts'
+import type { KeeperEvents } from '../api.ts'
 import { backgroundChunk, networkChunk } from '../lazy.ts'
 import { type CheckedOptions, mayHaveMembersElsewhere } from '../options.ts'
 import type { LinkStatus } from './blocked-servers.ts'
+import type { Entered, Start } from './ensemble-finder.ts'
 import type { ClientTopic } from './network-chunk.ts'
 
 /** All by which a page with a replica finds other members, and thin clients find it. */
@@ -13,6 +15,12 @@ export interface PageSignaling extends SignalingSetup {
   readonly clients: ClientTopic
   /** Why the page has no link to other browsers, if that is known. */
   readonly failedStep?: (links: LinkStatus) => string | null
+  /** Starts the replica if this browser has begun a change to this secret. Null: it has not. */
+  readonly finishChange?: (
+    options: CheckedOptions,
+    start: Start,
+    notice: (notice: KeeperEvents['notice']) => void,
+  ) => Promise<Entered | null>
   /** Links to other pages of this browser, without a network. */
   readonly exchange: Exchange
   readonly iceServers: MeshOptions['iceServers']
@@ -26,7 +34,7 @@ type SignalingOptions = Pick<CheckedOptions, 'ensemble' | 'secret' | 'signaling'
 /** Rejects with `UpdateNeeded` if code that is loaded on first use does not arrive. */
 export async function setUpSignaling(
   options: SignalingOptions,
-  notice: (code: 'BadPeer' | 'LinkFailed', message: string) => void,
+  notice: (code: SignalingNotice, message: string) => void,
 ): Promise<PageSignaling> {
   // First, so that its SharedWorker starts at the same time as the replica's worker.
   const exchange = new PortExchange(() => performance.now())
@@ -44,19 +52,16 @@ export async function setUpSignaling(
   return { ...setup, exchange, iceServers, end }
 }
 
-/**
- * `failed`: called with the reason if the function `iceServers` fails, or if the browser keeps the
- * page from a signaling server.
- */
+/** `notice` is called if the function `iceServers` fails, or if a signaling server is of no use. */
 export async function setUpClientSignaling(
   options: SignalingOptions & Pick<CheckedOptions, 'clientKey'>,
-  failed: (message: string) => void = () => undefined,
+  notice: (code: SignalingNotice, message: string) => void = () => undefined,
 ): Promise<ClientSignaling> {
-  const iceServers = await iceServersOf(options, failed)
+  const iceServers = await iceServersOf(options, (message) => notice('LinkFailed', message))
   const isOpen = isLocal(options) && options.clientKey === undefined
   const setup = isOpen
     ? await setUpLocalSignaling(options.ensemble)
-    : await (await networkChunk()).setUpNetworkClient(options, failed)
+    : await (await networkChunk()).setUpNetworkClient(options, notice)
   return { ...setup, iceServers }
 }
 

@@ -6,7 +6,7 @@ import type { AskOffline } from '../../client/offline-reads.ts'
 import type { FileKeeper } from '../../files/api.ts'
 import type { SetAsideCopies } from '../admin/set-aside.ts'
 import type { Backend, RelayPort } from '../backend.ts'
-import type { Invitation } from '../joining/invitation.ts'
+import type { Invitation } from '../joining/invitation-text.ts'
 import { loadChunk } from '../lazy.ts'
 import { wait } from '../page/clock.ts'
 import type { Tab, TabListener } from './tab.ts'
@@ -143,7 +143,7 @@ export class ReopeningTab implements Backend {
     return this.#lasting((tab) => tab.ensembleToFork())
   }
 
-  invitation(role: Invitation['role']): Promise<Invitation> {
+  invitation(role: 'member' | 'client'): Promise<Invitation> {
     return this.#now((tab) => tab.invitation(role))
   }
 

@@ -13,7 +13,7 @@ import type { SetAsideCopies } from '../admin/set-aside.ts'
 import type { Inspection, KeeperEvents } from '../api.ts'
 import type { Backend, RelayPort } from '../backend.ts'
 import type { ThinClientServer } from '../clients/thin-client-server.ts'
-import type { Invitation } from '../joining/invitation.ts'
+import type { Invitation } from '../joining/invitation-text.ts'
 import { lazyWebRtc } from '../joining/lazy-webrtc.ts'
 import type { PageSignaling } from '../joining/page-signaling.ts'
 import { backgroundChunk, clientFilesChunk } from '../lazy.ts'
@@ -230,7 +230,7 @@ export class Tab implements Backend {
     return this.started.ensemble
   }
 
-  async invitation(role: Invitation['role']): Promise<Invitation> {
+  async invitation(role: 'member' | 'client'): Promise<Invitation> {
     if (role === 'member') this.#vote?.vote.expectOthers()
     return (await backgroundChunk()).invitationOf(this.#signaling, this.started.ensemble, role)
   }

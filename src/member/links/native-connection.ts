@@ -1,5 +1,6 @@
 import { KeeperError } from '../../base/errors.ts'
-import { channelsBy, FAILED, type OpenConnection, STEPS_MAX } from '../../mesh/connection.ts'
+import { FAILED, type OpenConnection, STEPS_MAX } from '../../mesh/connection.ts'
+import { channelsBy } from '../../mesh/data-channels.ts'
 import type { Candidate, Negotiation } from '../../signaling/signal.ts'
 
 /** The part of node-datachannel that is used: WebRTC's data channels without a browser. */

@@ -74,7 +74,7 @@ export class LogChannel {
   }
 
   /** Names the log, and resolves with the server's first answer. Rejects with NotKept. */
-  async open<Fields>(topic: string, ensemble: string | null): Promise<Answer & Fields> {
+  async open<Fields>(topic: string, ensemble: string | null, next?: string): Promise<Answer & Fields> {
     this.#activity.waitsSince = this.#now()
     if (this.#socket.readyState !== OPEN)
       await this.life.within(
@@ -83,7 +83,7 @@ export class LogChannel {
         }),
       )
     this.#activity.waitsSince = null
-    this.#socket.send(JSON.stringify({ type: 'keep', topic, ensemble }))
+    this.#socket.send(JSON.stringify({ type: 'keep', topic, ensemble, next }))
     return this.#answer('kept')
   }
 

@@ -36,6 +36,8 @@ export interface SealedLogParts {
    * it, and `others` stays false.
    */
   readonly browser?: Uint8Array | undefined
+  /** For a retired topic: the id of the log that follows it. */
+  readonly next?: string
   /** Closes the log when it aborts. */
   readonly over: AbortSignal
   /** Monotonic milliseconds. Default: `performance.now`. */
@@ -103,7 +105,7 @@ export class SealedLog {
     const { activity = { waitsSince: null, download: null } } = parts
     const channel = new LogChannel(socket, over, now, activity)
     try {
-      const summary = await channel.open<LogSummary>(topic, ensemble)
+      const summary = await channel.open<LogSummary>(topic, ensemble, parts.next)
       const log = new SealedLog(parts, channel, activity, summary)
       if (summary.ensemble === null || (summary.next === 0 && browser === undefined)) return log
       // The server learns here which browser this is, also if there is no block yet.

@@ -178,3 +178,25 @@ export async function storedEnsemble(parts: SealedLogParts): Promise<EnsembleId 
     log.close()
   }
 }
+
+/** Downloads all records of a retired log. Rejects with NotKept, also if the server falls silent. */
+export async function readRetired(
+  parts: Omit<SealedLogParts, 'over'>,
+  signal?: AbortSignal,
+  { now, wait }: Environment = ENVIRONMENT,
+): Promise<readonly ServerLogRecord[]> {
+  const over = new AbortController()
+  const activity: LogActivity = { waitsSince: null, download: null }
+  const watch = async (): Promise<void> => {
+    while (!over.signal.aborted && !signal?.aborted && now() - (activity.waitsSince ?? now()) < CUT_OFF_MS)
+      await wait(250)
+    over.abort()
+  }
+  void watch()
+  try {
+    const log = await SealedLog.open({ ...parts, over: over.signal, now, activity })
+    return log.summary.snapshot === 0 ? [] : await log.read()
+  } finally {
+    over.abort()
+  }
+}

@@ -231,6 +231,12 @@ export class Gateway {
       await (member === null ? untilServing : member.join())
       if (options.abort?.aborted === true) throw abortedBySignal(options.abort)
       gateway.#address = await gateway.#listener.listen(options.listen)
+      const retired = ensembleMember?.retired
+      retired?.throwIfAborted()
+      retired?.addEventListener('abort', () => {
+        resolveEnded?.(retired.reason)
+        void gateway.close()
+      })
     } catch (error) {
       member?.leave()
       await replica.close()

@@ -75,6 +75,8 @@ export class GatewayMember {
   readonly #setup: SecretSetup
   readonly #webRtc: NativeWebRtc | null
   readonly #notice: (message: string) => void
+  /** Aborts with WrongSecret when a signaling server reports that the secret was changed. */
+  readonly retired: AbortSignal
 
   static async open(options: EnsembleOptions, notice: (message: string) => void): Promise<GatewayMember> {
     check(options)
@@ -85,14 +87,18 @@ export class GatewayMember {
     // If `iceServers` is a function, its answers cannot be checked yet. A connection that they
     // spoil fails by itself.
     if (webRtc !== null && typeof iceServers !== 'function') checkIceServers(webRtc, iceServers)
+    const retired = new AbortController()
     const setup = await setUpNetworkSignaling({
       name,
       secret,
       urls: signal,
       connect: signalDial(notice),
-      notice: (code, message) => notice(`${code}: ${message}`),
+      notice: (code, message) => {
+        if (code !== 'SecretChanged') return notice(`${code}: ${message}`)
+        retired.abort(new KeeperError('WrongSecret', `${message} Start the gateway with it and an empty folder.`))
+      },
     })
-    return new GatewayMember(options, setup, webRtc, notice)
+    return new GatewayMember(options, setup, webRtc, notice, retired.signal)
   }
 
   private constructor(
@@ -100,7 +106,9 @@ export class GatewayMember {
     setup: SecretSetup,
     webRtc: NativeWebRtc | null,
     notice: (message: string) => void,
+    retired: AbortSignal,
   ) {
+    this.retired = retired
     this.#options = options
     this.#setup = setup
     this.#webRtc = webRtc
@@ -129,7 +137,10 @@ export class GatewayMember {
       reported = true
       return TIMES.foundWait
     }
-    return findOrCreate<never>(this.#setup, wait, { signal })
+    const over = AbortSignal.any([this.retired, signal ?? this.retired])
+    return findOrCreate<never>(this.#setup, wait, { signal: over }).catch((error: unknown) => {
+      throw this.retired.reason ?? error
+    })
   }
 
   /** A gateway whose disk is missing would otherwise serve a second, empty ensemble without a word. */

@@ -58,7 +58,7 @@ export class PostgresPeers implements Peers {
 
   send(message: PeerMessage): void {
     if (this.#client === null || this.#waitingLength > WAITING_MAX) return
-    this.#waitingLength += 'text' in message ? message.text.length : message.id.length
+    this.#waitingLength += 'text' in message ? message.text.length : JSON.stringify(message).length
     if (this.#waiting.push(message) === 1) setImmediate(() => void this.#flush())
   }
 

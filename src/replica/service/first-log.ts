@@ -5,7 +5,39 @@ import type { Identity } from '../../storage/names.ts'
 import type { Recovered } from '../../storage/txn-log.ts'
 import { formatOfLog } from '../../zab/format.ts'
 import { bootstrapEntries } from '../../zab/membership.ts'
+import { demandReadable } from '../bootstrap.ts'
 import { deliverEntries } from '../delivery.ts'
+import { isNeeded, readRecords, type ServerLogRecord } from '../server-log/records.ts'
+
+type Now = { readonly now: number; readonly wall: number }
+
+/**
+ * Makes the first log under a new secret, from the furthest of this browser's log and the retired
+ * logs of signaling servers. Sessions stay and expire, because a page that is cut off may still
+ * believe that it holds a lock.
+ */
+export function makeMovedLog(
+  own: Recovered,
+  logs: readonly (readonly ServerLogRecord[])[],
+  child: Identity,
+  server: ReplicaServer,
+  time: Now,
+): FirstLog {
+  let best = own
+  for (const records of logs) {
+    if (records.length === 0) continue
+    const { base, config: baseConfig, chunks: snapshot, entries, end } = readRecords(records, true)
+    // A witness that is getting the vote may have entered an epoch before it had all of its start.
+    const isPartial = end.last < (end.led?.after ?? 0) && !(end.witness && isNeeded(end.witness))
+    const currentEpoch = isPartial ? epochOf(end.last) : end.epoch
+    if ((currentEpoch - best.currentEpoch || end.last - lastOf(best)) > 0)
+      best = { ...own, base, baseConfig, snapshot, entries, currentEpoch }
+  }
+  demandReadable(best)
+  return makeFirstLog(best, child, server, time, true)
+}
+
+const lastOf = ({ entries, base }: Recovered): Zxid => entries.at(-1)?.zxid ?? base
 
 /**
  * Makes the first log of a new ensemble from the log of one that cannot decide anything any more.
@@ -19,11 +51,12 @@ export function makeFirstLog(
   parent: Recovered,
   child: Identity,
   server: ReplicaServer,
-  { now, wall }: { readonly now: number; readonly wall: number },
+  { now, wall }: Now,
+  keepsSessions = false,
 ): FirstLog {
   server.restore(parent.base, parent.snapshot)
   deliverEntries(server, parent.entries)
-  const last = parent.entries.at(-1)?.zxid ?? parent.base
+  const last = lastOf(parent)
   const epoch = Math.max(parent.acceptedEpoch, parent.currentEpoch, epochOf(last)) + 1
   // The fork keeps the parent's format, because the tree may hold data that is written in it.
   const zxids = [makeZxid(epoch, 1), makeZxid(epoch, 2)] as const
@@ -32,7 +65,7 @@ export function makeFirstLog(
   const [config] = records
   let zxid: Zxid = zxids[1]
   server.startLeading(now)
-  for (const { id } of server.status().sessions) {
+  for (const { id } of keepsSessions ? [] : server.status().sessions) {
     for (const order of server.endSession(id)) {
       for (const request of order.kind === 'requested' ? order.requests : []) {
         zxid = nextZxid(zxid)
@@ -41,5 +74,5 @@ export function makeFirstLog(
     }
   }
   server.stopLeading()
-  return { epoch, base: zxid, config, snapshot: server.snapshot() }
+  return { epoch, from: last, base: zxid, config, snapshot: server.snapshot() }
 }

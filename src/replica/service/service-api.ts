@@ -23,6 +23,16 @@ export interface StartOptions {
   readonly known?: boolean
   /** Do not join that ensemble, but begin a new one with what this browser holds of it. */
   readonly fork?: boolean
+  /**
+   * For a change of the secret: unless this browser has the ensemble `join`, it begins as a fork of
+   * `parent`, from the furthest of this browser's logs and those of signaling servers.
+   */
+  readonly move?: {
+    readonly parent: EnsembleId
+    readonly logs: readonly (readonly ServerLogRecord[])[]
+    /** Do not refuse with `StillRunning` if other tabs hold logs of the parent. */
+    readonly ignoresRunning: boolean
+  }
   /** The page runs on a phone, so that its replica votes only if no other one can. */
   readonly phone?: boolean
   /** See KeeperOpenOptions. */

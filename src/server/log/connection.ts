@@ -37,6 +37,8 @@ export interface OpenedLog {
   /** Null: the one of this topic that was written last. */
   readonly ensemble: string | null
   readonly browser: string | null
+  /** See the message `keep`. */
+  readonly next?: string
 }
 
 export interface LogConnectionParts {
@@ -44,6 +46,8 @@ export interface LogConnectionParts {
   readonly access: Access
   /** An earlier process has sent `kept` on this connection. */
   readonly isResumed: boolean
+  /** Resolves with false if the log's topic is retired for this page. */
+  readonly admits?: () => Promise<boolean>
 }
 
 /**
@@ -72,14 +76,15 @@ export class LogConnection implements BinaryReceiver, LogUser {
   browser: string | null
   isStale = false
 
-  constructor(logs: LogStore, socket: Line, log: OpenedLog, { bytesPerSecond, access, isResumed }: LogConnectionParts) {
+  constructor(logs: LogStore, socket: Line, log: OpenedLog, parts: LogConnectionParts) {
+    const { bytesPerSecond, access } = parts
     this.#logs = logs
     this.#socket = socket
     this.#topic = log.topic
     this.access = access
     this.browser = log.browser
     this.#throttle = new Throttle(bytesPerSecond, socket)
-    this.#begun = this.#begin(log, isResumed).catch(() => this.#refuse('failed'))
+    this.#begun = this.#begin(log, parts).catch(() => this.#refuse('failed'))
   }
 
   /** Resolves when the connection is ready for requests. */
@@ -130,7 +135,8 @@ export class LogConnection implements BinaryReceiver, LogUser {
     return this.#id?.slice(this.#topic.length + 1) ?? null
   }
 
-  async #begin({ topic, ensemble }: OpenedLog, isResumed: boolean): Promise<void> {
+  async #begin({ topic, ensemble }: OpenedLog, { isResumed, admits }: LogConnectionParts): Promise<void> {
+    if (admits !== undefined && !(await admits())) return this.#refuse('retired')
     const logs = this.#logs
     const id = ensemble === null ? await logs.newest(topic) : `${topic}/${ensemble}`
     if (id !== null) await logs.use(id, this)
@@ -164,7 +170,8 @@ export class LogConnection implements BinaryReceiver, LogUser {
   #answerUpload(id: string, progress: Promise<UploadProgress>): void {
     this.#uploadAnswered = this.#uploadAnswered.then(async () => {
       const answer = await progress
-      if (answer.refused === 'failed' || answer.refused === 'held') this.#refuse(answer.refused)
+      if (answer.refused === 'failed' || answer.refused === 'held' || answer.refused === 'retired')
+        this.#refuse(answer.refused)
       else this.#answer(id, { type: 'upload', ...answer })
     })
   }

@@ -87,8 +87,8 @@ const RETAINED_MAX = 2 * 1024 * 1024
  * minute, and takes at most a hundredth of the time.
  */
 const RECOUNT = { everyMs: 60_000, share: 1 / 100 } as const
-/** How often a deletion may lose the race against a page that writes at another process. */
-const DELETE_ATTEMPTS = 100
+/** How often a deletion or a fence may lose the race against a page at another process. */
+const FORCE_ATTEMPTS = 100
 
 const ensembleOf = (id: string): string => id.slice(id.indexOf('/') + 1)
 
@@ -355,17 +355,27 @@ export class LogStore {
     const found: (readonly [string, LogListing])[] = []
     for await (const [id, log] of this.#heads()) if (applies(listingOf(id, log))) found.push([id, listingOf(id, log)])
     for (const [id, { id: ensemble }] of found) {
-      let refused: Refusal | null = 'moved'
-      for (let attempt = 0; refused === 'moved' && attempt < DELETE_ATTEMPTS; attempt++)
-        refused = await this.#with(id, (open) => {
-          open.unfinished = null
-          return open.edit(dropLog)
-        })
-      if (refused !== null) throw new KeeperError('StorageFailed', `the log ${ensemble} was not deleted: try again`)
+      await this.#force(id, dropLog)
       await deleted(id.slice(0, -ensemble.length - 1), ensemble)
     }
     await this.#purge(found.map(([id]) => id))
     return found.map(([, listing]) => listing)
+  }
+
+  /**
+   * Fences the logs of a topic: when this resolves, no process appends to them or confirms a leader
+   * any more. If the log `next` has a whole snapshot, they are deleted. Rejects if the store fails.
+   */
+  async retire(topic: string, next: string): Promise<'retired' | 'replaced'> {
+    const ids = new Set([...this.#open.keys()].filter((id) => id.startsWith(`${topic}/`)))
+    for await (const [id] of this.#heads(`${topic}/`)) ids.add(id)
+    const isReplaced = await this.#hasSnapshot(next)
+    const fence = ({ log }: LogEdit): void => {
+      log.successor = next
+    }
+    for (const id of ids) await this.#force(id, isReplaced ? dropLog : fence)
+    if (isReplaced) await this.#purge([...ids])
+    return isReplaced ? 'replaced' : 'retired'
   }
 
   /**
@@ -382,6 +392,8 @@ export class LogStore {
     const isAbandoned = ({ day = 0, upload, begun }: StoredLog): boolean => Boolean(upload ?? begun) && day < today
     const deleted: string[] = []
     for await (const [id, stored] of this.#heads()) {
+      // The page that has changed the secret was closed before it could ask for this.
+      if (stored.successor !== undefined) await this.retire(id.slice(0, id.indexOf('/')), stored.successor)
       if (!isOld(stored) && !isAbandoned(stored)) continue
       await this.#with(id, async (open) => {
         // A page may have come since the store was read.
@@ -415,6 +427,22 @@ export class LogStore {
       yield [key.slice(headKey('').length), JSON.parse(fromUtf8(value)) as StoredLog]
   }
 
+  async #hasSnapshot(id: string): Promise<boolean> {
+    for await (const [, { snapshot }] of this.#heads(id)) return snapshot > 0
+    return false
+  }
+
+  /** Changes a log even if pages write it. Rejects with StorageFailed. */
+  async #force(id: string, rule: (edit: LogEdit) => void): Promise<void> {
+    let refused: Refusal | null = 'moved'
+    for (let attempt = 0; refused === 'moved' && attempt < FORCE_ATTEMPTS; attempt++)
+      refused = await this.#with(id, (open) => {
+        open.discardUnfinished()
+        return open.edit(rule)
+      })
+    if (refused !== null) throw new KeeperError('StorageFailed', `the log ${ensembleOf(id)} was not changed: try again`)
+  }
+
   async #purge(ids: readonly string[]): Promise<void> {
     if (ids.length > 0) await this.#store.purge(ids.flatMap(prefixesOf).map(withPrefix))
   }
@@ -422,6 +450,7 @@ export class LogStore {
   /** Returns the log if this connection may write it now. */
   #writable(id: string, by: LogUser, isLoaded: boolean | undefined): OpenLog | Refusal {
     if (isLoaded === false) return this.#counted('failed')
+    if (this.get(id)?.successor !== undefined) return 'retired'
     if (this.#leases.isHeld(id, by)) return 'held'
     // If the connection is over, the log may not be in memory any more.
     const open = this.#open.get(id)

@@ -38,6 +38,8 @@ export interface StoredLog {
   overdrawnAt?: number | undefined
   /** The highest block that is known to be damaged. */
   damaged?: number | undefined
+  /** The log that follows this one under a new secret. Nothing is added to this one any more. */
+  successor?: string | undefined
   /** See Access. */
   route?: string | undefined
   owner?: string | undefined

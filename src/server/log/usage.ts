@@ -6,7 +6,11 @@ export interface Weight {
   readonly owner: string | undefined
 }
 
-export const weightOf = (log: StoredLog): Weight => ({ bytes: footprint(log), owner: log.owner })
+/** A retired log does not count for its owner, who needs the room for its successor. */
+export const weightOf = (log: StoredLog): Weight => ({
+  bytes: footprint(log),
+  owner: log.successor === undefined ? log.owner : undefined,
+})
 
 /** The totals against which quotas are checked. */
 export class Usage {

@@ -57,6 +57,8 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
   readonly delete = this.#later('delete')
   readonly job = this.#later('job')
   readonly jobs = this.#later('jobs')
+  readonly serveGuests = this.#later('serveGuests')
+  readonly guests = this.#later('guests')
   readonly schedules = this.#later('schedules')
   readonly unschedule = this.#later('unschedule')
 

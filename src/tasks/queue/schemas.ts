@@ -88,6 +88,12 @@ export function withSchemas(
   }
 }
 
+/** Throws if the schema for this name's output refuses the value. */
+export async function checkOutput(schemas: Schemas, name: string, output: unknown): Promise<void> {
+  const issues = (await schemas.get(name)?.out?.['~standard'].validate(output))?.issues
+  if (issues !== undefined) throw new Error(`output of ${name}: ${listIssues(issues)}`)
+}
+
 const listIssues = (issues: readonly SchemaIssue[]): string =>
   issues
     .map(({ message, path = [] }) => {

@@ -16,9 +16,12 @@ import { abortError, unlessAborted } from '../../client/abort.ts'
 import { checkObject, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { pinSession } from '../../recipes/across-sessions.ts'
-import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
+import { checkCallback, checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { nonce } from '../../recipes/context.ts'
 import { COLLECT_AFTER } from '../dispatcher/state.ts'
+import { listGuests } from '../guests/guest-links.ts'
+import { GuestService } from '../guests/guest-service.ts'
+import type { GuestInfo, ServeGuestsOptions } from '../guests/guest-types.ts'
 import { StoredJob } from '../jobs/job.ts'
 import type { Job, MapOptions } from '../jobs/job-types.ts'
 import { startJob } from '../jobs/start-job.ts'
@@ -34,6 +37,7 @@ import { SLOTS_MAX } from '../records/worker-record.ts'
 import type { AddOptions, Handler, Handlers, TaskHandle, TaskItem, TaskMap, WorkerOptions } from '../task-types.ts'
 import { type OutgoingValue, toOutgoing, type ValueLimit } from '../values/outgoing.ts'
 import { NO_VALUE } from '../values/value.ts'
+import type { GuestPlan } from '../worker/attempt.ts'
 import { machineCores } from '../worker/core-share.ts'
 import { handlersOf } from '../worker/handlers.ts'
 import type { HandlerModule } from '../worker/pool-worker.ts'
@@ -50,7 +54,7 @@ import { checkAddOptions, checkTemplateOptions, idOf, newRecord, SCHEDULED_TASK 
 import { QueueAdmin } from './queue-admin.ts'
 import { checkQueueOptions, type Schemas } from './queue-options.ts'
 import { putSchedule } from './schedules.ts'
-import { checkInput, type TaskSchemas, withSchemas } from './schemas.ts'
+import { checkInput, checkOutput, type TaskSchemas, withSchemas } from './schemas.ts'
 import { Submitter } from './submitter.ts'
 import { QueuedTask } from './task-handle.ts'
 import { WriteOrder } from './write-order.ts'
@@ -80,6 +84,8 @@ const WORKER: WrongNames<WorkerOptions> = {
   loadTimeout: 'startTimeout timeout',
 }
 
+const GUESTS: WrongNames<ServeGuestsOptions> = { ...SIGNAL, check: 'validate verify', resultBytesMax: 'maxBytes' }
+
 /**
  * A queue of tasks, shared by all pages of the ensemble. `M` says what each task takes and returns.
  * A task that was added is never lost: it ends `done`, `failed` or `cancelled`. It may run more
@@ -97,6 +103,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   readonly #groups = new GroupOrder()
   readonly #turns = new WriteOrder(() => this.#submitter.flush())
   readonly #workers = new Set<TaskWorker>()
+  readonly #guestServices = new Set<GuestService>()
   readonly #series: string
   #count = 0
   /** How many tasks and schedules were added. */
@@ -363,10 +370,55 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     }
   }
 
+  /**
+   * Serves the guests of this queue's links (see `Keeper.invitation`) while this page is open. For
+   * each guest the page holds the lease, sends the input, checks the result and writes it. Several
+   * pages may serve one queue. Rejects with BadArguments or Aborted, and with Unsupported without
+   * WebRTC or signaling servers.
+   *
+   * @example
+   * await queue.serveGuests({ check: ({ input, result }) => result * result === input })
+   */
+  async serveGuests(options: ServeGuestsOptions = {}): Promise<GuestService> {
+    this.#checkOpen()
+    const { signal, check = () => true, resultBytesMax = 16 * 1024 * 1024 } = checkWait(options, GUESTS)
+    checkCallback(check, 'check')
+    checkInteger('resultBytesMax', resultBytesMax, 1, 2 ** 30)
+    const context = this.#context
+    if (context.guestNetwork === undefined) throw new KeeperError('Unsupported', 'No guest can reach this keeper.')
+    const network = await unlessAborted(context.guestNetwork(), signal)
+    this.#checkOpen()
+    return new Promise((resolve, reject) => {
+      const service: GuestService = new GuestService(
+        {
+          ...{ context, network, resultBytesMax, queue: this.name },
+          openWorker: (handlers, terms, guest) => this.#offer(handlers, terms, null, guest),
+          check: (made) => checkOutput(this.#schemas, made.name, made.result).then(() => check(made)),
+        },
+        () => resolve(service),
+      )
+      const close = (): void => void service.close()
+      this.#guestServices.add(service)
+      signal?.addEventListener('abort', close)
+      void service.ended
+        .then(() => reject(signal?.aborted ? abortError(signal) : new KeeperError('Closed')), reject)
+        .then(() => {
+          this.#guestServices.delete(service)
+          signal?.removeEventListener('abort', close)
+        })
+    })
+  }
+
+  /** The guests of all serving pages, with their results so far, as of about the last second. */
+  guests(): Promise<readonly GuestInfo[]> {
+    return listGuests(this.#context.client, this.name)
+  }
+
   async #offer(
     byName: ReadonlyMap<string, Handler<unknown, unknown>>,
     options: WorkerOptions,
     pool: WorkerPool | null = null,
+    guest?: GuestPlan,
   ): Promise<TaskWorker> {
     const { slots = 1, speculative = false, whenHidden = 'keep' } = options
     const sharesCores = slots === 'cores'
@@ -393,6 +445,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
       valueLimit: this.#valueLimit,
       whenHidden,
       pool,
+      guest,
     })
     const worker = await openedUnlessAborted(opening, options.signal)
     this.#workers.add(worker)
@@ -428,12 +481,12 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   }
 
   /**
-   * Closes the workers of this queue object, and resolves when the running tasks have ended. From
+   * Closes the workers and guest services of this queue object, and resolves when the running tasks have ended. From
    * the call on, `add`, `addAll`, `map`, `schedule` and `worker` reject with Closed. Idempotent.
    */
   async close(): Promise<void> {
     this.#closed = true
-    await Promise.all([...this.#workers].map((worker) => worker.close()))
+    await Promise.all([...this.#guestServices, ...this.#workers].map((one) => one.close()))
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -1,5 +1,6 @@
 import { parse, stringify } from 'devalue'
-import { Copier, type ErrorParts, NEGATIVE_ZERO, SentError, SentFile, type TakeBinary } from './copier.ts'
+import { Copier, type ErrorParts, NEGATIVE_ZERO, type TakeBinary } from './copier.ts'
+import { REDUCERS } from './page-text.ts'
 
 /** A value as text. */
 export interface SentText {
@@ -20,10 +21,6 @@ function errorFrom({ name, message, stack, more }: ErrorParts): Error {
   return error
 }
 
-const REDUCERS = {
-  Error: (value: unknown) => (value instanceof SentError ? value.parts : undefined),
-  File: (value: unknown) => (value instanceof SentFile ? value.number : undefined),
-}
 const REVIVERS = { Error: errorFrom }
 
 /**
@@ -42,14 +39,6 @@ export function toText(argument: string, value: unknown, use: 'whole' | 'part' =
   const text = JSON.stringify(copy, (_, one: unknown) => (Object.is(one, -0) ? NEGATIVE_ZERO : one))
   return { text: text.replaceAll(JSON.stringify(NEGATIVE_ZERO), '-0'), isJson: true }
 }
-
-/**
- * Writes a value for the way from a Web Worker to its page, which then sends it on. `postMessage`
- * would lose `toJSON`, and would not say what cannot be sent. A Date stays one, so that the page's
- * schemas see what the handler has returned.
- */
-export const toPageText = (argument: string, value: unknown, take?: TakeBinary): string =>
-  stringify(new Copier(argument, true, take).copy(value, true), REDUCERS)
 
 /**
  * Reads what `toPageText` has written, or `toText` if that was not JSON. `files` replace the

@@ -11,16 +11,24 @@ import { toOutgoing, type ValueLimit } from '../values/outgoing.ts'
 import { fromMarkedText, UnfetchedValue, type Value } from '../values/value.ts'
 import { fetchInput, storeResult } from './file-handler.ts'
 import { budgetOf, checkJobs, passOnRest, resultsOfAfter, type SharedValues } from './job-runs.ts'
-import { type ItemsOutcome, runItems } from './run-items.ts'
+import { type Items, type ItemsOutcome, runItems } from './run-items.ts'
 import { GivenBackError, unfitOf } from './unfit-error.ts'
 import type { WorkerPool } from './worker-pool.ts'
 import { GIVEN_BACK, type Outcome } from './write-outcome.ts'
+
+/** The guest that runs a worker's handlers. Nothing that it does counts as a failure of a task. */
+export interface GuestPlan {
+  runItems(name: string, items: Items, context: TaskContext): Promise<ItemsOutcome>
+  /** The worker sets this. The guest's side calls it when it can take another number of tasks. */
+  onresize: (slots: number) => void
+}
 
 /** What all attempts of a worker share. */
 export interface AttemptPlan {
   readonly valueLimit: ValueLimit
   /** The Web Workers that run the handlers; null: the page does. */
   readonly pool: WorkerPool | null
+  readonly guest?: GuestPlan | undefined
   /** The page checks a schema for this name, so a Web Worker cannot run a whole batch by itself. */
   readonly hasSchema: (name: string) => boolean
   readonly sharedValues: SharedValues
@@ -125,7 +133,8 @@ export class Attempt {
     texts: unknown,
     context: TaskContext,
   ): Promise<ItemsOutcome> {
-    const { pool, hasSchema } = this.#plan
+    const { guest, hasSchema } = this.#plan
+    const pool = guest ?? this.#plan.pool
     const { name, value } = this.#record
     const inputs = (texts as readonly (string | null)[]).map((text) =>
       text === null ? undefined : fromMarkedText(text),
@@ -136,8 +145,10 @@ export class Attempt {
       : pool.runItems(name, items, context))
     const { values, failed } = outcome
     if (failed === undefined) return outcome
-    const isOwn =
-      context.signal.aborted || isInstance(failed.error, GivenBackError) || unfitOf(failed.error, value) !== null
+    const isTakenBack = context.signal.aborted || isInstance(failed.error, GivenBackError)
+    // The batch is split, so that an item at which a guest fails does not hold up the others.
+    if (guest !== undefined && !isTakenBack) return { values }
+    const isOwn = isTakenBack || unfitOf(failed.error, value) !== null
     if (!isOwn) return outcome
     // The item is not at fault. It is passed on, or given back with the whole batch.
     if (values.length === 0) throw failed.error

@@ -5,7 +5,7 @@ import { NonRetryable, NotOnThisDevice, RunEndedError } from '../task-error.ts'
 import type { AnyTasks, Handlers, TaskContext, TaskMap } from '../task-types.ts'
 import { copyBinary, isBlob } from '../values/binary.ts'
 import { SentFile, type TakeBinary } from '../values/copier.ts'
-import { toPageText } from '../values/value-text.ts'
+import { toPageText } from '../values/page-text.ts'
 import { handlersOf } from './handlers.ts'
 import {
   type FromPool,

@@ -36,7 +36,8 @@ interface LeavingPage {
 
 type WhenHidden = 'keep' | 'pause' | 'return'
 
-export interface WorkerPlan extends Pick<RunPlan, 'handlerOf' | 'hasSchema' | 'valueLimit' | 'pool' | 'offer'> {
+export interface WorkerPlan
+  extends Pick<RunPlan, 'handlerOf' | 'hasSchema' | 'valueLimit' | 'pool' | 'guest' | 'offer'> {
   /** Its slots are a share of the machine's cores. */
   readonly sharesCores: boolean
   readonly whenHidden: WhenHidden

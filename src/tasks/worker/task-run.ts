@@ -433,6 +433,10 @@ export class TaskRun {
 
   #failure(error: unknown): Outcome {
     const failure = failureOf(error)
+    const { guest, wid: worker } = this.#plan
+    // A guest could otherwise fail a task by stalling, or by a result that cannot be stored.
+    if (guest !== undefined)
+      return { ...GIVEN_BACK, record: (before) => transitions.unfitRecord(before, { worker, why: failure.message }) }
     const final = isFinal(error)
     const random = randomFraction(this.#context.random)
     return {

@@ -75,6 +75,7 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
     plan: Omit<WorkerPlan, 'offer'>,
   ): Promise<TaskWorker> {
     const offer = new Offer(context.clock, plan.sharesCores ? 1 : record.slots, plan.pool)
+    if (plan.guest !== undefined) plan.guest.onresize = (slots) => offer.resize(slots)
     const open = (session: QueueContext): Promise<SessionWorker> =>
       SessionWorker.open(session, paths, record, { ...plan, offer })
     const session = pinSession(context)

@@ -74,6 +74,12 @@ export class LogServer {
     return this.#state.records.at(-1)?.end ?? null
   }
 
+  /** Has one of the processes fence the log. */
+  async retire(next: string): Promise<void> {
+    this.#current = null
+    await (await this.site.world.random('balancer').pick(this.#stores)).retire(TOPIC, next)
+  }
+
   /** Serves a connection to the log. Returns what passes it a request, or null for its end. */
   accept(wire: Wire, send: (message: string | Uint8Array | null) => void): (request: Uint8Array | null) => void {
     let isOpen = true

@@ -3,12 +3,12 @@ import { makeZxid } from '../../../src/base/zxid.ts'
 import { SealedLog } from '../../../src/member/server-log/sealed-log.ts'
 import { readEnd } from '../../../src/replica/server-log/records.ts'
 import { footprint } from '../../../src/server/log/stored-log.ts'
+import type { ReplicaServer } from '../../../src/sessions/orders.ts'
 import { bootstrapEntries } from '../../../src/zab/membership.ts'
 import type { Checkers } from '../checkers.ts'
 import { emptyDisk } from '../disk.ts'
 import { Network } from '../network.ts'
 import { Node } from '../node.ts'
-import type { NumberServer } from '../number-server.ts'
 import type { Random } from '../random.ts'
 import { RandomFaults } from '../random-faults.ts'
 import { Violation } from '../violation.ts'
@@ -38,7 +38,7 @@ export interface WitnessReport {
 export interface Rules {
   readonly checkers: Checkers | null
   /** `node`: null for a copy of the tree that no page uses. */
-  makeServer(node: Node | null): NumberServer
+  makeServer(node: Node | null): ReplicaServer
   /** The page's process has begun, or has crashed. */
   started?(node: Node): void
   crashed?(node: Node): void
@@ -77,7 +77,7 @@ export class Scene {
   readonly #faults: RandomFaults
   readonly #marks = new Map<string, number>()
   readonly #lines: string[] = []
-  readonly #path: ServerPath
+  readonly path: ServerPath
   readonly #size: number
   readonly #sameBrowser: boolean
   readonly #partBytes: number
@@ -127,7 +127,7 @@ export class Scene {
       }
       this.servers.set(url, new LogServer(site))
     }
-    this.#path = {
+    this.path = {
       world,
       urls: this.urls,
       at: (node, url) => this.at(node, url),
@@ -198,11 +198,7 @@ export class Scene {
     this.fault('apart', 0.3, (node, random) => this.#part(node, random.pick(this.nodes), 200 + random.exp(3000)))
     this.fault('offline', 0.3, (node, random) => this.#cutFromServers(node, 200 + random.exp(3000)))
     // Its page goes on to read and write, and may believe that it leads.
-    this.fault('network', 0.3, (node, random) => {
-      const ms = 2000 + random.exp(4000)
-      this.#cutFromServers(node, ms)
-      for (const other of this.nodes) this.#part(node, other, ms)
-    })
+    this.fault('network', 0.3, (node, random) => this.cutOff(node, 2000 + random.exp(4000)))
     // The server has a record, and its page does not learn that in time, or ever.
     this.fault('ambush', 0.3, (_, random) => {
       const ms = 1500 + random.exp(2000)
@@ -232,6 +228,12 @@ export class Scene {
     this.fault('restart', 0.1, (_, random) => this.restart(this.servers.get(random.pick(this.urls)) as LogServer))
   }
 
+  /** For this long the page reaches neither servers nor other pages. */
+  cutOff(node: Node, ms: number): void {
+    this.#cutFromServers(node, ms)
+    for (const other of this.nodes) this.#part(node, other, ms)
+  }
+
   /** Sets the server's quota to anything from nothing to three times the size of its log. */
   lowerQuota({ site, state }: LogServer, random: Random): void {
     // A page pauses for minutes after it has sent a snapshot in vain to such a server.
@@ -255,7 +257,7 @@ export class Scene {
   /** Downloads the whole log at this address, as a device does that has nothing. */
   readAsNewDevice(url: string): void {
     const node = this.nodes[0] as Node
-    const socket = new SimulatedSocket(this.#path, node, url)
+    const socket = new SimulatedSocket(this.path, node, url)
     const parts = { socket, key: this.#cipher, topic: TOPIC, ensemble: MARK, now: () => this.world.now }
     void SealedLog.open({ ...parts, over: new AbortController().signal })
       .then((log) => log.read())
@@ -347,7 +349,7 @@ export class Scene {
     this.#rules.started?.(node)
     const page = new PageAtServer(node, {
       ensemble: ENSEMBLE,
-      path: this.#path,
+      path: this.path,
       makeServer: () => this.#rules.makeServer(null),
       cipher: this.#cipher,
       partBytes: this.#partBytes,

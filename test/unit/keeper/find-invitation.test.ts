@@ -5,7 +5,7 @@ import {
   invitationLink,
   withoutInvitation,
   writeInvitation,
-} from '../../../src/keeper/joining/invitation.ts'
+} from '../../../src/keeper/joining/invitation-text.ts'
 
 const id = '0123456789abcdef0123456789abcdef' as EnsembleId
 const invitation = {

@@ -1,13 +1,12 @@
 import { describe, expect, it } from 'vitest'
 import type { EnsembleId } from '../../../src/base/ids.ts'
-import {
-  invitationLink,
-  invite,
-  joining,
-  readInvitation,
-  writeInvitation,
-} from '../../../src/keeper/joining/invitation.ts'
+import { type InvitationOptions, invite as inviteBy, joining } from '../../../src/keeper/joining/invitation.ts'
+import { invitationLink, readInvitation, writeInvitation } from '../../../src/keeper/joining/invitation-text.ts'
+import type { KeeperParts } from '../../../src/keeper/open-keeper.ts'
 import { fc } from '../../fast-check.ts'
+
+const invite = (backend: Pick<KeeperParts['backend'], 'invitation'>, options: InvitationOptions, device?: string) =>
+  inviteBy({ backend, options: { device } } as KeeperParts, options)
 
 const id = '0123456789abcdef'.repeat(2) as EnsembleId
 const invitation = {

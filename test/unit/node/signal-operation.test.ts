@@ -48,8 +48,9 @@ async function media(urls: Parameters<typeof connectMedia>[0]['urls']) {
   const told: string[] = []
   const sockets: WebSocket[] = []
   const connect = (url: string) => sockets[sockets.push(new WebSocket(url, { origin: 'https://app.example' })) - 1]
-  const made = await connectMedia(
-    { name: 'notes', urls, connect: (url) => (connect(url) as WebSocket).on('error', () => undefined) },
+  const made = connectMedia(
+    { urls, connect: (url) => (connect(url) as WebSocket).on('error', () => undefined) },
+    await routeOf('notes'),
     (message) => told.push(message),
   )
   ends.push(made.end)

@@ -1,13 +1,26 @@
 import { expect, test, vi } from 'vitest'
 import type { EnsembleId } from '../../../src/base/ids.ts'
 import type { KeeperOpenOptions } from '../../../src/keeper/api.ts'
+import { type WorkForOptions, workFor } from '../../../src/keeper/guests/guest-api.ts'
 import type { GroupOptions } from '../../../src/keeper/joining/groups.ts'
-import { type InvitationOptions, invite, writeInvitation } from '../../../src/keeper/joining/invitation.ts'
+import { type InvitationOptions, invite } from '../../../src/keeper/joining/invitation.ts'
+import { writeInvitation } from '../../../src/keeper/joining/invitation-text.ts'
 import { Keeper } from '../../../src/keeper/keeper.ts'
+import type { KeeperParts } from '../../../src/keeper/open-keeper.ts'
+import { checkOpenOptions } from '../../../src/keeper/options.ts'
+import { type ChangeSecretOptions, changeSecret } from '../../../src/keeper/secret/change-secret.ts'
+import type { GuestTerms } from '../../../src/tasks/guests/guest-types.ts'
 import { about, testOptions } from './table.ts'
 
 const id = '0123456789abcdef0123456789abcdef' as EnsembleId
 const INVITATION = { ensemble: 'e', id, role: 'member', secret: null, signaling: [] } as const
+const signaling = ['wss://signal.example.org']
+const GUEST_LINK = writeInvitation({ ...INVITATION, role: 'worker', secret: new Uint8Array(32), signaling })
+const PARTS = {
+  options: { ensemble: 'e', signaling },
+  backend: { invitation: async () => INVITATION, inspect: async () => ({ ensembleId: id }) },
+  context: { random: () => undefined, wallTime: () => 0, client: { create: async () => undefined } },
+} as unknown as KeeperParts
 
 // In Node these calls reject with Unsupported, after they have checked the options.
 testOptions<null>(
@@ -47,12 +60,34 @@ testOptions<null>(
       { 'Keeper.openGroup': (options) => Keeper.openGroup(options) },
       { needed: { name: 'notes', onInvitation: () => false } },
     ),
-    InvitationOptions: about<InvitationOptions, null>(
+    InvitationOptions: about<Omit<InvitationOptions, keyof GuestTerms>, null>(
       { page: 'text', role: 'choice', server: 'text' },
+      { 'keeper.invitation': (options) => invite(PARTS, options) },
+    ),
+    GuestTerms: about<GuestTerms, null>(
+      { queue: 'text', tasks: 'list', expires: 'number', slots: 'number', timeout: 'number', labels: 'object' },
+      { 'keeper.invitation': (terms) => invite(PARTS, terms) },
+      { needed: { role: 'worker', queue: 'q', tasks: ['a'] } },
+    ),
+    WorkForOptions: about<WorkForOptions, null>(
       {
-        'keeper.invitation': (options) =>
-          invite({ invitation: async (role) => ({ ...INVITATION, role }) }, options, undefined),
+        slots: 'number',
+        device: 'text',
+        signaling: 'list',
+        signal: 'signal',
+        onNotice: 'function',
+        iceServers: 'list',
+        iceTransportPolicy: 'choice',
       },
+      { workFor: (options) => workFor(GUEST_LINK, { a: () => 1 }, options) },
+    ),
+    ChangeSecretOptions: about<ChangeSecretOptions, null>(
+      { secret: 'text', signal: 'signal' },
+      {
+        'keeper.changeSecret': (options) =>
+          changeSecret({} as Keeper, checkOpenOptions({ ensemble: 'e' }), options, Keeper.open),
+      },
+      { needed: { secret: 'another one' } },
     ),
   },
   async (call) => call(null),

@@ -1,5 +1,6 @@
 import type { CallOptions } from '../../../src/client/api.ts'
 import type { WaitOptions } from '../../../src/recipes/deadline.ts'
+import type { ServeGuestsOptions } from '../../../src/tasks/guests/guest-types.ts'
 import type { MapOptions } from '../../../src/tasks/jobs/job-types.ts'
 import type { TaskSchemas } from '../../../src/tasks/queue/schemas.ts'
 import type { TaskQuery } from '../../../src/tasks/queue/task-query.ts'
@@ -104,6 +105,10 @@ testOptions<QueueTab>(
         signal: 'signal',
       },
       { 'queue.worker': (options, { queue }) => queue.worker(handlers, options) },
+    ),
+    ServeGuestsOptions: about<ServeGuestsOptions, QueueTab>(
+      { check: 'function', resultBytesMax: 'number', signal: 'signal' },
+      { 'queue.serveGuests': (options, { queue }) => queue.serveGuests(options) },
     ),
     CloseOptions: about<CloseOptions, QueueTab>(
       { timeout: 'number' },

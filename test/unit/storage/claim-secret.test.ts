@@ -56,7 +56,13 @@ describe('an ensemble that is opened with a secret', () => {
     const mistyped = [await claim({ secretTag: 'rde' }), await claim({ secretTag: 'rde' })]
     for (const tab of mistyped) await tab.release()
     expect(await code(claim({ secretTag: 'red' }).then(released))).toBe(ensemble)
-    const fork = () => ({ epoch: 1, base: makeZxid(1, 0), config: entries[0] as Entry, snapshot: [utf8('tree')] })
+    const fork = () => ({
+      epoch: 1,
+      from: makeZxid(0, 2),
+      base: makeZxid(1, 0),
+      config: entries[0] as Entry,
+      snapshot: [utf8('tree')],
+    })
     const begun = await claim({ secretTag: 'rde', create: 'never', ensemble, fork }).then(released)
     expect(await code(claim({ secretTag: 'red' }))).toBe(begun.recovered.ensemble)
   })
@@ -70,7 +76,13 @@ describe('an ensemble that is opened with a secret', () => {
     expect(await code(claim({ secretTag: 'blue' }))).toBe('WrongSecret')
     await young.log.write([{ kind: 'append', entries }], { relaxed: false, committed: makeZxid(0, 0) })
     await young.release()
-    const fork = () => ({ epoch: 1, base: makeZxid(1, 0), config: entries[0] as Entry, snapshot: [utf8('tree')] })
+    const fork = () => ({
+      epoch: 1,
+      from: makeZxid(0, 2),
+      base: makeZxid(1, 0),
+      config: entries[0] as Entry,
+      snapshot: [utf8('tree')],
+    })
     await claim({ create: 'never', ensemble, fork }).then(released)
     expect(await code(claim({ secretTag: 'blue' }))).toBe('WrongSecret')
   })
@@ -132,7 +144,7 @@ describe('an ensemble that is opened with a secret', () => {
     const { ensemble, entries } = parent.recovered
     await parent.release()
     const config = entries[0] as Entry
-    const fork = () => ({ epoch: 1, base: makeZxid(1, 0), config, snapshot: [utf8('tree')] })
+    const fork = () => ({ epoch: 1, from: makeZxid(0, 2), base: makeZxid(1, 0), config, snapshot: [utf8('tree')] })
     const begun = await claim({ secretTag: 'red', create: 'never', ensemble, fork })
     await begun.release()
     expect(await code(claim({ secretTag: 'blue' }))).toBe('WrongSecret')

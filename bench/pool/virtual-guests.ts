@@ -1,0 +1,35 @@
+import { channelPipe } from '../../src/mesh/channel-pipe.ts'
+import { createLink } from '../../src/tasks/guests/guest-links.ts'
+import { GuestRunner } from '../../src/tasks/guests/guest-runner.ts'
+import type { GuestNetwork } from '../../src/tasks/guests/guest-types.ts'
+import { TaskQueue } from '../../src/tasks/queue/task-queue.ts'
+import type { Handler } from '../../src/tasks/task-types.ts'
+import { handlersOf } from '../../src/tasks/worker/handlers.ts'
+import { Device, dataChannel } from './device.ts'
+import type { VirtualPool, VirtualTab } from './virtual-pool.ts'
+
+/** Adds guests with one slot each, which the pool's first tab serves, and returns their devices. */
+export async function addGuests(
+  pool: VirtualPool,
+  count: number,
+  handlerOn: (device: Device) => Handler<never, number>,
+): Promise<Device[]> {
+  const { world, shape } = pool
+  const member = pool.tabs[0] as VirtualTab
+  const devices = Array.from({ length: count }, () => new Device(world, shape.mbit ?? 1000))
+  const listen: GuestNetwork['listen'] = (_, accept) => {
+    for (const device of devices) {
+      const [near, far] = dataChannel(device, member.device, shape.roundTrip / 2)
+      accept(channelPipe(far))
+      new GuestRunner(channelPipe(near), {
+        ...{ handlers: handlersOf({ work: handlerOn(device) }), pool: null, slots: 1 },
+        ...{ clock: { now: () => world.now, after: device.after }, nextTurn: (act) => void device.after(0, act) },
+        ...{ welcomed: () => undefined, ran: () => undefined },
+      })
+    }
+  }
+  const context = { ...member.connect(), guestNetwork: async () => ({ ensemble: 'pool', listen }) }
+  await pool.until(createLink(context, { queue: 'job', tasks: ['work'] }, 'pool'))
+  await pool.until(new TaskQueue(context, 'job').serveGuests({ check: ({ input, result }) => result === input[0] }))
+  return devices
+}

@@ -1,0 +1,79 @@
+import { fromBase64 } from '../../base/bytes.ts'
+import { KeeperError } from '../../base/errors.ts'
+import type { FramePipe } from '../../base/frame-pipe.ts'
+import type { EnsembleId } from '../../base/ids.ts'
+import { randomReplica } from '../../base/random-replica.ts'
+import { hasWebRtc } from '../../mesh/connection.ts'
+import { openRelayedConnection, openRtcConnection } from '../../mesh/rtc-connection.ts'
+import { ThinClientAcceptor } from '../../mesh/thin-client-acceptor.ts'
+import type { GuestNetwork } from '../../tasks/guests/guest-types.ts'
+import type { KeeperEvents, KeeperOpenOptions } from '../api.ts'
+import type { GuestMedia } from '../joining/network-chunk.ts'
+import { networkChunk } from '../lazy.ts'
+
+export type NetworkOptions = Pick<KeeperOpenOptions, 'signaling' | 'iceServers' | 'iceTransportPolicy'>
+
+/** A link takes two topics, and servers limit the topics of a connection. */
+const LINKS_PER_CONNECTION = 12
+const TICK_MS = 1000
+
+export function demandWebRtc(): void {
+  if (!hasWebRtc())
+    throw new KeeperError('Unsupported', 'Guests need WebRTC on both sides, which this browser lacks or forbids.')
+}
+
+export const connectionsBy = ({ iceTransportPolicy }: NetworkOptions): typeof openRtcConnection =>
+  iceTransportPolicy === 'relay' ? openRelayedConnection : openRtcConnection
+
+/**
+ * Lets guests reach this page as thin clients do, at a topic of each link. What they send goes to
+ * the queue's guest service, and never to the replica. Rejects with Unsupported.
+ */
+export async function guestNetwork(
+  options: NetworkOptions & Pick<KeeperOpenOptions, 'ensemble'>,
+  inspected: Promise<{ readonly ensembleId: string }>,
+  notice: (notice: KeeperEvents['notice']) => void,
+): Promise<GuestNetwork> {
+  const { ensembleId: ensemble } = await inspected
+  const failed = (message: string): void => notice({ code: 'LinkFailed', message })
+  demandWebRtc()
+  const { guestMedia, routeForGuests } = await networkChunk()
+  const route = await routeForGuests(options)
+  const connections = new Set<{ readonly media: Promise<GuestMedia>; links: number }>()
+  const listen = async (...[{ id, key }, accept, signal]: Parameters<GuestNetwork['listen']>): Promise<void> => {
+    const free = [...connections].find(({ links }) => links < LINKS_PER_CONNECTION)
+    const connection = free ?? { media: guestMedia(options, route, failed), links: 0 }
+    connections.add(connection)
+    connection.links += 1
+    const { topicOf, iceServers, end } = await connection.media
+    const pipes = new Set<FramePipe>()
+    const acceptor = new ThinClientAcceptor(
+      {
+        ...(await topicOf(id, fromBase64(key) ?? new Uint8Array())),
+        ...{ ensemble: id as EnsembleId, self: randomReplica(crypto), incarnation: 1, now: () => performance.now() },
+        ...{ iceServers, openConnection: connectionsBy(options) },
+      },
+      (pipe, talk) => {
+        pipes.add(pipe)
+        talk.addEventListener('close', () => pipes.delete(pipe))
+        accept(pipe)
+      },
+    )
+    const ticks = setInterval(() => acceptor.ticked(), TICK_MS)
+    const close = (): void => {
+      clearInterval(ticks)
+      acceptor.close()
+      if (--connection.links === 0 && connections.delete(connection)) end()
+    }
+    if (signal.aborted) return close()
+    signal.addEventListener('abort', close)
+    // A connection that is closed here ends at the guest immediately, and not after a timeout.
+    addEventListener('pagehide', () => pipes.forEach((pipe) => void pipe.close()), { signal })
+    acceptor.roleChanged('leads')
+    await acceptor.join()
+  }
+  return {
+    ensemble,
+    listen: (...link) => void listen(...link).catch((error) => failed(`Guests cannot reach this page: ${error}`)),
+  }
+}

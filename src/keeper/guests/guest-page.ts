@@ -1,0 +1,185 @@
+import { backoff } from '../../base/backoff.ts'
+import { abortedBySignal, KeeperError } from '../../base/errors.ts'
+import { randomReplica } from '../../base/random-replica.ts'
+import { refuse } from '../../client/arguments.ts'
+import { checkOptions, type WrongNames, warn } from '../../client/known-options.ts'
+import { ThinClientConnector } from '../../mesh/thin-client-connector.ts'
+import { sleep } from '../../recipes/deadline.ts'
+import { attempt } from '../../signaling/uncaught.ts'
+import { GuestRunner, type GuestRunnerParts } from '../../tasks/guests/guest-runner.ts'
+import { checkInteger } from '../../tasks/names.ts'
+import { handlersOf } from '../../tasks/worker/handlers.ts'
+import type { HandlerModule } from '../../tasks/worker/pool-worker.ts'
+import { WorkerPool } from '../../tasks/worker/worker-pool.ts'
+import { readInvitation } from '../joining/invitation-text.ts'
+import { networkChunk } from '../lazy.ts'
+import { checkOpenOptions } from '../options.ts'
+import { pageClock } from '../page/clock.ts'
+import { nextTurn } from '../page/next-turn.ts'
+import type { Guest, WorkForOptions } from './guest-api.ts'
+import { connectionsBy, demandWebRtc } from './guest-network.ts'
+
+type Notice = Parameters<NonNullable<WorkForOptions['onNotice']>>[0]
+
+const WORK_FOR: WrongNames<WorkForOptions> = {
+  slots: 'concurrency parallel',
+  device: 'name',
+  signaling: 'servers',
+  iceServers: 'ice stun turn',
+  iceTransportPolicy: 'relay',
+  signal: 'abort',
+  onNotice: 'notice onError',
+}
+
+/** The first and the longest pause between two attempts, in milliseconds. */
+const PAUSES = [250, 10_000] as const
+/** The backoff is reset once a connection has lasted this many milliseconds. */
+const STABLE_MS = 1000
+const NOTICES_MAX = 50
+
+const NO_MEMBER: Notice = {
+  code: 'LinkFailed',
+  message:
+    'No page serves this link now, and this page keeps asking. The link may have been revoked, or all pages are closed.',
+}
+const NO_PATH: Notice = {
+  code: 'NoPath',
+  message:
+    'A page serves this link, but WebRTC finds no way to it. Guests need a direct path, or a TURN server in `iceServers`.',
+}
+
+/** See `workFor`. */
+export async function startGuest(link: string | URL, given: unknown, options: WorkForOptions = {}): Promise<Guest> {
+  const { slots = 1, onNotice = ({ message }: Notice) => warn(message), ...own } = checkOptions(options, WORK_FOR)
+  const { role, id, secret, signaling, route = '', until = Number.POSITIVE_INFINITY } = readInvitation(link)
+  if (role !== 'worker' || secret === null) throw refuse('link', `is that of a ${role}: open it with Keeper.join`)
+  if (signaling.length === 0 && own.signaling === undefined)
+    throw refuse('signaling', 'is needed: the link names no server')
+  checkInteger('slots', slots, 1, 16)
+  if (typeof onNotice !== 'function') throw refuse('onNotice', 'must be a function')
+  const { signal, device } = own
+  const known = Object.fromEntries(Object.entries(own).filter(([name]) => name in WORK_FOR))
+  const network = checkOpenOptions({ ...known, signaling: own.signaling ?? signaling, ensemble: id, secret })
+  if (until <= Date.now()) throw new KeeperError('NoAuth', 'This link has expired: ask for a new one.')
+  demandWebRtc()
+
+  const told = new Set<string>()
+  const tell = (notice: Notice): void => {
+    if (told.size < NOTICES_MAX && told.size < told.add(notice.message).size) attempt(() => onNotice(notice))
+  }
+  const media = await (await networkChunk()).guestMedia(network, route, (message) =>
+    tell({ code: 'LinkFailed', message }),
+  )
+  try {
+    const connector = new ThinClientConnector({
+      ...(await media.topicOf(id, secret)),
+      ...{ ensemble: id, self: randomReplica(crypto), random: Math.random, after: pageClock.after },
+      ...{ iceServers: media.iceServers, openConnection: connectionsBy(network) },
+    })
+    const isModule = given instanceof URL || typeof given === 'function'
+    const pool = isModule ? await WorkerPool.open(given as HandlerModule, pageClock, signal) : null
+    const handlers = pool === null ? handlersOf(given) : new Map(pool.names.map((name) => [name, pool.handler(name)]))
+    const guest = new GuestPage(connector, { handlers, pool, slots, device }, { until, signal, tell, told })
+    void guest.ended.then(media.end)
+    const reason = await Promise.race([guest.ended, guest.served])
+    if (reason === 'closed') throw abortedBySignal(signal)
+    if (reason !== undefined) throw new KeeperError('NoAuth', `This link is ${reason}: ask for a new one.`)
+    return guest
+  } catch (error) {
+    media.end()
+    throw error
+  }
+}
+
+interface GuestTerms {
+  readonly until: number
+  readonly signal: AbortSignal | undefined
+  readonly tell: (notice: Notice) => void
+  /** The messages since the last connection opened, which are not repeated. */
+  readonly told: Set<string>
+}
+
+/** Connects to one serving page after another, and runs their tasks. */
+class GuestPage implements Guest {
+  done = 0
+  connected = false
+  readonly ended: Guest['ended']
+  /** Resolves when a member has first accepted this page. */
+  readonly served: Promise<undefined>
+  readonly #stop = new AbortController()
+
+  constructor(
+    connector: ThinClientConnector,
+    parts: Pick<GuestRunnerParts, 'handlers' | 'pool' | 'slots' | 'device'>,
+    terms: GuestTerms,
+  ) {
+    const { tell, told } = terms
+    const signal = AbortSignal.any([this.#stop.signal, ...(terms.signal ? [terms.signal] : [])])
+    let served = (_: undefined): void => undefined
+    this.served = new Promise((resolve) => {
+      served = resolve
+    })
+    const runs: GuestRunnerParts = {
+      ...{ ...parts, clock: pageClock, nextTurn },
+      welcomed: () => {
+        this.connected = true
+        if (told.size > 0) tell({ code: 'Over', message: 'A page serves this link now.' })
+        told.clear()
+        served(undefined)
+      },
+      ran: (outcome) => {
+        if (typeof outcome === 'number') this.done += outcome
+        else
+          tell({ code: 'TaskFailed', message: `A handler has failed, and its task goes to another worker: ${outcome}` })
+      },
+    }
+    const hangUp = (): void => connector.hangUp()
+    signal.addEventListener('abort', hangUp)
+    globalThis.addEventListener('pagehide', hangUp, { signal })
+    this.ended = this.#work(connector, runs, { ...terms, signal }).finally(() => {
+      this.#stop.abort()
+      connector.close()
+      parts.pool?.close()
+    })
+  }
+
+  async close(): Promise<void> {
+    this.#stop.abort()
+    await this.ended
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #work(
+    connector: ThinClientConnector,
+    runs: GuestRunnerParts,
+    { until, signal, tell }: GuestTerms,
+  ): Guest['ended'] {
+    await connector.join()
+    for (let failures = 0; !signal?.aborted; failures++) {
+      if (until <= Date.now()) return 'expired'
+      const pipe = await connector.connect().catch(({ code, message }: KeeperError) => {
+        if (signal?.aborted) return
+        if (code === 'TooManySessions') tell({ code: 'LinkFailed', message })
+        else tell(message.startsWith('No member') ? NO_MEMBER : NO_PATH)
+      })
+      if (pipe !== undefined && !signal?.aborted) {
+        const began = pageClock.now()
+        runs.pool?.tryAgain()
+        const { reason, ends } = await new GuestRunner(pipe, runs).ended
+        const wasStable = this.connected && pageClock.now() - began > STABLE_MS
+        this.connected = false
+        if (ends === 'revoked' || ends === 'expired') return ends
+        if (!signal?.aborted)
+          tell({ code: 'LinkFailed', message: `This page looks for a serving page again: ${reason}.` })
+        if (wasStable) failures = 0
+      }
+      const pause = Math.random() * backoff(PAUSES[0], failures, PAUSES[1])
+      // The loop ends if the signal aborts.
+      await sleep(pageClock, pause, signal).catch(() => undefined)
+    }
+    return 'closed'
+  }
+}

@@ -1,0 +1,136 @@
+// The text of an invitation, and how it is found in a link.
+import { fromBase64, fromUtf8, toBase64, utf8 } from '../../base/bytes.ts'
+import { KeeperError } from '../../base/errors.ts'
+import { type EnsembleId, isEnsembleId } from '../../base/ids.ts'
+import { refuse } from '../../client/arguments.ts'
+import { DEVICE_LENGTH_MAX } from '../options.ts'
+import { urlOf } from '../page/url.ts'
+
+/**
+ * What a page needs to become a member, a client or a guest. Any page that has it can become one,
+ * because it holds the secret or a key.
+ */
+export interface Invitation {
+  /** The ensemble's name and id. For a guest: the queue's name, and the id of the link. */
+  readonly ensemble: string
+  readonly id: EnsembleId
+  readonly role: 'member' | 'client' | 'worker'
+  /**
+   * For a member the secret; for a client the key of clients, with which it cannot become a member.
+   * Null: the ensemble has no secret.
+   */
+  readonly secret: Uint8Array | null
+  /** Addresses of signaling servers. Without one, only pages of the same browser can use it. */
+  readonly signaling: readonly string[]
+  /** The name of the device that made it. In the text only where there are no such addresses. */
+  readonly device?: string | undefined
+  /** The address of a proxy whose gateway serves the client. Then the others say nothing. */
+  readonly server?: string | undefined
+  /** For a guest: see `routeOf`; and when the link expires, in milliseconds since 1970. */
+  readonly route?: string | undefined
+  readonly until?: number | undefined
+}
+
+const PREFIX = 'tk1-'
+const PARAMETER = 'tabkeeper'
+const LENGTH_MAX = 16_384
+const CLOSING_BRACE = 0x7d
+
+/** Returns a text without characters that would be escaped in a link. */
+export function writeInvitation(invitation: Invitation): string {
+  const { ensemble, id, role, secret, signaling, device, server, route, until } = invitation
+  const to = server === undefined ? (signaling.length === 0 ? { d: device } : {}) : { w: server }
+  const more = { ...(role === 'member' ? {} : { r: role }), ...to, o: route, x: until }
+  const plain = { n: ensemble, i: id, ...more, s: secret === null ? null : toBase64(secret), u: signaling }
+  const text = toBase64(utf8(JSON.stringify(plain)))
+  return PREFIX + text.replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '')
+}
+
+/**
+ * Puts the invitation into the fragment of the address, because browsers do not send that to
+ * servers. It replaces an earlier invitation there; the rest of the fragment stays.
+ */
+export function invitationLink(page: string, invitation: string): string {
+  const url = urlOf(page)
+  if (url === null) throw refuse('page', 'must be a whole address')
+  const rest = url.hash
+    .slice(1)
+    .replace(/(^|[?&])(?:tabkeeper=[^&]*&)+/g, '$1')
+    .replace(/(?:^|[?&])tabkeeper=[^&]*$/, '')
+  // If the fragment is the route of a client-side router, a `?` ends the route.
+  const isRoute = /^!?\/[^?]*$/.test(rest)
+  url.hash = `${rest}${rest === '' ? '' : isRoute ? '?' : '&'}${PARAMETER}=${invitation}`
+  return url.href
+}
+
+/** Reads the invitation in a text or an address. Throws `BadArguments`. */
+export function readInvitation(text: string | URL): Invitation {
+  const found = findInvitation(text)
+  if (found !== null) return found
+  throw new KeeperError('BadArguments', 'There is no invitation in this text.', { path: 'invitation' })
+}
+
+/**
+ * Finds what `writeInvitation` has made anywhere in a text, also after a mail program has
+ * percent-encoded, wrapped or quoted it. Null: there is none. Throws `BadArguments` if there is
+ * only a damaged one.
+ */
+export function findInvitation(given: string | URL): Invitation | null {
+  const text = given instanceof URL ? given.href : given
+  if (typeof text !== 'string' || !/tk1|tabkeeper/.test(text)) return null
+  if (text.length > LENGTH_MAX) throw refuse('invitation', `is in a text of more than ${LENGTH_MAX} characters`)
+  const plain = text
+    .replace(/%(?:25)*([0-7][\da-f])/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
+    .replace(/[\u00ad\u200b-\u200d]|=?[ \t]?\r?\n[> \t]*/g, '')
+  // The JSON of every invitation begins with `{"`, which is `eyJ` in base64.
+  const candidates = [...plain.matchAll(/tk1-(eyJ[\w-]*)/g)].map(([, encoded = '']) => encoded)
+  // A link that was made from another link has the newer invitation last.
+  for (const encoded of candidates.reverse()) {
+    const read = parseStart(encoded)
+    if (read !== null) return read
+  }
+  if (candidates.length === 0 && !plain.includes(`${PARAMETER}=`)) return null
+  throw new KeeperError('BadArguments', 'This invitation was cut short or changed: ask for it again.', {
+    path: 'invitation',
+  })
+}
+
+/**
+ * The words of a mail's next line may stick to an invitation, so this looks for the end of its
+ * JSON.
+ */
+function parseStart(encoded: string): Invitation | null {
+  const whole = encoded.slice(0, encoded.length % 4 === 1 ? -1 : undefined)
+  const bytes = Uint8Array.from(atob(whole.replaceAll('-', '+').replaceAll('_', '/')), (one) => one.charCodeAt(0))
+  for (let end = bytes.indexOf(CLOSING_BRACE); end >= 0; end = bytes.indexOf(CLOSING_BRACE, end + 1)) {
+    const read = parse(bytes.subarray(0, end + 1))
+    if (read !== null) return read
+  }
+  return null
+}
+
+/** The address without the invitation that `invitationLink` has put into it. */
+export const withoutInvitation = (address: string): string =>
+  address.replace(/(#\/?|[?&]|%23|%3F)?tabkeeper(?:=|%3D)[\w-]*(&?)/gi, (_, before = '', after) =>
+    after ? before : '',
+  )
+
+function parse(bytes: Uint8Array): Invitation | null {
+  let value: unknown
+  try {
+    value = JSON.parse(fromUtf8(bytes))
+  } catch {
+    return null
+  }
+  if (typeof value !== 'object' || value === null) return null
+  const { n, i, r, s, u, d, w, o, x } = value as { readonly [field: string]: unknown }
+  if (typeof n !== 'string' || !isEnsembleId(i) || !(s === null || typeof s === 'string')) return null
+  if (!Array.isArray(u) || !u.every((one): one is string => typeof one === 'string')) return null
+  if ((r !== undefined && r !== 'client' && r !== 'worker') || (w !== undefined && typeof w !== 'string')) return null
+  const secret = s === null ? null : fromBase64(s)
+  if (s !== null && secret === null) return null
+  const device = typeof d === 'string' ? { device: d.slice(0, DEVICE_LENGTH_MAX) } : {}
+  const server = w === undefined ? {} : { server: w }
+  const guest = { ...(typeof o === 'string' && { route: o }), ...(typeof x === 'number' && { until: x }) }
+  return { ensemble: n, id: i, role: r ?? 'member', secret, signaling: u, ...device, ...server, ...guest }
+}

@@ -1,0 +1,224 @@
+/*
+ * The steps by which a page moves its ensemble under a new secret. Each is idempotent, and `open`
+ * repeats them after a crash. See docs/protocol.md, "A change of the secret".
+ */
+import { backoff } from '../../base/backoff.ts'
+import { abortedBySignal, hasCode, KeeperError } from '../../base/errors.ts'
+import type { EnsembleId } from '../../base/ids.ts'
+import { refuse } from '../../client/arguments.ts'
+import { bootstrapMark, type SignalingSetup } from '../../member/signaling-setup.ts'
+import type { ServerLogRecord } from '../../replica/server-log/records.ts'
+import type { SecretKeys } from '../../signaling/secret-keys.ts'
+import type { SignalServers } from '../../signaling/signal-servers.ts'
+import { startFork } from '../admin/recover.ts'
+import type { KeeperEvents } from '../api.ts'
+import type { Entered, Start } from '../joining/ensemble-finder.ts'
+import { loadChunk, networkChunk } from '../lazy.ts'
+import type { CheckedOptions } from '../options.ts'
+import { wait } from '../page/clock.ts'
+import { type SecretChange, storedChanges, updateChanges } from './stored-changes.ts'
+
+type Notify = (notice: KeeperEvents['notice']) => void
+
+// Times are in milliseconds.
+const CONNECT_WITHIN = 10_000
+/** The first and the longest pause between two attempts. */
+const PAUSES = [50, 4000] as const
+/** A step that has taken this long is reported. */
+const LATE = 3000
+/** After this long a page stops asking for the old log's deletion, and the server does it later. */
+const CLEANUP_FOR = 600_000
+
+/** The uploads of forks that this page has made. Each resolves with whether a server keeps it. */
+const uploads = new Map<EnsembleId, Promise<boolean>>()
+
+/** Resolves with true when the servers have replaced the old log by that of `child`. */
+export async function untilReplaced(child: EnsembleId, waits: () => boolean): Promise<boolean> {
+  let isKept: boolean | undefined
+  void (uploads.get(child) ?? Promise.resolve(false)).then((outcome) => {
+    isKept = outcome
+  })
+  while (isKept === undefined && waits()) await wait(PAUSES[0])
+  return isKept === true
+}
+
+/**
+ * Finishes the change to this page's secret, if the browser has begun one. Null: there is none.
+ * Rejects as `Keeper.open` does, and with WrongSecret if another change was first.
+ */
+export async function finishChange(
+  setup: SignalingSetup,
+  options: CheckedOptions,
+  start: Start,
+  notice: Notify,
+): Promise<Entered | null> {
+  const { name, topic } = setup
+  const { keysOf } = await networkChunk()
+  const stored = await storedChanges(name)
+  for (const change of stored) {
+    if (change.secrets === null || (await keysOf(change.secrets.next, name)).key.topic !== topic) continue
+    const handover = await Handover.prepare(setup, change, options, notice)
+    try {
+      await handover.reserve()
+    } catch (error) {
+      if (!hasCode(error, 'BadArguments')) throw error
+      // Another device has changed to the same secret, so this page joins that one.
+      await updateChanges(name, [change])
+      return null
+    }
+    const entered = await handover.fork(start)
+    if (entered === null) {
+      await updateChanges(name, [change])
+      throw new KeeperError('WrongSecret', `Another device has changed the secret of "${name}" first.`)
+    }
+    // The next `open` repeats the steps if this fails.
+    await updateChanges(name, stored, change.group && { ...change, secrets: null }).catch(() => undefined)
+    uploads.set(change.child, handover.cleanUp())
+    return entered
+  }
+  return null
+}
+
+interface HandoverParts {
+  /** The signaling under the new secret. */
+  readonly setup: SignalingSetup
+  readonly change: SecretChange
+  readonly old: SecretKeys
+  readonly oldClientTopic: string
+  /** The fingerprint of the child, by which servers know it. */
+  readonly mark: string
+  readonly signal: AbortSignal | undefined
+  readonly notice: Notify
+}
+
+export class Handover {
+  readonly #parts: HandoverParts
+  readonly #servers: SignalServers
+  /** The id of the child's log. Only this page and the servers know it. */
+  readonly #next: string
+
+  static async prepare(
+    setup: SignalingSetup,
+    change: SecretChange,
+    { signal }: CheckedOptions,
+    notice: Notify,
+  ): Promise<Handover> {
+    const { keysOf } = await networkChunk()
+    const { key: old, clientTopic: oldClientTopic } = await keysOf(change.secrets?.old ?? '', setup.name)
+    const mark = await bootstrapMark(setup.topic, change.child)
+    return new Handover({ setup, change, old, oldClientTopic, mark, signal, notice })
+  }
+
+  private constructor(parts: HandoverParts) {
+    this.#parts = parts
+    this.#servers = parts.setup.servers as SignalServers
+    this.#next = `${parts.setup.topic}/${parts.mark}`
+  }
+
+  /** Rejects with ConnectionLoss if a server is away, and with Unsupported if one cannot retire. */
+  async demandServers(): Promise<void> {
+    const until = performance.now() + CONNECT_WITHIN
+    await this.#repeat(async () => {
+      if (this.#areGreeted()) return true
+      if (performance.now() < until) return undefined
+      throw new KeeperError('ConnectionLoss', 'The secret was not changed: a signaling server cannot be reached.')
+    })
+  }
+
+  /**
+   * Records the child at the first server, so that no device with the new secret creates an empty
+   * ensemble. Rejects with BadArguments if the new secret has another ensemble.
+   */
+  async reserve(): Promise<void> {
+    const { setup, old, mark } = this.#parts
+    const inUse = refuse('secret', 'is or was in use for this ensemble: generate a new one')
+    if (old.topic === setup.topic) throw inUse
+    await this.#repeat(async () => {
+      const answer = this.#areGreeted() ? await this.#servers.confirm(setup.topic, null, mark) : null
+      if (answer?.kind === 'refused' && answer.founded) throw inUse
+      return answer?.kind === 'confirmed' || undefined
+    })
+  }
+
+  /** Retires the old topic, and starts the child's replica. Null: another change was first. */
+  async fork(start: Start): Promise<Entered | null> {
+    const { change, old, oldClientTopic } = this.#parts
+    const logs: (readonly ServerLogRecord[])[] = []
+    for (const [at, { url }] of this.#servers.status.entries()) {
+      // The log is read only after this answer, from which on nothing can be added to it.
+      const outcome = await this.#repeat(() => this.#servers.retire(url, old.topic, this.#next))
+      if (outcome === 'taken' && at === 0) return null
+      // The fork exists, and a second one with its id would be another ensemble.
+      if (outcome === 'replaced') return start({ create: 'never', join: change.child })
+      // This only informs clients, so a server that fails need not be asked again.
+      await this.#servers.retire(url, oldClientTopic, this.#next)
+      if (outcome === 'retired') logs.push(await this.#repeat(() => this.#read(url)))
+    }
+    const network = await networkChunk()
+    if (network.expectsOthers(change.parent)) network.expectOthers(change.child)
+    const forkWith = (ignoresRunning: boolean) => () =>
+      start({ create: 'never', join: change.child, move: { parent: change.parent, logs, ignoresRunning } })
+    // Other tabs end when they are told of the change, except those of an older release.
+    return startFork(forkWith(false)).catch((error: unknown) => {
+      if (!hasCode(error, 'StillRunning')) throw error
+      return forkWith(true)()
+    })
+  }
+
+  /** Has each server delete the old log once it has the new one. False: none keeps logs. */
+  async cleanUp(): Promise<boolean> {
+    const servers = this.#servers
+    const until = performance.now() + CLEANUP_FOR
+    const { keepers } = servers
+    for (const url of keepers)
+      for (let attempt = 0; performance.now() < until && !servers.hasEnded; attempt++) {
+        await wait(backoff(PAUSES[0], attempt, PAUSES[1]))
+        const outcome = await servers.retire(url, this.#parts.old.topic, this.#next)
+        if (outcome === 'replaced' || outcome === 'taken') break
+      }
+    return keepers.length > 0
+  }
+
+  /** Have all servers reported what they offer? Throws Unsupported if one cannot retire topics. */
+  #areGreeted(): boolean {
+    const { status, greeting, retirers } = this.#servers
+    if (greeting || status.length === 0 || !status.every(({ open }) => open)) return false
+    const unable = status.find(({ url }) => !retirers.includes(url))
+    if (unable === undefined) return true
+    const remedy = 'Update it, and start it with --keep or --data.'
+    throw new KeeperError('Unsupported', `The server ${new URL(unable.url).host} cannot change secrets. ${remedy}`)
+  }
+
+  /** Resolves with the old log at this server, or with undefined if it must be asked again. */
+  async #read(url: string): Promise<readonly ServerLogRecord[] | undefined> {
+    const { old, change, signal, notice } = this.#parts
+    const servers = this.#servers
+    if (!servers.retirers.includes(url)) return undefined
+    if (!servers.keepers.includes(url)) return []
+    const { readRetired } = await loadChunk('server logs', import('../../member/server-log/server-log-chunk.ts'))
+    const log = { key: old.log, topic: old.topic, ensemble: await bootstrapMark(old.topic, change.parent) }
+    return readRetired({ ...log, socket: servers.socket(url), next: this.#next }, signal).catch((error: unknown) => {
+      if ((error as { readonly reason?: string }).reason !== 'damaged') return undefined
+      const message = `The log at ${new URL(url).host} is damaged, so the new secret begins with this device's data.`
+      notice({ code: 'NotKept', message })
+      return []
+    })
+  }
+
+  /** Repeats a step until it has a result. Rejects with Aborted. */
+  async #repeat<T>(step: () => Promise<T | undefined>): Promise<T> {
+    const { signal, notice, setup } = this.#parts
+    const message = `The change of the secret of "${setup.name}" waits for a signaling server.`
+    const late = setTimeout(notice, LATE, { code: 'Starting', message })
+    try {
+      for (let attempt = 0; ; attempt++) {
+        if (signal?.aborted) throw abortedBySignal(signal)
+        const result = await step()
+        if (result !== undefined) return result
+        await wait(backoff(PAUSES[0], attempt, 500))
+      }
+    } finally {
+      clearTimeout(late)
+    }
+  }
+}

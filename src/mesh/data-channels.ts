@@ -1,0 +1,18 @@
+import type { Channels } from './transfer-channels.ts'
+
+// Both sides create the channels with these ids, so that they need not negotiate them. The id 104
+// is reserved: pages of the previous release open it for direct links, which nothing here answers.
+const CONTROL = { label: 'tabkeeper', id: 100 } as const
+const BULK = { label: 'tabkeeper bulk', id: 101 } as const
+const FILES = { label: 'tabkeeper files', id: 102 } as const
+const TALK = { label: 'tabkeeper talk', id: 103 } as const
+
+/** Makes the channels of a connection. */
+export const channelsBy = (
+  make: (terms: { readonly label: string; readonly id: number }) => RTCDataChannel,
+): Channels => ({
+  control: make(CONTROL),
+  bulk: make(BULK),
+  files: make(FILES),
+  talk: make(TALK),
+})

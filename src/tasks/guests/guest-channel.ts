@@ -1,0 +1,241 @@
+import { fromUtf8, utf8 } from '../../base/bytes.ts'
+import type { FramePipe } from '../../base/frame-pipe.ts'
+import { binaryOf, isBlob, tagOf } from '../values/binary.ts'
+import type { Binary } from '../values/copier.ts'
+
+/** A value on its way. Its text refers to the parts by number. */
+export interface Parcel {
+  readonly text: string
+  readonly parts: readonly Binary[]
+}
+
+/** What a member sends. `shared` and `run` have a parcel. */
+export type ToGuest =
+  | { readonly kind: 'welcome'; readonly slots: number }
+  | { readonly kind: 'shared'; readonly key: number; readonly forget?: number | undefined }
+  | {
+      readonly kind: 'run'
+      readonly tag: number
+      readonly name: string
+      readonly attempt: number
+      /** With a `budget`, in milliseconds, the parcel has the inputs of a batch. */
+      readonly job?: { readonly key: number; readonly index: number; readonly budget?: number | undefined } | undefined
+    }
+  | { readonly kind: 'abort'; readonly tag: number }
+  | { readonly kind: 'bye'; readonly reason: string; readonly ends?: 'revoked' | 'expired' | undefined }
+
+/** What an honest guest sends. `done` has a parcel with a list of results. */
+export type FromGuest =
+  | {
+      readonly kind: 'hello'
+      readonly names: readonly string[]
+      readonly slots: number
+      readonly device?: string | undefined
+    }
+  /** `busy`: the milliseconds that the handler took. `held`: those since the task arrived. */
+  | { readonly kind: 'done'; readonly tag: number; readonly busy: number; readonly held: number }
+  | { readonly kind: 'failed'; readonly tag: number; readonly message: string }
+  | { readonly kind: 'returned'; readonly tag: number }
+
+export interface ChannelListener<Message> {
+  /** Called before a parcel is read, with the bytes of its text and of all of it. It may throw. */
+  announced(message: Message, textBytes: number, bytes: number): void
+  received(message: Message, parcel: Parcel): void
+  /** Called once, but not after `close`. `isViolation`: the other side has broken the protocol. */
+  closed(reason: string, isViolation: boolean): void
+}
+
+interface PartNote {
+  readonly as: string
+  readonly size: number
+  readonly type?: string
+  readonly name?: string
+  readonly modified?: number
+}
+
+interface Head<Message> {
+  readonly message: Message
+  /** The text, or its size in bytes if it comes first in the body. */
+  readonly text: string | number
+  readonly parts: readonly PartNote[]
+}
+
+/** A packet is its length in four bytes, one of these, and the content. */
+const PACKET = { head: 0, body: 1, ack: 2, ping: 3 } as const
+const INLINE_LENGTH_MAX = 8 * 1024
+const HEAD_BYTES_MAX = 128 * 1024
+const PARTS_MAX = 1024
+const CHUNK_BYTES = 32 * 1024
+/** So many chunks may be unacknowledged. A larger burst would overflow a slow uplink. */
+const WINDOW = 8
+/** Chunks are moved into a Blob, which the browser may keep on its disk, in groups of this size. */
+const CHUNKS_IN_MEMORY = 32
+
+const NO_PARCEL: Parcel = { text: '', parts: [] }
+const isSize = (size: unknown): size is number => Number.isSafeInteger(size) && (size as number) >= 0
+
+export const sizeOf = (part: Binary): number => (isBlob(part) ? part.size : part.byteLength)
+
+function noteOf(part: Binary): PartNote {
+  const { type, name, lastModified: modified } = part as File
+  return { as: tagOf(part), size: sizeOf(part), ...(isBlob(part) && { type, name, modified }) }
+}
+
+async function restore({ as, type = '', name = '', modified = 0 }: PartNote, content: Blob): Promise<Binary> {
+  const [mime, title] = [type, name].map((text) => String(text).slice(0, 255)) as [string, string]
+  if (as === 'File') return new File([content], title, { type: mime, lastModified: Math.max(0, Number(modified)) })
+  const part = as === 'Blob' ? content.slice(0, content.size, mime) : binaryOf(as, await content.arrayBuffer())
+  if (part === null) throw new Error('bytes of an unknown kind')
+  return part
+}
+
+/**
+ * Messages between a member and a guest, in order, each with a value of any size. The receiver
+ * learns the size before it reads the value, and the sender waits for acknowledgements. So neither
+ * side can make the other one hold more than that has accepted.
+ */
+export class GuestChannel<In, Out> {
+  readonly #pipe: FramePipe
+  readonly #listener: ChannelListener<In>
+  #isOpen = true
+  /** Set while earlier messages wait for the body of one. */
+  #sending: Promise<void> | null = null
+  #delivering: Promise<void> | null = null
+  #unacknowledged = 0
+  #wake = (): void => undefined
+  /** The message whose body is arriving. */
+  #arriving: { readonly head: Head<In>; missing: number; blobs: Blob[]; chunks: BlobPart[] } | null = null
+  /** The owner clears this in order to notice silence. */
+  wasHeard = true
+
+  constructor(pipe: FramePipe, listener: ChannelListener<In>) {
+    this.#pipe = pipe
+    this.#listener = listener
+    pipe.onclose = () => this.#end('the connection has closed', false)
+    pipe.onframe = (frame) => {
+      this.wasHeard = true
+      try {
+        this.#split(frame)
+      } catch (error) {
+        this.#end((error as Error).message, true)
+      }
+    }
+  }
+
+  send(message: Out, { text, parts }: Parcel = NO_PARCEL): void {
+    const long = text.length > INLINE_LENGTH_MAX ? utf8(text) : null
+    const head: Head<Out> = { message, text: long?.length ?? text, parts: parts.map(noteOf) }
+    const body = long === null && parts.length === 0 ? null : new Blob([long ?? '', ...(parts as BlobPart[])])
+    const sendHead = (): void => this.#write(PACKET.head, utf8(JSON.stringify(head)))
+    if (body === null && this.#sending === null) return sendHead()
+    const sent = Promise.resolve(this.#sending)
+      .then(sendHead)
+      .then(() => this.#sendBody(body))
+      .catch((error: unknown) => this.#end(`a file cannot be read: ${String(error)}`, false))
+      .finally(() => {
+        if (this.#sending === sent) this.#sending = null
+      })
+    this.#sending = sent
+  }
+
+  ping(): void {
+    this.#write(PACKET.ping)
+  }
+
+  /** Stops reading and sending. `last` overtakes what still waits. The caller closes the pipe. */
+  stop(last?: Out): void {
+    if (last !== undefined) this.#write(PACKET.head, utf8(JSON.stringify({ message: last, text: '', parts: [] })))
+    this.#isOpen = false
+    this.#arriving = null
+    this.#wake()
+  }
+
+  #end(reason: string, isViolation: boolean): void {
+    if (!this.#isOpen) return
+    this.#listener.closed(reason, isViolation)
+    this.stop()
+  }
+
+  #write(kind: number, content: Uint8Array = new Uint8Array()): void {
+    if (!this.#isOpen) return
+    const packet = new Uint8Array(5 + content.length)
+    new DataView(packet.buffer).setUint32(0, 1 + content.length)
+    packet[4] = kind
+    packet.set(content, 5)
+    this.#pipe.send(packet)
+  }
+
+  async #sendBody(body: Blob | null): Promise<void> {
+    for (let at = 0; body !== null && at < body.size && this.#isOpen; at += WINDOW * CHUNK_BYTES) {
+      const piece = new Uint8Array(await body.slice(at, at + WINDOW * CHUNK_BYTES).arrayBuffer())
+      for (let from = 0; from < piece.length; from += CHUNK_BYTES) {
+        while (this.#unacknowledged >= WINDOW && this.#isOpen)
+          await new Promise<void>((resolve) => {
+            this.#wake = resolve
+          })
+        this.#unacknowledged += 1
+        this.#write(PACKET.body, piece.subarray(from, from + CHUNK_BYTES))
+      }
+    }
+  }
+
+  #split(frame: Uint8Array): void {
+    const view = new DataView(frame.buffer, frame.byteOffset, frame.length)
+    for (let at = 0; at < frame.length && this.#isOpen; ) {
+      const end = at + 4 + view.getUint32(at)
+      const [kind, content] = [end > at + 4 ? frame[at + 4] : null, frame.subarray(at + 5, end)]
+      at = end
+      if (kind === PACKET.head && content.length <= HEAD_BYTES_MAX) this.#begin(JSON.parse(fromUtf8(content)))
+      else if (kind === PACKET.body) this.#add(content)
+      else if (kind === PACKET.ack && this.#unacknowledged-- > 0) this.#wake()
+      else if (kind !== PACKET.ping) throw new Error('an unknown packet')
+    }
+  }
+
+  #begin(head: Head<In>): void {
+    const { message, text, parts } = head
+    const sizes = [typeof text === 'string' ? 0 : text, ...parts.map(({ size }) => size)]
+    if (sizes.length > PARTS_MAX + 1 || !sizes.every(isSize)) throw new Error('a message without valid sizes')
+    const missing = sizes.reduce((sum, size) => sum + size)
+    const inline = typeof text === 'string' ? text.length : 0
+    this.#listener.announced(message, inline + (sizes[0] as number), inline + missing)
+    // A head ends the body before it, which only the last message of a side does.
+    this.#arriving = missing > 0 ? { head, missing, blobs: [], chunks: [] } : null
+    if (missing === 0) this.#deliver(head, [])
+  }
+
+  #add(chunk: Uint8Array): void {
+    const arriving = this.#arriving
+    if (arriving === null || chunk.length !== Math.min(CHUNK_BYTES, arriving.missing))
+      throw new Error('bytes that were not announced')
+    this.#write(PACKET.ack)
+    arriving.missing -= chunk.length
+    if (arriving.chunks.push(chunk.slice()) === CHUNKS_IN_MEMORY)
+      arriving.blobs.push(new Blob(arriving.chunks.splice(0)))
+    if (arriving.missing > 0) return
+    this.#arriving = null
+    this.#deliver(arriving.head, [...arriving.blobs, ...arriving.chunks])
+  }
+
+  #deliver({ message, text, parts }: Head<In>, pieces: BlobPart[]): void {
+    if (typeof text === 'string' && parts.length === 0 && this.#delivering === null)
+      return this.#listener.received(message, { text, parts: [] })
+    const body = new Blob(pieces)
+    let at = 0
+    const next = (size: number): Blob => {
+      at += size
+      return body.slice(at - size, at)
+    }
+    const delivered = Promise.resolve(this.#delivering)
+      .then(async () => {
+        const whole = typeof text === 'string' ? text : await next(text).text()
+        const restored = await Promise.all(parts.map((part) => restore(part, next(part.size))))
+        if (this.#isOpen) this.#listener.received(message, { text: whole, parts: restored })
+      })
+      .catch((error: unknown) => this.#end((error as Error).message, true))
+      .finally(() => {
+        if (this.#delivering === delivered) this.#delivering = null
+      })
+    this.#delivering = delivered
+  }
+}

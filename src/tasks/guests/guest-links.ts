@@ -1,0 +1,82 @@
+/*
+ * What the tree has about guests. Below `/tk/guests/QUEUE` there is a node `link-ID` with the terms
+ * of each link, and an ephemeral node `page-ID` with the report of each serving page.
+ */
+import { toBase64, toHex } from '../../base/bytes.ts'
+import type { ZnodeClient } from '../../client/api.ts'
+import { refuse } from '../../client/arguments.ts'
+import { jsonOf } from '../../recipes/json.ts'
+import { childrenOf, dataOrNull } from '../../recipes/nodes.ts'
+import { untilAnswered } from '../../recipes/retry.ts'
+import { checkInteger, checkLabels, checkNumber, checkTaskName, checkWord, isLabels, type Labels } from '../names.ts'
+import type { QueueContext } from '../queue-context.ts'
+import type { GuestInfo, GuestTerms } from './guest-types.ts'
+
+export interface GuestLink {
+  readonly id: string
+  /** 32 random bytes in base64, from which the link's topic and its key for signals follow. */
+  readonly key: string
+  readonly ensemble: string
+  readonly tasks: readonly string[]
+  readonly slots: number
+  readonly timeout: number
+  readonly labels: Labels
+  /** When it expires, in milliseconds since 1970. Null: never. */
+  readonly until: number | null
+}
+
+export const LINK = 'link-'
+export const REPORT = 'page-'
+export const guestsPath = (queue: string): string => `/tk/guests/${checkWord('queue', queue)}`
+
+const TIMER_MAX = 2 ** 31 - 1
+
+/** Stores a new link. Rejects with BadArguments. */
+export async function createLink(
+  { client, random, wallTime }: QueueContext,
+  { queue, tasks, expires, slots = 64, timeout = 300_000, labels = {} }: GuestTerms,
+  ensemble: string,
+): Promise<GuestLink> {
+  const parent = guestsPath(queue)
+  if (!Array.isArray(tasks) || tasks.length === 0) throw refuse('tasks', 'must list the names that guests may run')
+  const bytes = new Uint8Array(48)
+  random(bytes)
+  const link: GuestLink = {
+    id: toHex(bytes.subarray(0, 16)),
+    key: toBase64(bytes.subarray(16)),
+    ensemble,
+    tasks: tasks.map((name) => checkTaskName('tasks', name)),
+    slots: checkInteger('slots', slots, 1, 1024),
+    timeout: checkInteger('timeout', timeout, 1, TIMER_MAX),
+    labels: checkLabels('labels', { ...checkLabels('labels', labels), guest: true }),
+    until: expires === undefined ? null : wallTime() + checkNumber('expires', expires, 1, Number.MAX_SAFE_INTEGER),
+  }
+  const path = `${parent}/${LINK}${link.id}`
+  await untilAnswered(client, () => client.create(path, JSON.stringify(link), { parents: true, ifMissing: true }))
+  return link
+}
+
+/** Null: the node is gone, or another page wrote something else. */
+async function readJson(client: ZnodeClient, path: string): Promise<unknown> {
+  const node = await dataOrNull(client, path)
+  try {
+    return node && jsonOf(node)
+  } catch {
+    return null
+  }
+}
+
+export async function readLink(client: ZnodeClient, path: string): Promise<GuestLink | null> {
+  const link = Object(await readJson(client, path)) as GuestLink
+  const { id, key, tasks, slots, timeout, labels } = link
+  const isWhole = typeof key === 'string' && Array.isArray(tasks) && slots > 0 && timeout > 0 && isLabels(labels)
+  return isWhole && path.endsWith(LINK + id) ? link : null
+}
+
+/** See `TaskQueue.guests`. */
+export async function listGuests(client: ZnodeClient, queue: string): Promise<readonly GuestInfo[]> {
+  const parent = guestsPath(queue)
+  const names = (await childrenOf(client, parent)).filter((name) => name.startsWith(REPORT)).sort()
+  const reports = await Promise.all(names.map((name) => readJson(client, `${parent}/${name}`)))
+  return reports.flatMap((report) => (Array.isArray(report) ? report : [])).filter((one) => typeof one?.id === 'string')
+}

@@ -1,0 +1,195 @@
+import type { FramePipe } from '../../base/frame-pipe.ts'
+import { ZXID_NONE } from '../../base/zxid.ts'
+import { refuse } from '../../client/arguments.ts'
+import type { Clock } from '../../client/clock.ts'
+import { failureOf } from '../records/failure.ts'
+import { PREFETCH_WAIT_MAX } from '../records/worker-record.ts'
+import { RunEndedError } from '../task-error.ts'
+import type { Handler, TaskContext } from '../task-types.ts'
+import { type ItemsOutcome, runItems } from '../worker/run-items.ts'
+import { GivenBackError } from '../worker/unfit-error.ts'
+import type { WorkerPool } from '../worker/worker-pool.ts'
+import { type FromGuest, GuestChannel, type Parcel, type ToGuest } from './guest-channel.ts'
+import { packResults, unpackInput } from './guest-values.ts'
+
+export interface GuestRunnerParts {
+  readonly clock: Clock
+  readonly handlers: ReadonlyMap<string, Handler<unknown, unknown>>
+  /** The Web Workers that run these handlers; null: the page does. */
+  readonly pool: WorkerPool | null
+  readonly slots: number
+  readonly device?: string | undefined
+  /** Calls `act` in a later task of the event loop. */
+  readonly nextTurn: (act: () => void) => void
+  readonly welcomed: () => void
+  /** Called with the number of results that were sent, or with why a task has none. */
+  readonly ran: (outcome: number | string) => void
+}
+
+export type Goodbye = Pick<Extract<ToGuest, { readonly kind: 'bye' }>, 'reason' | 'ends'>
+
+interface Run {
+  readonly order: Extract<ToGuest, { readonly kind: 'run' }>
+  readonly inputs: readonly unknown[]
+  readonly shared: unknown
+  readonly since: number
+  readonly abort: AbortController
+}
+
+/**
+ * The member counts as gone after this many ticks without its ping. Ticks are counted in place of
+ * time, because a handler may block this page while pings wait for it.
+ */
+const SILENT_TICKS_MAX = 24
+const TICK_MS = 250
+
+let connections = 0
+
+const notForGuests = (name: string): Error => refuse(name, 'is not available to a guest, which only returns a result')
+
+/** A guest's side of one connection to a member: it runs what the member sends. */
+export class GuestRunner {
+  /** Resolves when the connection is over. */
+  readonly ended: Promise<Goodbye>
+  readonly #parts: GuestRunnerParts
+  readonly #pipe: FramePipe
+  readonly #channel: GuestChannel<ToGuest, FromGuest>
+  /** Keeps the keys of different members apart in Web Workers, which outlive a connection. */
+  readonly #connection = ++connections
+  readonly #shared = new Map<number | undefined, unknown>()
+  readonly #waiting = new Map<number, Run>()
+  readonly #running = new Map<number, Run>()
+  #slots = 0
+  #resolve: (goodbye: Goodbye) => void = () => undefined
+  #stopTimer = (): void => undefined
+
+  constructor(pipe: FramePipe, parts: GuestRunnerParts) {
+    this.#parts = parts
+    this.#pipe = pipe
+    this.ended = new Promise((resolve) => {
+      this.#resolve = resolve
+    })
+    this.#channel = new GuestChannel(pipe, {
+      announced: () => undefined,
+      received: (message, parcel) => this.#received(message, parcel),
+      closed: (reason) => this.close({ reason }),
+    })
+    this.#channel.send({ kind: 'hello', names: [...parts.handlers.keys()], slots: parts.slots, device: parts.device })
+    this.#tick(0)
+  }
+
+  /** Aborts the handlers. The member gives their tasks to others. Idempotent. */
+  close(goodbye: Goodbye): void {
+    this.#resolve(goodbye)
+    this.#stopTimer()
+    this.#channel.stop()
+    this.#pipe.close()
+    this.#waiting.clear()
+    for (const { abort } of this.#running.values()) abort.abort(new RunEndedError('Closing', goodbye.reason))
+  }
+
+  #tick(silent: number): void {
+    if (silent > SILENT_TICKS_MAX) return this.close({ reason: 'the serving page is silent' })
+    this.#channel.wasHeard = false
+    this.#returnLate()
+    this.#stopTimer = this.#parts.clock.after(TICK_MS, () => this.#tick(this.#channel.wasHeard ? 0 : silent + 1))
+  }
+
+  /** A prefetched task must not wait behind a long one while other workers are idle. */
+  #returnLate(): void {
+    const deadline = this.#parts.clock.now() - PREFETCH_WAIT_MAX
+    for (const [tag, { since }] of this.#waiting) if (since <= deadline) this.#return(tag)
+  }
+
+  #return(tag: number): void {
+    if (this.#waiting.delete(tag)) this.#channel.send({ kind: 'returned', tag })
+  }
+
+  #received(message: ToGuest, parcel: Parcel): void {
+    if (message.kind === 'welcome') {
+      this.#slots = Math.min(message.slots, this.#parts.slots)
+      this.#parts.welcomed()
+    } else if (message.kind === 'shared') this.#shared.set(message.key, unpackInput(parcel)).delete(message.forget)
+    else if (message.kind === 'bye') this.close(message)
+    else if (message.kind === 'abort') {
+      this.#return(message.tag)
+      this.#running.get(message.tag)?.abort.abort(new RunEndedError('LeaseLost', 'the task was taken back'))
+    } else if (message.kind === 'run') {
+      const [inputs, shared] = [unpackInput(parcel) as unknown[], this.#shared.get(message.job?.key)]
+      const since = this.#parts.clock.now()
+      this.#waiting.set(message.tag, { order: message, inputs, shared, since, abort: new AbortController() })
+      this.#startNext()
+    }
+  }
+
+  #startNext(): void {
+    for (const [tag, run] of this.#waiting) {
+      if (this.#running.size >= this.#slots) return
+      this.#waiting.delete(tag)
+      this.#running.set(tag, run)
+      void this.#answer(run).then(() => {
+        this.#running.delete(tag)
+        // A handler that computes in the page would keep this answer from leaving.
+        this.#parts.nextTurn(() => this.#startNext())
+      })
+    }
+  }
+
+  async #answer(run: Run): Promise<void> {
+    const { clock, ran } = this.#parts
+    const { tag } = run.order
+    const began = clock.now()
+    try {
+      const { values, failed } = await this.#call(run)
+      if (failed !== undefined && values.length === 0) throw failed.error
+      const now = clock.now()
+      this.#channel.send({ kind: 'done', tag, busy: now - began, held: now - run.since }, packResults(values))
+      ran(values.length)
+    } catch (error) {
+      if (error instanceof GivenBackError || run.abort.signal.aborted)
+        return this.#channel.send({ kind: 'returned', tag })
+      const { message } = failureOf(error)
+      this.#channel.send({ kind: 'failed', tag, message: message.slice(0, 200) })
+      ran(message)
+    }
+  }
+
+  async #call(run: Run): Promise<ItemsOutcome> {
+    const { handlers, pool, clock } = this.#parts
+    const { order, inputs } = run
+    const handler = handlers.get(order.name)
+    if (handler === undefined) throw new Error(`this page has no handler for ${order.name}`)
+    const prefix = `${this.#connection}-${order.job?.key ?? 0}:`
+    const context = contextOf(run, prefix + order.tag)
+    const release = await pool?.take(context, false)
+    try {
+      if (order.job?.budget === undefined) return { values: [await handler(inputs[0], context)] }
+      const items = { inputs, prefix, first: order.job.index, budget: order.job.budget }
+      return await (pool?.runItems(order.name, items, context) ?? runItems(handler, items, context, () => clock.now()))
+    } finally {
+      release?.()
+    }
+  }
+}
+
+/** Progress, log lines and checkpoints stay in the guest's page. */
+const contextOf = ({ order, shared, abort }: Run, id: string): TaskContext => ({
+  id,
+  attempt: order.attempt,
+  worker: 'guest',
+  signal: abort.signal,
+  index: order.job?.index,
+  shared,
+  token: { zxid: ZXID_NONE, path: id, version: 0 },
+  checkpoint: undefined,
+  saveCheckpoint: async () => undefined,
+  progress: () => undefined,
+  log: () => undefined,
+  after: () => Promise.reject(notForGuests('after')),
+  guard() {
+    throw notForGuests('guard')
+  },
+  alsoCommit(ops) {
+    if (ops.length > 0) throw notForGuests('alsoCommit')
+  },
+})

@@ -1,0 +1,109 @@
+import type { Guest } from '../../src/index.ts'
+import { blocksOf } from '../documents.ts'
+import { run } from './examples.ts'
+import { expect, type Page } from './fixtures.ts'
+import { open } from './in-page.ts'
+import { test } from './servers.ts'
+
+const [serves = '', works = ''] = blocksOf('test/browser/guests.spec.ts', 'docs/guides/guests.md', 2)
+
+const serve = (page: Page): Promise<void> =>
+  page.evaluate(async () => void (await window.keeper.queue('q').serveGuests()))
+const invite = (page: Page, terms: { readonly expires?: number } = {}): Promise<string> =>
+  page.evaluate(
+    (more) => window.keeper.invitation({ role: 'worker', queue: 'q', tasks: ['scale', 'twice'], ...more }),
+    terms,
+  )
+const ended = (page: Page): Promise<string> => page.evaluate(() => (window.kept as Guest).ended)
+
+test('the examples of docs/guides/guests.md: a guest computes a job, and its link is revoked', async ({
+  browsers,
+  servers,
+}) => {
+  const [member, guest] = (await browsers(2)) as [Page, Page]
+  const address = await servers.signal()
+  const served = run(member, serves.replace('wss://signal.example.org', address))
+  const link = String(await (await member.waitForFunction(() => window.printed?.[0])).jsonValue())
+  await guest.evaluate((hash) => history.replaceState(null, '', hash), new URL(link).hash)
+  expect(await run(guest, works)).toEqual(['revoked after 3 results'])
+  expect(await served).toEqual([link, '12,35,99'])
+})
+
+test('a guest runs a job and a file in Web Workers, without a replica, and moves to another tab within 3 s', async ({
+  tabs,
+  browsers,
+  servers,
+}, testInfo) => {
+  const options = { signaling: [await servers.signal()], secret: new Uint8Array(32).fill(1) }
+  const [first, second] = (await tabs(2)) as [Page, Page]
+  const [guest] = (await browsers(1)) as [Page]
+  await open(second, 'pool', options)
+  await open(first, 'pool', options)
+  await serve(first)
+  const link = await invite(first)
+  const workers: string[] = []
+  guest.on('worker', (worker) => workers.push(worker.url()))
+  const refusal = await guest.evaluate(async (text) => {
+    const { Keeper, workFor } = window.tabkeeper
+    const handlers = new URL('/test/browser/pages/guest-handlers.ts', location.href)
+    window.kept = await workFor(text, handlers, { slots: 2, device: '<b>a laptop</b>', onNotice: () => undefined })
+    return Keeper.join(text).catch(({ code, message }) => `${code}: ${message}`)
+  }, link)
+  expect(refusal).toMatch(/^BadArguments: .*workFor/)
+
+  const results = await second.evaluate(async () => {
+    const queue = window.keeper.queue('q')
+    const job = await queue.map('scale', Array(500).keys(), { shared: { factor: 3 } })
+    const file = await queue.add('twice', new Blob([new Uint8Array(2_000_000)], { type: 'image/png' }))
+    const { size, type } = (await file.result()) as Blob
+    return { size, type, isRight: (await job.result()).every((value, at) => value === 3 * at) }
+  })
+  expect(results).toEqual({ size: 4_000_000, type: 'image/png', isRight: true })
+  expect(workers.filter((url) => !url.includes('guest-handlers'))).toEqual([])
+  expect(await guest.evaluate(() => indexedDB.databases())).toEqual([])
+
+  await serve(second)
+  await second.waitForTimeout(1000)
+  await first.close({ runBeforeUnload: true })
+  const took = await second.evaluate(async () => {
+    const began = performance.now()
+    await (await window.keeper.queue('q').add('twice', new Blob(['a']))).result()
+    return performance.now() - began
+  })
+  testInfo.annotations.push({ type: 'takeover', description: `${Math.round(took)} ms` })
+  expect(took).toBeLessThan(3000)
+
+  await second.evaluate(async (path) => {
+    const { showInspector } = await import(path)
+    showInspector(document.body, window.keeper)
+  }, '/src/inspector/index.ts')
+  await second.getByRole('tab', { name: 'Queues' }).click()
+  await expect(second.getByRole('list', { name: 'Guests' })).toContainText(/<b>a laptop<\/b>.*finished, 0 refused/)
+  await second.screenshot({ path: testInfo.outputPath('guests.png') })
+  await second.evaluate((text) => window.keeper.revoke(text), link)
+  expect(await ended(guest)).toBe('revoked')
+})
+
+test('a link expires for a connected guest and for a new one, and a guest without WebRTC is told so', async ({
+  browsers,
+  servers,
+}) => {
+  const [member, guest] = (await browsers(2)) as [Page, Page]
+  await open(member, 'pool', { signaling: [await servers.signal()], secret: new Uint8Array(32).fill(1) })
+  await serve(member)
+  const work = (link: string): Promise<string> =>
+    guest.evaluate(async (text) => {
+      try {
+        window.kept = await window.tabkeeper.workFor(text, { scale: () => 0 })
+        return 'served'
+      } catch (error) {
+        return (error as { code: string }).code
+      }
+    }, link)
+  const link = await invite(member, { expires: 5000 })
+  expect(await work(link)).toBe('served')
+  expect(await ended(guest)).toBe('expired')
+  expect(await work(link)).toBe('NoAuth')
+  await guest.evaluate(() => Reflect.deleteProperty(window, 'RTCPeerConnection'))
+  expect(await work(await invite(member))).toBe('Unsupported')
+})
