@@ -20,6 +20,10 @@ process.exitCode = await runStages('npm run test:full', [
     name: 'simulation with a vote at a server',
     command: npm('sim', '--', '--profile', 'witness', '--seeds', '1-5000', '--jobs', '2'),
   },
+  {
+    name: 'simulation of a change of the secret',
+    command: npm('sim', '--', '--profile', 'secret', '--seeds', '1-2000', '--jobs', '2'),
+  },
   { name: 'zookeeper', command: npm('test:zookeeper') },
   { name: 'devices', command: npm('test:devices', '--', '--long') },
   {

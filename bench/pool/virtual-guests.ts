@@ -1,4 +1,4 @@
-import { channelPipe } from '../../src/mesh/channel-pipe.ts'
+import type { FramePipe } from '../../src/base/frame-pipe.ts'
 import { createLink } from '../../src/tasks/guests/guest-links.ts'
 import { GuestRunner } from '../../src/tasks/guests/guest-runner.ts'
 import type { GuestNetwork } from '../../src/tasks/guests/guest-types.ts'
@@ -7,6 +7,17 @@ import type { Handler } from '../../src/tasks/task-types.ts'
 import { handlersOf } from '../../src/tasks/worker/handlers.ts'
 import { Device, dataChannel } from './device.ts'
 import type { VirtualPool, VirtualTab } from './virtual-pool.ts'
+
+function pipeOver(channel: RTCDataChannel): FramePipe {
+  const pipe: FramePipe = {
+    onframe: null,
+    onclose: null,
+    send: (frame) => channel.send(frame),
+    close: () => channel.close(),
+  }
+  channel.onmessage = ({ data }) => pipe.onframe?.(new Uint8Array(data))
+  return pipe
+}
 
 /** Adds guests with one slot each, which the pool's first tab serves, and returns their devices. */
 export async function addGuests(
@@ -20,8 +31,8 @@ export async function addGuests(
   const listen: GuestNetwork['listen'] = (_, accept) => {
     for (const device of devices) {
       const [near, far] = dataChannel(device, member.device, shape.roundTrip / 2)
-      accept(channelPipe(far))
-      new GuestRunner(channelPipe(near), {
+      accept(pipeOver(far))
+      new GuestRunner(pipeOver(near), {
         ...{ handlers: handlersOf({ work: handlerOn(device) }), pool: null, slots: 1 },
         ...{ clock: { now: () => world.now, after: device.after }, nextTurn: (act) => void device.after(0, act) },
         ...{ welcomed: () => undefined, ran: () => undefined },

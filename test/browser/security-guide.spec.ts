@@ -1,9 +1,14 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { blocksOf } from '../documents.ts'
 import { run } from './examples.ts'
-import { expect, type Page, test } from './fixtures.ts'
+import { expect, type Page } from './fixtures.ts'
+import { HERE, test } from './servers.ts'
 
-const [example = '', signsOut = ''] = blocksOf('test/browser/security-guide.spec.ts', 'docs/guides/security.md', 2)
+const [example = '', changes = '', signsOut = ''] = blocksOf(
+  'test/browser/security-guide.spec.ts',
+  'docs/guides/security.md',
+  3,
+)
 
 test('the example of docs/guides/security.md: a wrong secret is refused', async ({ browsers, complaints }) => {
   const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, firstStart: true })
@@ -32,4 +37,16 @@ test('the example of docs/guides/security.md: the last page asks before it delet
   await page.close()
   await server.close()
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
+})
+
+test('the example of docs/guides/security.md: the data stays under a new secret', async ({ browsers, servers }) => {
+  const server = await SignalServer.start({ listen: HERE, keep: servers.folder, firstStart: true })
+  const [page] = (await browsers(1)) as [Page]
+  const program = changes.replace('wss://signal.example.org', `ws://127.0.0.1:${server.address.port}/`)
+  expect(await run(page, program)).toEqual(['meet at noon'])
+  await page.reload()
+  await page.waitForFunction(() => window.tabkeeper)
+  expect(await run(page, program)).toEqual(['meet at noon'])
+  await page.close()
+  await server.close()
 })

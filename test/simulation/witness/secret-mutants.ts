@@ -5,7 +5,7 @@ const server = editIn('src/server/log')
 
 const byRuns = (name: string, why: string, ...edits: Mutant['edits']): Mutant => ({
   ...{ name, why, edits },
-  ...{ harness: 'secret', budget: 200 },
+  ...{ harness: 'secret', budget: 400 },
 })
 
 /** Mutants of the rules by which the secret is changed. */
