@@ -33,7 +33,10 @@ const head = (...cells: readonly string[]): void => {
 }
 
 const spread = (times: readonly number[], quantile: number, digits: number): string =>
-  `${median(times).toFixed(digits)} / ${percentile(times.toSorted((a, b) => a - b), quantile).toFixed(digits)} ms`
+  `${median(times).toFixed(digits)} / ${percentile(
+    times.toSorted((a, b) => a - b),
+    quantile,
+  ).toFixed(digits)} ms`
 
 async function timed(work: () => Promise<unknown>): Promise<number> {
   const began = performance.now()
@@ -53,12 +56,7 @@ async function latency(hosts: Readonly<Record<string, ServerHost>>): Promise<voi
     }
   head('store', 'a write, median / p95', 'ratio of the medians')
   const [first = []] = times.values()
-  for (const [name, all] of times)
-    row(
-      name,
-      spread(all, 0.95, 1),
-      (median(all) / median(first)).toFixed(1),
-    )
+  for (const [name, all] of times) row(name, spread(all, 0.95, 1), (median(all) / median(first)).toFixed(1))
 }
 
 /** Two idle pages whose vote is at the server: they announce themselves, and the leader holds and writes. */
@@ -84,7 +82,8 @@ async function openEnsemble(url: string, answers: (ms: number | null) => void, o
   })()
 }
 
-const cpuOfDatabase = (host: CommandHost): number => (host instanceof PostgresHost ? cpuWithChildren(host.database.pid) : 0)
+const cpuOfDatabase = (host: CommandHost): number =>
+  host instanceof PostgresHost ? cpuWithChildren(host.database.pid) : 0
 
 async function capacity(name: string, host: CommandHost): Promise<void> {
   const over = new AbortController()

@@ -119,7 +119,7 @@ const CONNECTIONS =
 /** Several lazy chunks need each of these, and they are too small for a file each. */
 const SMALL_PARTS = new RegExp(
   'guest-links|invitation-text|files/records|random-replica|signaling/signal.ts|value-text|devalue/src/parse|' +
-    'server-connection|fresh-addresses|blocked-servers|private-network',
+    'changes-database|server-connection|fresh-addresses|blocked-servers|private-network',
 )
 const isShared = (id: string, keeper: ReadonlySet<string>): boolean => keeper.has(id) || id.endsWith(SMALL)
 

@@ -254,10 +254,11 @@ export interface KeeperOpenOptions {
    */
   readonly handoverAfterHidden?: number
   /**
-   * Matters only while a single page has the vote, as where the members are in two browsers.
-   * Default `false`: when that page is closed, the vote goes to a page that stays open, in either
-   * browser. `true`: the vote stays in its browser, or goes to a server. So that browser can always
-   * write, and the other one waits for it. Give the same value on all pages.
+   * `true` keeps the vote on a home device, which can then always write, also offline. The vote
+   * goes neither to a signaling server nor, when its page is closed, to another browser; only a
+   * gateway may get it. Other browsers wait while the home device is away. Default `false`: a
+   * signaling server that stores logs gets the vote once a second device is expected, and without
+   * one a closing page hands it to a page that stays. Give the same value on all pages.
    */
   readonly keepVote?: boolean
   /**

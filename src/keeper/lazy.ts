@@ -2,55 +2,14 @@
  * The keeper loads its lazy chunks through this file. A chunk is a file named `*-chunk.ts`, or a
  * single module that few pages need.
  */
-import { KeeperError } from '../base/errors.ts'
-import { pageClock } from './page/clock.ts'
+import { loadChunk } from './load-chunk.ts'
 
-/** How long a chunk may take to load, in milliseconds. */
-const LOAD_TIMEOUT_MS = 30_000
-
-/**
- * Waits for a dynamic import. Rejects with `UpdateNeeded` if the import fails or times out.
- * `feature` names the chunk in that error. Failures are not cached, so the next call tries again.
- */
-export async function loadChunk<T>(feature: string, importing: Promise<T>): Promise<T> {
-  let cancel = (): void => undefined
-  const timeout = new Promise<never>((_, reject) => {
-    cancel = pageClock.after(LOAD_TIMEOUT_MS, () => reject(new Error(`not here after ${LOAD_TIMEOUT_MS / 1000} s`)))
-  })
-  try {
-    return await Promise.race([importing, timeout])
-  } catch (cause) {
-    const why =
-      globalThis.navigator?.onLine === false
-        ? 'This device is offline: try again later.'
-        : 'The site may have been deployed again since this page was opened: reload the page.'
-    throw new KeeperError('UpdateNeeded', `The code of ${feature} could not be loaded (${cause}). ${why}`, { cause })
-  } finally {
-    cancel()
-  }
-}
-
-/** Resolves when the browser reports that the network is back, and at the latest after a pause. */
-export const untilWorthRetrying = (): Promise<void> =>
-  new Promise((resolve) => {
-    const retry = (): void => {
-      globalThis.removeEventListener?.('online', retry)
-      resolve()
-    }
-    globalThis.addEventListener?.('online', retry)
-    pageClock.after(LOAD_TIMEOUT_MS, retry)
-  })
+export { networkChunk } from './joining/lazy-network.ts'
+export { loadChunk, untilWorthRetrying } from './load-chunk.ts'
 
 /** Loads the code that no page needs to open its keeper, and some need afterwards. */
 export const backgroundChunk = (): Promise<typeof import('./background-chunk.ts')> =>
   loadChunk('keepers', import('./background-chunk.ts'))
-
-/**
- * Loads the code for ensembles that have a secret or may have members in other browsers, and for
- * the option `iceServers` as a function.
- */
-export const networkChunk = (): Promise<typeof import('./joining/network-chunk.ts')> =>
-  loadChunk('signaling', import('./joining/network-chunk.ts'))
 
 /** Loads both ends of the file transfer between a thin client and the member that serves it. */
 export const clientFilesChunk = (): Promise<typeof import('./clients/client-files-chunk.ts')> =>

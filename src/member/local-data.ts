@@ -2,7 +2,7 @@ import type { EnsembleId } from '../base/ids.ts'
 import { deleteDatabase } from '../storage/database.ts'
 import { OPFS } from '../storage/journal-files.ts'
 import { bootstrapLock, identityOf } from '../storage/names.ts'
-import { changesDatabase } from './signaling-setup.ts'
+import { changesDatabase } from './changes-database.ts'
 
 export { storedReplicas } from '../storage/database.ts'
 

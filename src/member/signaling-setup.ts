@@ -105,12 +105,5 @@ export const mismatchTopic = async (name: string): Promise<string> => toHex(awai
  */
 export const routeOf = async (name: string): Promise<string> => toHex(await digestOf(`tabkeeper route\n${name}`))
 
-/** The database with the changes of the secret that this browser has begun. */
-export const changesDatabase = (name: string): string => `tabkeeper-secret/${name}`
-
-/** Where a page may store nothing, `Keeper.open` reports that. */
-export const hasChanges = async (name: string): Promise<boolean> =>
-  (await indexedDB.databases().catch(() => [])).some((one) => one.name === changesDatabase(name))
-
 const digestOf = async (text: string): Promise<Uint8Array> =>
   new Uint8Array(await crypto.subtle.digest('SHA-256', utf8(text))).subarray(0, 16)

@@ -8,8 +8,8 @@ import { openRelayedConnection, openRtcConnection } from '../../mesh/rtc-connect
 import { ThinClientAcceptor } from '../../mesh/thin-client-acceptor.ts'
 import type { GuestNetwork } from '../../tasks/guests/guest-types.ts'
 import type { KeeperEvents, KeeperOpenOptions } from '../api.ts'
+import { networkChunk } from '../joining/lazy-network.ts'
 import type { GuestMedia } from '../joining/network-chunk.ts'
-import { networkChunk } from '../lazy.ts'
 
 export type NetworkOptions = Pick<KeeperOpenOptions, 'signaling' | 'iceServers' | 'iceTransportPolicy'>
 

@@ -9,10 +9,10 @@ import { deleteNode } from '../../recipes/nodes.ts'
 import { createLink, guestsPath, LINK } from '../../tasks/guests/guest-links.ts'
 import type { GuestTerms } from '../../tasks/guests/guest-types.ts'
 import type { KeeperOpenOptions } from '../api.ts'
-import { networkChunk } from '../lazy.ts'
 import type { KeeperParts } from '../open-keeper.ts'
 import { type CheckedOptions, checkOpenOptions, checkServer, warnOfUnused } from '../options.ts'
 import { type Invitation, invitationLink, readInvitation, writeInvitation } from './invitation-text.ts'
+import { networkChunk } from './lazy-network.ts'
 
 /** See `Keeper.invitation`. The terms of a guest's link go only with `role: 'worker'`. */
 export interface InvitationOptions extends Partial<GuestTerms> {

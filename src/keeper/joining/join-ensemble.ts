@@ -10,13 +10,14 @@ import type { PageSignaling } from './page-signaling.ts'
  * browsers, EnsembleFinder looks for them there. Rejects as `Keeper.open` does.
  */
 export async function joinEnsemble(
-  setup: SignalingSetup & Pick<PageSignaling, 'finishChange'>,
+  setup: SignalingSetup & Pick<PageSignaling, 'hasChanges'>,
   options: CheckedOptions,
   start: Start,
   notice: (notice: KeeperEvents['notice']) => void,
 ): Promise<Entered> {
   const { create, join, fork, heldHere } = options
-  const changed = await setup.finishChange?.(options, start, notice)
+  const changed =
+    (await setup.hasChanges?.()) && (await (await backgroundChunk()).finishChange(setup, options, start, notice))
   if (changed) return changed
   if (join !== undefined) return start({ create: 'never', join })
   if (fork !== undefined)

@@ -1,13 +1,13 @@
 import { KeeperError } from '../../base/errors.ts'
+import { hasChanges } from '../../member/changes-database.ts'
 import { connectMedia, reportRetirement, sealedBy, setUpNetworkSignaling } from '../../member/network-signaling.ts'
-import { hasChanges, routeOf, type SignalingNotice, type SignalingSetup } from '../../member/signaling-setup.ts'
+import { routeOf, type SignalingNotice, type SignalingSetup } from '../../member/signaling-setup.ts'
 import { type IceServers, IceSource } from '../../mesh/ice-source.ts'
 import { BroadcastChannelSignaling } from '../../signaling/broadcast-channel.ts'
 import { deriveClientKeys, deriveSecretKeys, type SecretKeys } from '../../signaling/secret-keys.ts'
 import { SeveralSignalings } from '../../signaling/several.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
 import type { MemberSignaling, Signaling } from '../../signaling/signaling.ts'
-import { backgroundChunk } from '../lazy.ts'
 import { type CheckedOptions, isOwnSignaling, isSignaling } from '../options.ts'
 import { failedStep, type LinkStatus, reportBlockedServers } from './blocked-servers.ts'
 import { EnsembleFinder } from './ensemble-finder.ts'
@@ -36,7 +36,7 @@ const mediaOf = (signaling: CheckedOptions['signaling']) => ({
 export async function setUpPageSignaling(
   { ensemble: name, secret, signaling }: SignalingOptions,
   notice: (code: SignalingNotice, message: string) => void,
-): Promise<SignalingSetup & Pick<PageSignaling, 'clients' | 'failedStep' | 'finishChange'>> {
+): Promise<SignalingSetup & Pick<PageSignaling, 'clients' | 'failedStep' | 'hasChanges'>> {
   const own = isOwnSignaling(signaling) ? { own: signaling } : {}
   const setup = await setUpNetworkSignaling({ ...mediaOf(signaling), ...own, name, secret: secret || null, notice })
   const stop = watchServers(setup.servers, (message) => notice('LinkFailed', message))
@@ -48,10 +48,7 @@ export async function setUpPageSignaling(
   return {
     ...{ ...setup, end, clients },
     failedStep: (links: LinkStatus) => failedStep(setup.servers, links),
-    finishChange: async (...opening) =>
-      setup.servers !== null && (await hasChanges(name))
-        ? (await backgroundChunk()).finishChange(setup, ...opening)
-        : null,
+    hasChanges: async () => setup.servers !== null && hasChanges(name),
   }
 }
 

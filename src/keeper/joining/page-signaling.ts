@@ -3,11 +3,9 @@ import type { MeshOptions } from '../../mesh/mesh-api.ts'
 import { type Exchange, PortExchange } from '../../mesh/port-exchange.ts'
 import { BroadcastChannelSignaling } from '../../signaling/broadcast-channel.ts'
 import { PlainSignaling } from '../../signaling/plain-signaling.ts'
-import type { KeeperEvents } from '../api.ts'
 import { backgroundChunk, networkChunk } from '../lazy.ts'
 import { type CheckedOptions, mayHaveMembersElsewhere } from '../options.ts'
 import type { LinkStatus } from './blocked-servers.ts'
-import type { Entered, Start } from './ensemble-finder.ts'
 import type { ClientTopic } from './network-chunk.ts'
 
 /** All by which a page with a replica finds other members, and thin clients find it. */
@@ -15,12 +13,8 @@ export interface PageSignaling extends SignalingSetup {
   readonly clients: ClientTopic
   /** Why the page has no link to other browsers, if that is known. */
   readonly failedStep?: (links: LinkStatus) => string | null
-  /** Starts the replica if this browser has begun a change to this secret. Null: it has not. */
-  readonly finishChange?: (
-    options: CheckedOptions,
-    start: Start,
-    notice: (notice: KeeperEvents['notice']) => void,
-  ) => Promise<Entered | null>
+  /** Has this browser ever begun to change the ensemble's secret? */
+  readonly hasChanges?: () => Promise<boolean>
   /** Links to other pages of this browser, without a network. */
   readonly exchange: Exchange
   readonly iceServers: MeshOptions['iceServers']

@@ -6,7 +6,7 @@
 import { type IDBPDatabase, openDB } from 'idb'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
-import { changesDatabase, hasChanges } from '../../member/signaling-setup.ts'
+import { changesDatabase, hasChanges } from '../../member/changes-database.ts'
 
 export type Secret = string | Uint8Array
 

@@ -75,7 +75,13 @@ it('a fork begins with the entries of the journal, too', async () => {
     ensemble: second.recovered.ensemble,
     fork: (parent) => {
       parents.push(last({ recovered: parent }))
-      return { epoch: 2, from: makeZxid(0, 2), base: makeZxid(2, 2), config: parent.entries[0] as Entry, snapshot: [] }
+      return {
+        epoch: 2,
+        from: last({ recovered: parent }) as Zxid,
+        base: makeZxid(2, 2),
+        config: parent.entries[0] as Entry,
+        snapshot: [],
+      }
     },
   })
   expect([parents, forked.recovered.forkedFrom?.zxid]).toEqual([[makeZxid(1, 3)], makeZxid(1, 3)])

@@ -1,0 +1,9 @@
+// This is apart from lazy.ts, because the chunks that are named there load this one.
+import { loadChunk } from '../load-chunk.ts'
+
+/**
+ * Loads the code for ensembles that have a secret or may have members in other browsers, and for
+ * the option `iceServers` as a function.
+ */
+export const networkChunk = (): Promise<typeof import('./network-chunk.ts')> =>
+  loadChunk('signaling', import('./network-chunk.ts'))
