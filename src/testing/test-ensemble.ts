@@ -73,12 +73,13 @@ export class TestEnsemble {
     this.#pages.set(keeper, { page, sessions })
     // Queues, channels and leases load this code on first use. Here it is loaded before, because a
     // test with fake timers may not wait for modules.
-    await Promise.all([
-      sessions.connected(),
-      import('../tasks/queue/queue-chunk.ts'),
-      import('../keeper/channels/channels-chunk.ts'),
-      import('../recipes/lease.ts'),
-    ])
+    // The chunks load in turn, because Jest fails at concurrent imports that share a module.
+    const load = async (): Promise<void> => {
+      await import('../tasks/queue/queue-chunk.ts')
+      await import('../keeper/channels/channels-chunk.ts')
+      await import('../recipes/lease.ts')
+    }
+    await Promise.all([sessions.connected(), load()])
     return keeper
   }
 

@@ -177,14 +177,18 @@ test('the page of 6f141cc behind a proxy is a client of its servers', async ({ t
 const source = (path: string): string => new URL(`../../src/node/${path}`, import.meta.url).href
 const TSX = import.meta.resolve('tsx')
 
+const ATTACHED = [
+  "const httpServer = (await import('node:http')).createServer()\nconst isLoggedIn = () => true",
+  "await signal.close()\nconsole.log('closed')",
+  /^closed\n$/,
+] as const
+
 /** Programs for Node: what they take for granted, what uses them, and what that prints. */
 const FOR_NODE = {
   '6f141cc node.md 7': ['', '', /^\d+\n$/],
-  '6f141cc signaling.md 3': [
-    "const httpServer = (await import('node:http')).createServer()\nconst isLoggedIn = () => true",
-    "await signal.close()\nconsole.log('closed')",
-    /^closed\n$/,
-  ],
+  '6f141cc signaling.md 3': ATTACHED,
+  '4eae6bf4 signaling.md 3': ATTACHED,
+  '8b3d6aa2 signaling.md 3': ATTACHED,
   '6f141cc turn.md 3': ['', "console.log(turnServers('secret', 'user')[0].username)", /^\d+:user\n$/],
 } as const
 for (const [name, [before, after, printed]] of Object.entries(FOR_NODE)) {
@@ -203,6 +207,7 @@ const COMMANDS = {
   '6f141cc signaling.md 2': /introducing pages at/,
   '4eae6bf4 node.md 2': /serving ZooKeeper clients/,
   '4eae6bf4 signaling.md 2': /introducing pages at/,
+  '8b3d6aa2 signaling.md 2': /introducing pages at/,
 }
 for (const [name, printed] of Object.entries(COMMANDS)) {
   const lines = example(name)

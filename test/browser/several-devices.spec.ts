@@ -202,10 +202,11 @@ test('the folder of a server that had the vote is lost: all devices say so and r
   await create(ann, '/before')
   expect(await childrenOf(bob, '/')).toContain('before')
   await loseFolder()
+  // An open page cannot tell a new folder from a second server, so it does not advise `recover`.
   for (const page of [ann, bob])
     await expect
       .poll(() => page.evaluate(() => window.notices), { timeout: 30_000 })
-      .toContainEqual(expect.stringMatching(/^NoQuorum: The signaling server .*`recover`/))
+      .toContainEqual(expect.stringMatching(/^NoQuorum: The signaling server .*another store.*reload the page/))
   expect(await ann.evaluate(async () => (await window.keeper.getChildren('/')).children)).toContain('before')
   expect(await writesWithin(bob, 3000)).toBe(false)
   const invitation = await ann.evaluate(async () => {

@@ -35,8 +35,10 @@ console.log(JSON.stringify(all.map(Object.keys)))`
   const loaded: string[][] = JSON.parse(await run(process.execPath, ['--input-type=module', '-e', script], folder))
   for (const [at, entry] of ENTRIES.entries()) {
     const text = readFileSync(join(folder, `node_modules/tabkeeper/lib/${entry}.d.ts`), 'utf8')
-    const values = text.matchAll(/^export (?:declare (?:abstract )?(?:class|function|const)|\{ \w+ as) (\w+)/gm)
-    const declared = [...new Set([...values].map(([, name]) => name))].sort().join(', ')
+    const values = text.matchAll(
+      /^export (?:declare (?:abstract )?(?:class|function|const)|\{ \w+ as) (\w+)|^export (default) /gm,
+    )
+    const declared = [...new Set([...values].map(([, name, other]) => name ?? other))].sort().join(', ')
     const exported = loaded[at]?.sort().join(', ')
     if (declared !== exported) throw new Error(`${entry}.d.ts declares ${declared}, but the code exports ${exported}.`)
   }
