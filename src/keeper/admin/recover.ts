@@ -20,7 +20,7 @@ const RELEASE_WAIT = 5000
 /** Throws BadArguments unless the caller of `recover` knows what that does. */
 export function demandForce(options: { readonly force?: unknown } | undefined): void {
   if (options?.force === true) return
-  const why = 'this makes a new ensemble for good, and what only the other voters have will be missing in it.'
+  const why = 'this permanently creates a new ensemble, without the data that only the other voters have.'
   throw refuse('force', `must be true: ${why}`)
 }
 

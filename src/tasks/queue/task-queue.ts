@@ -377,7 +377,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * WebRTC or signaling servers.
    *
    * @example
-   * await queue.serveGuests({ check: ({ input, result }) => result * result === input })
+   * await queue.serveGuests({ check: ({ input, result }) => result === 2 * input })
    */
   async serveGuests(options: ServeGuestsOptions = {}): Promise<GuestService> {
     this.#checkOpen()
