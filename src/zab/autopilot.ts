@@ -1,8 +1,17 @@
 /**
- * Chooses the voters, and changes them. The policy is a pure function, `decideVoters`. A change
- * takes two records of the log: a *joint* one with the old and the new voters, and, once that is
- * committed, one with the new voters only. Until then every quorum needs a majority of both
- * (docs/protocol.md, "Who votes"; Raft thesis, 4.3).
+ * The autopilot: runs in the leader, decides which replicas vote, and reconfigures the ensemble.
+ * The policy is the pure function `decideVoters`. The numbered functions carry out a change by
+ * joint consensus (Raft thesis, 4.3; docs/protocol.md, "Who votes"): the leader proposes a *joint*
+ * record with the old and the new voters and, once that is committed, a final record with the new
+ * voters only. In between, every quorum needs a majority of both sets.
+ *
+ * Terms used here:
+ * - *witness*: a voter without a data tree, whose log is stored at a signaling server.
+ * - *adopted* replica: one whose tab has died, and which another tab runs so that its vote counts.
+ * - *heir*: the replica that is to receive the only vote when the leader's page closes.
+ * - *open change*: a joint record that a sole voter deliberately leaves without its final record,
+ *   so that one last message can pass the vote on (leaving.ts).
+ * - `orders`: commands that the host carries out afterwards, such as sending or writing.
  */
 import { isReplicaId, type ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -32,41 +41,44 @@ import { pingAll } from './sync-read.ts'
 import { isHiddenForLong } from './visibility.ts'
 import { votesAtServer } from './witness.ts'
 
-/** A member as the policy sees it. */
+/** A replica as the policy `decideVoters` sees it. */
 export interface VoterCandidate {
   readonly id: ReplicaId
   readonly browser: string
   readonly self: boolean
   readonly voter: boolean
-  /** It follows the leader now, and was heard lately. */
+  /** True if it is the leader, or currently follows the leader and was heard from recently. */
   readonly present: boolean
-  /** It may get a vote: it has followed for long enough, and nothing in `membersOf` excludes it. */
+  /**
+   * True if it is eligible for a vote: it has followed for `timing.steady`, and no rule in
+   * `membersOf` excludes it.
+   */
   readonly steady: boolean
   /**
-   * A voter that loses its vote: it said goodbye, has been gone for long enough, is closing, or is
-   * run by another tab in place of a dead one.
+   * True if it should lose its vote: its page has closed or is closing, it has been gone for longer
+   * than its grace period, it is adopted, or it is a witness that `keepVote` excludes.
    */
   readonly evictable: boolean
-  /** It runs on a server, not in a page. */
+  /** True if it runs in a server process (a gateway), not in a page. */
   readonly onServer: boolean
-  /** It is the voter that a signaling server keeps (see witness.ts). */
+  /** True if it is the witness, whose log is stored at a signaling server. */
   readonly witness: boolean
-  /** Its page is on a phone, or has been hidden for long: browsers stop such pages first. */
+  /** True if its page is on a phone or has long been hidden. Browsers stop such pages first. */
   readonly shortLived: boolean
-  /** When it began to follow, milliseconds. */
+  /** When it began to follow the leader, in milliseconds on the leader's clock. */
   readonly since: number
 }
 
 /**
- * The voters that there should be, or null if nothing should change. They are 1, 3 or 5, never an
- * even number, and no browser has a majority of them while replicas of another browser are here.
- * Apart from that, voters stay unless they are `evictable`, or there are more than `target`. New
- * voters come first from browsers without a vote, then in the order in which they arrived. Phones
- * and hidden pages get a vote only where there are no other pages. If one vote is enough, a server
- * gets it, if there is one.
- *
- * A witness gets the only vote: with it any device may fall silent, and no other votes are needed.
- * Only a server with a tree comes before it.
+ * Returns the desired set of voters, or null if nothing should change. The rules:
+ * - There are 1, 3 or 5 voters, and at most `target`.
+ * - No browser has a majority of the votes while replicas of another browser are present.
+ * - Otherwise, existing voters stay unless they are `evictable`.
+ * - New voters come first from browsers without a vote, then in order of arrival. Phones and hidden
+ *   pages get a vote only if there are no other pages.
+ * - If one vote is enough and a gateway is available, the gateway gets it.
+ * - If a witness is available and no gateway is, the witness gets the only vote. Any device may
+ *   then fail, so no other votes are needed.
  */
 export function decideVoters(all: readonly VoterCandidate[], target: number): readonly ReplicaId[] | null {
   const voters = all.filter((one) => one.voter)
@@ -76,7 +88,7 @@ export function decideVoters(all: readonly VoterCandidate[], target: number): re
     return witness.voter && voters.length === 1 ? null : [witness.id]
   const members = all.filter((one) => !one.witness)
   const steady = members.filter((one) => !one.voter && one.present && one.steady)
-  // A leader that another tab runs for a dead one votes until a live replica can take its place.
+  // An adopted leader is evictable, but keeps its vote until a live replica can replace it.
   const replaced = steady.length > 0 && voters.every((one) => one.evictable)
   const kept = voters
     .filter((one) => !one.witness && (!one.evictable || (one.self && !replaced)))
@@ -90,8 +102,8 @@ export function decideVoters(all: readonly VoterCandidate[], target: number): re
     if (server !== undefined) return voters.length === 1 && server.voter ? null : [server.id]
   }
   if (kept.length === voters.length && voters.length <= target) {
-    // An even number of voters stays. Only the fact `reconfigRequested` can bring it about;
-    // `keeper.reconfig` refuses even numbers.
+    // Leave an even number of voters unchanged. Only a `reconfigRequested` event can produce one,
+    // and `keeper.reconfig` rejects even numbers.
     if (odd < voters.length || (size === voters.length && size === odd && !isCrowded(voters, share))) return null
   }
   const chosen: VoterCandidate[] = []
@@ -114,9 +126,10 @@ export function decideVoters(all: readonly VoterCandidate[], target: number): re
 }
 
 /**
- * How many voters there can be, and how many of them one browser may have. All tabs of a browser
- * may close together, and the others must be able to continue. So no browser has a majority while
- * several are present. In which browser an absent voter runs is not known.
+ * Returns the number of voters (`size`, at most `odd`) and the most votes that one browser may hold
+ * (`share`). All tabs of a browser may close together, and the others must be able to continue, so
+ * no browser gets a majority while several are present. An absent voter's browser is unknown, so it
+ * counts towards no browser's share.
  */
 function spread(members: readonly VoterCandidate[], odd: number): readonly [size: number, share: number] {
   const tabs = new Map<string, number>()
@@ -138,10 +151,10 @@ const rank = (member: VoterCandidate): number => (member.self ? 2 : 0) + (member
 
 function membersOf(peer: Peer, role: Leading, config: Config): VoterCandidate[] {
   const { timing } = peer.options
-  // A leader without a vote may get one back.
+  // Include the leader itself: if it has no vote, it may get one back.
   const ids = new Set<ReplicaId>([...config.voters, ...role.learners.keys(), peer.options.id])
-  // With `keepVote` the witness gets no vote. The vote of a dead tab then goes to a live replica of
-  // this browser or to a gateway, but not to a page in another browser.
+  // With `keepVote` the witness gets no vote, and an adopted leader's vote may go to a live replica
+  // of this browser or to a gateway, but not to a page in another browser.
   const excludesWitness = peer.options.keepVote === true
   const adoptedKeeps = peer.options.adopted === true && peer.options.keepVote === true
   return [...ids].map((id) => {
@@ -163,7 +176,7 @@ function membersOf(peer: Peer, role: Leading, config: Config): VoterCandidate[] 
       voter: config.voters.includes(id),
       present,
       steady:
-        // A leader without a vote has everything that a voter needs.
+        // The leader is always eligible, because it has the whole log.
         self ||
         (!adopted &&
           mayInherit &&
@@ -182,8 +195,8 @@ function membersOf(peer: Peer, role: Leading, config: Config): VoterCandidate[] 
 }
 
 /**
- * The configuration from which a change of voters may begin, or null. The leader must be
- * established, and the configuration must be committed and not joint.
+ * Returns the current configuration if a change of voters may begin now, otherwise null. The leader
+ * must be established, and the configuration must be committed and not joint.
  */
 function settledConfig(peer: Peer, role: Leading): Config | null {
   const config = quorumConfig(peer)
@@ -191,18 +204,21 @@ function settledConfig(peer: Peer, role: Leading): Config | null {
   return configZxid(peer.history) <= peer.committed ? config : null
 }
 
-/** At each tick of an established leader: begins or continues what is due. */
+/**
+ * Runs on each tick of an established leader. Hands over the lead, raises the log format, or begins
+ * or continues a change of voters, whichever is due.
+ */
 export function autopilotOnTick(peer: Peer, role: Leading, orders: Order[]): void {
   const config = settledConfig(peer, role)
-  // A request that had waited may be in transit to the host in this tick. Then a record has to wait
-  // for the next tick.
+  // The host may be preparing a queued request in this same tick. That request already has its
+  // zxid, so a configuration record must wait for the next tick.
   if (config === null || role.preparing !== null) return
-  // A replica that was to vote is closing, or gone.
+  // Abandon the autopilot's own change if one of its intended voters is closing or gone.
   if (role.voterChange?.tag === null && role.voterChange.voters.some((id) => isLeaving(peer, config, id)))
     role.voterChange = null
   if (role.voterChange === null) {
-    // This leader is closing, and could not give its vote away when it was asked to step down:
-    // another change was in progress, or there was no heir.
+    // Retry for a closing leader that could not give its vote away when it was asked to step down,
+    // because another change was in progress or there was no heir.
     if (peer.closing && heir(peer, role) !== null) return onStepDownRequested(peer, 'this replica closes', orders, true)
     yieldLead(peer, role, orders)
     giveWay(peer, role, orders)
@@ -217,16 +233,16 @@ export function autopilotOnTick(peer: Peer, role: Leading, orders: Order[]): voi
 }
 
 /**
- * A change of voters has begun: is this replica, which it names, known to leave? A voter without a
- * link may only be out of reach, and keeps its vote for now. But a leader that closes has no time
- * to wait for it, and leaves itself.
+ * True if this replica, an intended voter of a pending change, should be treated as leaving. A
+ * current voter without a link may only be unreachable for a moment, so it does not count as
+ * leaving, unless the leader is closing and has no time to wait for it.
  */
 const isLeaving = (peer: Peer, { voters }: Config, id: ReplicaId): boolean =>
   id !== peer.options.id && (peer.closing || peer.links.has(id) || !voters.includes(id)) && !isStaying(peer, id)
 
 /**
- * At the end of each turn: the page of a voter that is closing lives for some 100 ms more. What the
- * others need of it cannot wait for the next tick.
+ * Runs the autopilot at the end of each event-loop turn while the leader or a voter is closing. A
+ * closing page lives for only about 100 ms more, so the change cannot wait for the next tick.
  */
 export function hurryForClosing(peer: Peer, orders: Order[]): void {
   const { role, closing, links, history } = peer
@@ -236,8 +252,8 @@ export function hurryForClosing(peer: Peer, orders: Order[]): void {
 }
 
 /**
- * A leader that is run for a dead tab hands over to a live voter, and leaves the choice of voters
- * to it.
+ * True if this leader is adopted and a live voter is connected. It then hands over the lead, and
+ * leaves the choice of voters to its successor.
  */
 const defersToLiveVoter = (peer: Peer, { voters }: Config): boolean =>
   peer.options.adopted === true && voters.some((id) => peer.links.has(id) && peer.links.get(id)?.about.adopted !== true)
@@ -250,28 +266,29 @@ const defersToLiveVoter = (peer: Peer, { voters }: Config): boolean =>
 const READY_WITHIN = 700
 
 /**
- * The leader is closing, and the other voters are no quorum without it, or none of them could lead:
- * another replica gets the only vote, and leads once that is committed.
+ * Begins a change that gives the only vote to the heir, which leads once the change is committed. A
+ * closing leader calls this if the other voters have no quorum without it, if none of them could
+ * lead, or if only two would remain (`leavesOneVote`).
  */
 export function giveAwayVote(peer: Peer, role: Leading, orders: Order[]): void {
-  // There is no vote to give away: others continue with the witness.
+  // The witness has the only vote, so there is none to give away. The others continue with it.
   if (votesAtServer(quorumConfig(peer))) return stepDown(peer, 'this replica closes', orders)
   const config = settledConfig(peer, role)
   const to = heir(peer, role)
-  // A change that the autopilot has begun, and not proposed yet, is dropped for this one.
+  // This change replaces an unproposed change of the autopilot, but not one from `keeper.reconfig`.
   if (config === null || typeof role.voterChange?.tag === 'number' || to === null) return mark(orders, 'no-successor')
   mark(orders, 'gives-its-vote')
-  // If two pages in other browsers stay, this one may live for only 100 ms more. So it is enough if
-  // the heir has answered one of the last two rounds of pings. If it dies in this moment, only one
-  // of three voters is left anyway.
+  // If two pages in other browsers remain, this page may live for only 100 ms more. So accept an
+  // heir that has answered one of the last two ping rounds, instead of waiting for a new round. If
+  // the heir dies just now, only one of three voters is left anyway.
   const startToken = role.token - (leavesOneVote(peer) ? 2 : 0)
   const proposeBy = peer.now + READY_WITHIN
   beginVoterChange(peer, role, config, { voters: [to.id], tag: null, proposeBy, startToken }, orders)
 }
 
 /**
- * 1. Begins a change: the new voters become candidates, and a round of pings shows which replicas
- * are alive.
+ * 1. Begins a change: turns the new voters into non-voting followers (candidates), and starts a
+ *    ping round to find out which replicas are alive.
  */
 function beginVoterChange(
   peer: Peer,
@@ -286,14 +303,14 @@ function beginVoterChange(
 }
 
 /**
- * A change that `keeper.reconfig` asks for may take this many times as long as others, because a
- * new voter may first have to move from a relay to the leader.
+ * Multiplies the timeout of a change that `keeper.reconfig` requested, because a new voter may
+ * first have to move from a relay (a follower that serves observers) to the leader.
  */
 const REQUESTED_CHANGE_FACTOR = 2
 
 /**
- * `keeper.reconfig`, with ZooKeeper's errors. New voters that do not follow this leader are asked
- * to (see `observersToCall`).
+ * Handles `keeper.reconfig`, and reports failures with ZooKeeper's error codes. New voters that do
+ * not follow this leader directly are asked to do so (see `observersToCall`).
  */
 export function onReconfigRequested(peer: Peer, tag: number, voters: readonly ReplicaId[], orders: Order[]): void {
   const role = peer.role
@@ -309,8 +326,8 @@ export function onReconfigRequested(peer: Peer, tag: number, voters: readonly Re
 }
 
 /**
- * New voters first write strictly and acknowledge, still without a vote. Returns false if all that
- * are here do so already.
+ * Turns the observers among `voters` into candidates, which fsync and acknowledge proposals but do
+ * not vote yet. Returns true if there was any such observer.
  */
 function prepareCandidates(
   peer: Peer,
@@ -330,13 +347,13 @@ function prepareCandidates(
 }
 
 /**
- * Makes an observer a follower without a vote: sends it what is committed, then what is only
- * proposed.
+ * Turns an observer into a follower without a vote. Sends it the committed entries that it lacks,
+ * then the uncommitted proposals.
  */
 export function becomeCandidate(peer: Peer, role: Leading, learner: Learner, orders: Order[]): void {
   const { history } = peer
   const { nonce } = learner
-  // Entries may have left the memory while this observer was being synchronized.
+  // The entries that it lacks may have been evicted from memory while it was synchronizing.
   if (learner.informedUpTo < history.base) return void role.learners.delete(learner.id)
   mark(orders, 'candidate')
   for (const entries of entryBatches(entriesBetween(history, learner.informedUpTo, peer.committed)))
@@ -355,14 +372,15 @@ export function becomeCandidate(peer: Peer, role: Leading, learner: Learner, ord
 function tryProposeJoint(peer: Peer, role: Leading, config: Config, orders: Order[]): void {
   const change = role.voterChange
   if (change === null) return
-  // A voter must have answered a ping since the change began: links of dead replicas look alive for
-  // seconds, and with a majority of such voters no quorum would exist from the joint record on.
+  // A voter counts as alive only if it has answered a ping since the change began. The link of a
+  // dead replica looks open for seconds, and if a majority of the new voters were dead, the joint
+  // record would leave the ensemble without a quorum.
   const connected = (id: ReplicaId): boolean => {
     const learner = countingLearner(role, id)
     return id === peer.options.id || (learner?.stage === 'active' && learner.pongToken > change.startToken)
   }
-  // A new voter that has reconnected since is an observer again. It takes no proposals yet,
-  // whatever its disk holds.
+  // A new voter that has reconnected meanwhile is an observer again and receives no proposals,
+  // however much its disk holds. Make it a candidate again first.
   if (prepareCandidates(peer, role, config, change.voters, orders)) {
     role.voterChange = { ...change, requiredZxid: lastZxid(peer.history) }
     return
@@ -375,8 +393,8 @@ function tryProposeJoint(peer: Peer, role: Leading, config: Config, orders: Orde
       if (id === peer.options.id) return true
       const learner = countingLearner(role, id)
       if (learner?.stage !== 'active' || learner.acked < change.requiredZxid) return false
-      // The new voter may have died since. If the leader gives its own vote away, no quorum exists
-      // without the new voter from the joint record on, so that must have answered a ping.
+      // The new voter may have died since it acknowledged. If the leader gives up its own vote,
+      // every quorum from the joint record on needs the new voter, so it must have answered a ping.
       return stays || learner.pongToken > change.startToken
     }) && change.voters.filter(connected).length >= majority(change.voters.length)
   if (ready && peer.now <= (change.proposeBy ?? peer.now)) {
@@ -388,7 +406,8 @@ function tryProposeJoint(peer: Peer, role: Leading, config: Config, orders: Orde
       encodeConfig({ ...config, voters: change.voters, oldVoters: config.voters }),
       orders,
     )
-    // A leader that votes alone decides on alone until it gives its vote away by the next record.
+    // A sole voter that passes its vote to the witness treats the joint record as an open change:
+    // it keeps committing alone until it proposes the final record.
     if (votesAlone(config, peer.options.id) && change.voters.every((id) => isWitness(config.ensemble, id)))
       peer.openChange = { zxid: configZxid(peer.history), previousConfig: config, noted: false, ends: false }
   } else if (
@@ -402,8 +421,9 @@ function tryProposeJoint(peer: Peer, role: Leading, config: Config, orders: Orde
 }
 
 /**
- * Is this leader about to give its only vote to a witness? The joint record is then an open change
- * (see leaving.ts): it binds this replica once its disk has it, and the next record may leave.
+ * True if this leader is passing its only vote to the witness. The joint record is then an open
+ * change. The leader commits it alone, as soon as its own disk has it, and may then propose the
+ * final record.
  */
 const givesAway = ({ openChange }: Peer, { voterChange, learners }: Leading): boolean =>
   openChange !== null &&
@@ -412,9 +432,9 @@ const givesAway = ({ openChange }: Peer, { voterChange, learners }: Leading): bo
   voterChange.voters.every((id) => learners.has(id))
 
 /**
- * 3. After each commit: once the joint record is committed, proposes the one with the new voters
- * only. Once that is committed, the change is over, and a leader that has no vote any more steps
- * down.
+ * 3. Runs after each commit. Once the joint record is committed, proposes the final record with the
+ *    new voters only. Once that is committed, the change is complete, and a leader that has lost
+ *    its vote steps down.
  */
 export function continueVoterChange(peer: Peer, role: Leading, orders: Order[]): void {
   const config = givesAway(peer, role) ? configOf(peer.history) : quorumConfig(peer)
@@ -427,8 +447,9 @@ export function continueVoterChange(peer: Peer, role: Leading, orders: Order[]):
     return
   if (config.oldVoters !== null) {
     mark(orders, 'config-final')
-    // The heir leads as soon as it has the next record. Even if it does not get it, the two that
-    // stay are a quorum by the joint one, and have a link to each other.
+    // A closing leader need not wait for the final record to commit. The heir leads as soon as it
+    // has that record. Even if it never arrives, the two remaining voters are connected to each
+    // other and form a quorum under the joint record.
     const hurries =
       peer.closing && leavesOneVote(peer) && peer.links.get(config.voters[0] as ReplicaId)?.reachesQuorumAlone === true
     proposeRecord(peer, role, 'config', encodeConfig({ ...config, oldVoters: null }), orders)

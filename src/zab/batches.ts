@@ -28,8 +28,8 @@ export function* splitBySize<T>(
 export const entryBatches = (entries: readonly Entry[]): Generator<Entry[]> => splitBySize(entries, entryBytes)
 
 /**
- * Batches for a learner that synchronizes. They are as small as the chunks of a snapshot, because
- * over a slow link only a message that has arrived whole shows the learner that there is progress.
+ * Splits entries into batches for a synchronizing learner. They are as small as snapshot chunks,
+ * because the learner sees progress only when a whole message arrives, and the link may be slow.
  */
 export const syncBatches = (entries: readonly Entry[]): Generator<Entry[]> =>
   splitBySize(entries, entryBytes, LIMITS.snapshotChunkBytes)

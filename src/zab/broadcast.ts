@@ -1,13 +1,13 @@
 /**
- * Phase 3: how a write gets from a client's request into the tree of every replica, on the leader's
- * side and on the learners'.
+ * Phase 3 of Zab: how a write gets from a client's request into the tree of every replica, on the
+ * leader's side and on the learners' (followers and observers).
  *
- * Request → zxid → Proposal to the followers and, at the same time, a write to the leader's own
- * disk → Ack once that is durable → Commit once a quorum has acknowledged → delivery.
+ * Request → zxid → Proposal to the followers and, concurrently, a write to the leader's own disk →
+ * Ack once that is durable → Commit once a quorum has acknowledged → delivery.
  *
  * The functions change the state of this peer and add to `orders`, the commands that the host
- * carries out afterwards (facts.ts). What gathers in one turn, which is one run of the replica's
- * loop, leaves as one message and becomes one record of the stored log. In ZooKeeper:
+ * carries out afterwards (facts.ts). The entries collected in one *turn*, one run of the replica's
+ * event loop, are sent as one message and stored as one log record. In ZooKeeper:
  * ProposalRequestProcessor, SyncRequestProcessor, Leader.processAck, CommitProcessor.
  */
 import { assert } from '../base/assert.ts'
@@ -52,8 +52,8 @@ export function startBroadcast(peer: Peer, role: Leading, orders: Order[]): void
 }
 
 /**
- * 1. Requests of this replica's clients or of a learner, in order. A leader gives them zxids; a
- * follower sends them on at the end of the turn.
+ * 1. Queues requests from this replica's clients or from a learner, in order. A leader assigns them
+ *    zxids; a learner forwards them at the end of the turn.
  */
 export function onRequested(peer: Peer, requests: readonly Uint8Array[], orders: Order[]): void {
   const role = peer.role
@@ -65,7 +65,7 @@ export function onRequested(peer: Peer, requests: readonly Uint8Array[], orders:
   } else mark(orders, 'request-without-leader')
 }
 
-/** 1b. Learner: sends the requests that have gathered to the replica that it follows, in order. */
+/** 1b. Learner: forwards the queued requests, in order, to the replica that it follows. */
 export function forwardRequests(role: Following, orders: Order[]): void {
   if (role.requests.length === 0) return
   for (const requests of splitBySize(role.requests.splice(0), ({ length }) => length))
@@ -73,9 +73,9 @@ export function forwardRequests(role: Following, orders: Order[]): void {
 }
 
 /**
- * 2. Leader: gives the next request its zxid, unless too much is in flight. The host answers with
- * the txn, and `onPrepared` goes on with the request after it. Each request becomes exactly one
- * txn, so zxids have no gaps. A leader whose own tree may be wrong prepares nothing.
+ * 2. Leader: assigns a zxid to the next request, unless too much is in flight. The host responds
+ *    with the txn, and `onPrepared` continues with the following request. Each request becomes
+ *    exactly one txn, so zxids have no gaps. A leader whose own tree may be wrong prepares nothing.
  */
 export function prepareNext(peer: Peer, role: Leading, orders: Order[]): void {
   if (role.preparing !== null || role.handingOver !== null || peer.diverged) return
@@ -84,7 +84,7 @@ export function prepareNext(peer: Peer, role: Leading, orders: Order[]): void {
   if (role.inFlightBytes + role.batchBytes >= bytesInFlightMax(peer)) return
   const request = role.queue[role.queueStart] as Uint8Array
   role.queueStart++
-  // Under load the queue may never be empty, so it is cut in bulk here.
+  // Under load the queue may never be empty, so remove the consumed part in bulk.
   if (role.queueStart * 2 > role.queue.length) {
     role.queue.splice(0, role.queueStart)
     role.queueStart = 0
@@ -96,8 +96,9 @@ export function prepareNext(peer: Peer, role: Leading, orders: Order[]): void {
 }
 
 /**
- * A witness must store all earlier proposals before the record that takes its vote away. So few are
- * in flight while it votes, and none are added once it has announced that its server is full.
+ * Returns the limit on uncommitted bytes. A witness (the voter whose log is at a signaling server)
+ * must store all earlier proposals before the record that removes its vote. So the limit is low
+ * while it votes, and 0 once it has announced that its signaling server is full.
  */
 function bytesInFlightMax({ history, links }: Peer): number {
   const witness = witnessOf(configOf(history))
@@ -108,7 +109,9 @@ function bytesInFlightMax({ history, links }: Peer): number {
 const committedCounter = (peer: Peer, role: Leading): number =>
   peer.committed >= makeZxid(role.epoch, 0) ? counterOf(peer.committed) : 0
 
-/** The next zxid of this epoch. Null: the counter is full, and the leader has stepped down. */
+/**
+ * Returns the next zxid of this epoch. If the counter is exhausted, steps down and returns null.
+ */
 function nextInEpoch(peer: Peer, role: Leading, orders: Order[]): Zxid | null {
   if (role.counter >= COUNTER_MAX) {
     mark(orders, 'counter-full')
@@ -136,12 +139,12 @@ export function proposeRecord(
   orders: Order[],
 ): void {
   assert(role.preparing === null, 'a record between a zxid and its txn')
-  // A newer configuration replaces the change of voters that was left open (see leaving.ts).
+  // A newer configuration supersedes a change of voters that was left unfinished (leaving.ts).
   if (kind === 'config') peer.openChange = null
   const zxid = nextInEpoch(peer, role, orders)
   if (zxid === null) return
   addToBatch(peer, role, { zxid, kind, bytes }, orders)
-  // Not only at the end of the turn, because the new configuration counts from here on.
+  // Propose now, not at the end of the turn, because a new configuration applies immediately.
   propose(peer, role, orders)
 }
 
@@ -174,7 +177,7 @@ export function followerOnProposal(peer: Peer, role: Following, entries: readonl
   write(peer, [{ kind: 'append', entries }], { kind: 'nothing' }, orders)
 }
 
-/** 5. The disk has more: a follower says so by one cumulative Ack; the leader counts itself. */
+/** 5. More entries are durable. A follower sends one cumulative Ack; the leader counts itself. */
 export function onAppendStored(peer: Peer, orders: Order[]): void {
   const role = peer.role
   if (role.kind === 'leading') {
@@ -182,7 +185,7 @@ export function onAppendStored(peer: Peer, orders: Order[]): void {
   } else if (
     role.kind === 'following' &&
     role.mode === 'follower' &&
-    // A former observer acknowledges only once its first strict write is durable.
+    // A former observer acknowledges only once its first fsynced write is durable.
     (peer.pending[0]?.write ?? peer.nextWrite) > role.ackBarrier &&
     (role.phase === 'broadcast' || role.phase === 'awaitingUpToDate')
   ) {
@@ -193,8 +196,8 @@ export function onAppendStored(peer: Peer, orders: Order[]): void {
 }
 
 /**
- * 6. Leader: a follower has acknowledged. The value only grows, and never goes beyond what was
- * proposed.
+ * 6. Leader: records a follower's Ack. The acknowledged zxid only grows, and never exceeds what was
+ *    proposed.
  */
 export function leaderOnAck(peer: Peer, role: Leading, learner: Learner, zxid: Zxid, orders: Order[]): void {
   if (learner.stage !== 'active' && learner.stage !== 'syncing') return mark(orders, 'ack-out-of-turn')
@@ -278,7 +281,7 @@ function hasSyncingObserver(role: Leading | Following): boolean {
   return false
 }
 
-/** 10. The turn ends: what has gathered leaves, in one message for each learner. */
+/** 10. Ends the turn: sends the collected proposals and commits, and delivers what is committed. */
 export function onTurnEnded(peer: Peer, orders: Order[]): void {
   const role = peer.role
   if (role.kind === 'leading' && role.phase === 'broadcast') {
@@ -292,10 +295,10 @@ export function onTurnEnded(peer: Peer, orders: Order[]): void {
 }
 
 /**
- * While the leader's disk is writing, new entries are held back and proposed as one batch
- * afterwards. The followers' disks are as busy: they would write the entries together anyway, and
- * separate proposals would only cost messages. The batch leaves earlier if a quorum already has all
- * that was proposed before, because then the leader's own disk is the slow one.
+ * True if new entries should wait for the leader's current disk write, and then be proposed as one
+ * batch. The followers' disks are just as busy and would write the entries together anyway, so
+ * separate proposals would only cost messages. The batch is sent earlier if a quorum already has
+ * all previous proposals, because then the leader's own disk is the slow one.
  */
 const holdsBatchBack = (peer: Peer, role: Leading): boolean =>
   peer.pending.length > 0 && role.inFlight.length > 0 && role.handingOver === null && !peer.closing

@@ -1,11 +1,12 @@
 /**
- * Finds replicas that have applied the same log differently. With its heartbeat a leader sends the
- * digest of its tree at a zxid. A learner whose tree differs there serves no clients from then on.
- * If a quorum contradicts the leader, the leader's tree is wrong, else the learner's.
+ * Detects replicas that have applied the same log differently. With its heartbeat a leader sends
+ * the digest of its tree at a zxid. A learner whose tree differs there stops serving clients. If a
+ * quorum contradicts the leader, the leader's tree is wrong; otherwise the learner's is.
  *
  * The wrong tree is replaced by a snapshot: the logs are equal, so neither DIFF nor TRUNC would
- * help. Because its log is right, the replica goes on voting and acknowledging. It leads only if no
- * other replica can. In ZooKeeper: DataTree.compareDigest, which only reports.
+ * help. Because its log is correct, the replica continues to vote and acknowledge, but it leads
+ * only if no other replica can. A *relay* (a follower that serves observers) checks its observers
+ * in the same way. In ZooKeeper: DataTree.compareDigest, which only reports.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -21,14 +22,14 @@ import { startFollowing, stepDown } from './roles.ts'
 import { leaderSyncLearner } from './synchronization.ts'
 
 /**
- * How many heartbeats a leader waits before it takes a learner that differs for the wrong one.
- * Until then a quorum may report the same digest, and then the leader is wrong.
+ * How many heartbeats a leader waits before it concludes that a differing learner is wrong. Until
+ * then a quorum may report the learner's digest, which would prove the leader wrong.
  */
 const HEARTBEATS_TO_AGREE = 6
 
 /**
- * The digest of this replica's own tree. A leader sends it to its learners; a learner compares it
- * with the one that its leader has sent.
+ * Handles the digest of this replica's own tree. A leader sends it to its learners; a learner
+ * compares it with its leader's.
  */
 export function onDigested(peer: Peer, zxid: Zxid, digest: string, orders: Order[]): void {
   const role = peer.role
@@ -49,14 +50,14 @@ export function onDigested(peer: Peer, zxid: Zxid, digest: string, orders: Order
   }
 }
 
-/** Leader or relay: sends the last digest, also to a learner that has just come. */
+/** Leader or relay: sends the latest digest, if any, to a learner. Also used when one joins. */
 export function sendDigest({ digest }: Pick<Leading, 'digest'>, learner: Learner, orders: Order[]): void {
   if (digest !== null) sendToLearner(learner, { kind: 'digest', nonce: learner.nonce, ...digest }, orders)
 }
 
 /**
- * Learner: asks its host for the digest of its own tree at the same zxid, to compare the two. One
- * comparison at a time.
+ * Learner: asks its host for the digest of its own tree at the leader's zxid, to compare the two.
+ * Only one comparison runs at a time.
  */
 export function learnerOnDigest(peer: Peer, role: Following, { zxid, digest }: Digest, orders: Order[]): void {
   if (role.phase !== 'broadcast') return stepDown(peer, 'Digest out of turn', orders)
@@ -74,8 +75,8 @@ function onTreeDiffers(role: Following, zxid: Zxid, digest: string, orders: Orde
 }
 
 /**
- * This replica's tree is wrong: it serves no clients until it has a snapshot, agrees with a leader
- * again, or leads because there is no better tree (see `judgeTrees`).
+ * Marks this replica's tree as wrong. The replica serves no clients until it has installed a
+ * snapshot, agrees with a leader again, or leads because no better tree exists (see `judgeTrees`).
  */
 function distrustTree(peer: Peer, reason: string, orders: Order[]): void {
   if (peer.diverged) return
@@ -84,13 +85,13 @@ function distrustTree(peer: Peer, reason: string, orders: Order[]): void {
   orders.push({ kind: 'notice', code: 'Diverged', reason })
 }
 
-/** Leader or relay: a learner has reported another digest. */
+/** Leader or relay: records that a learner has reported a different digest. */
 export function recordContradiction(peer: Peer, learner: Learner, { zxid, digest }: Diverged, orders: Order[]): void {
   mark(orders, 'contradicted')
   learner.contradiction = { zxid, digest, since: learner.contradiction?.since ?? peer.now }
 }
 
-/** Leader: if a quorum has reported the same other digest, the leader's tree is wrong. */
+/** Leader: steps down if a quorum agrees on a digest that differs from its own. */
 export function leaderOnDiverged(peer: Peer, role: Leading, learner: Learner, said: Diverged, orders: Order[]): void {
   const { zxid, digest } = said
   recordContradiction(peer, learner, said, orders)
@@ -108,10 +109,10 @@ export function leaderOnDiverged(peer: Peer, role: Leading, learner: Learner, sa
 }
 
 /**
- * Leader, as time passes: decides whose tree is wrong. A learner is wrong if no quorum agrees with
- * it. A leader that was contradicted before leads only because no other replica could, so it hands
- * over once a voter has its log. If there is none, or the lead comes back to it, no better tree
- * exists, and it serves clients again.
+ * Leader, on each tick: decides whose tree is wrong. A differing learner is wrong if no quorum
+ * agrees with it. A leader that a quorum contradicted earlier leads only because no other replica
+ * could, so it hands over as soon as a voter has its log. If there is no such voter, or the lead
+ * returns to it, no better tree exists, and it serves clients again.
  */
 export function judgeTrees(peer: Peer, role: Leading, orders: Order[]): void {
   const wait = HEARTBEATS_TO_AGREE * peer.options.timing.heartbeat
@@ -130,7 +131,7 @@ export function judgeTrees(peer: Peer, role: Leading, orders: Order[]): void {
   quarantineContradicting(peer, role.learners, orders)
 }
 
-/** Leader or relay: learners that have differed for long enough are wrong. */
+/** Leader or relay: sends Quarantine ("take a snapshot") to learners that differed for too long. */
 export function quarantineContradicting(peer: Peer, learners: ReadonlyMap<ReplicaId, Learner>, orders: Order[]): void {
   const wait = HEARTBEATS_TO_AGREE * peer.options.timing.heartbeat
   for (const learner of learners.values()) {
@@ -141,14 +142,14 @@ export function quarantineContradicting(peer: Peer, learners: ReadonlyMap<Replic
 }
 
 /**
- * Learner: its tree is wrong. It asks the same leader for a snapshot, without an election, because
- * the leader may need it for its quorum.
+ * Learner: handles the verdict that its tree is wrong. It asks the same leader for a snapshot,
+ * without an election, because the leader may need it for its quorum.
  */
 export function learnerOnQuarantine(peer: Peer, role: Following, orders: Order[]): void {
   if (!role.treeDiffers) return stepDown(peer, 'Quarantine out of turn', orders)
   distrustTree(peer, 'its tree differs from that of the others', orders)
   mark(orders, 'snapshot-for-the-tree')
-  // Insists, because the leader may have no room for an observer now, and would send it elsewhere.
-  // There it would ask only for the log, which does not help.
+  // Insist on being accepted. A full leader would otherwise redirect this replica to a relay, where
+  // it would ask only for the log, which does not repair the tree.
   startFollowing(peer, role.leader, orders, true, true)
 }

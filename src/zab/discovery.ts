@@ -1,9 +1,10 @@
 /**
- * Phase 1: a new epoch. Followers report the last epoch that they promised, and the would-be leader
- * chooses a higher one. The followers promise it durably and say what their logs hold. The leader
- * gives up if a voter in its quorum has more than it has.
+ * Phase 1 of Zab: agreeing on a new epoch. Followers report the last epoch that they promised, and
+ * the prospective leader chooses a higher one. The followers promise it durably and report where
+ * their logs end. The leader steps down if a voter in its quorum has a more recent log.
  *
- * In ZooKeeper: Leader.getEpochToPropose, waitForEpochAck; Learner.registerWithLeader.
+ * A *demoted* replica has lost durable state, for example to a restored backup, and does not count
+ * in quorums. In ZooKeeper: Leader.getEpochToPropose, waitForEpochAck; Learner.registerWithLeader.
  */
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -24,10 +25,10 @@ import { leaderSyncAll, leaderSyncLearner } from './synchronization.ts'
 import { write } from './writes.ts'
 
 /**
- * Does the learner `id` vote by the newest configuration, or by an older one that would be in force
- * again if newer ones, not committed yet, were lost? Then it must not be an observer. What it has
- * acknowledged as a voter has to stay on its disk, and the log of an observer is cut back to what
- * is committed.
+ * True if `id` is a voter in the newest configuration, or in an older one that would apply again if
+ * the newer, uncommitted ones were lost. Such a learner must not become an observer: what it
+ * acknowledged as a voter must stay on its disk, but an observer's log is truncated to what is
+ * committed.
  */
 const mayVote = ({ history: { configs }, committed }: Peer, id: ReplicaId): boolean =>
   configs.some(
@@ -35,8 +36,8 @@ const mayVote = ({ history: { configs }, committed }: Peer, id: ReplicaId): bool
   )
 
 /**
- * 1. Leader: a learner reports. The reports of voters count until the epoch is chosen. Every
- * learner gets the chosen epoch.
+ * 1. Leader: handles a learner's FollowerInfo. Voters' epochs are collected until the new epoch is
+ *    chosen. Every learner is then sent that epoch.
  */
 export function leaderOnFollowerInfo(
   peer: Peer,
@@ -62,8 +63,8 @@ export function leaderOnFollowerInfo(
   role.learners.set(from, learner)
   role.goneVoters.delete(from)
   if (role.epoch !== 0 && info.acceptedEpoch > role.epoch) {
-    // The learner has promised a later epoch to another leader, so it can never take this one. Only
-    // a higher epoch lets it in.
+    // The learner has promised a later epoch to another leader, so it can never accept this one. It
+    // can join only under a higher epoch.
     return catchUpEpoch(peer, info.acceptedEpoch, 'a learner promised a later epoch', orders)
   }
   if (role.epochPromised) return sendLeaderInfo(peer, role, learner, orders)
@@ -73,28 +74,29 @@ export function leaderOnFollowerInfo(
   }
 }
 
-/** This voter's store went backwards, so what it has acknowledged in this epoch counts no more. */
+/** Discards this epoch's acknowledgements of a voter that has lost durable state. */
 function forgetAcks(role: Leading, id: ReplicaId): void {
   role.epochAcks.delete(id)
   role.newLeaderAcks.delete(id)
 }
 
 /**
- * How many epochs an observer may be ahead, by promises to leaders that were never established, or
- * because the leader was restored from a backup. An observer that is further ahead, or says so, is
- * refused: it has no vote, so it must not be able to use up the epochs.
+ * How many epochs an observer may be ahead of the leader. That can happen through promises to
+ * leaders that were never established, or because the leader was restored from a backup. An
+ * observer that reports more is refused: it has no vote, so it must not be able to exhaust the
+ * epoch numbers.
  */
 const OBSERVER_AHEAD_MAX = 256
 
 /**
- * A learner has promised a later epoch, and can never take that back. If this
- * replica stayed behind, neither could ever follow the other. So it gives up its role and promises
- * the same epoch itself, to no leader, and its next attempt begins there. One forged number moves
- * it by no more than `LIMITS.epochJumpMax` epochs.
+ * Steps down and raises this replica's accepted epoch towards that of a peer that is ahead. The
+ * peer can never retract its promise, so without this neither could ever follow the other. The next
+ * attempt starts from the raised epoch. One forged number raises it by at most
+ * `LIMITS.epochJumpMax`.
  */
 function catchUpEpoch(peer: Peer, epoch: number, reason: string, orders: Order[]): void {
   const promise = Math.min(epoch, peer.acceptedEpoch + LIMITS.epochJumpMax, EPOCH_MAX - 1)
-  // Written before the role ends, because the next role begins when this is on the disk.
+  // Issue the write before stepping down, so that the next election waits until it is durable.
   if (promise > peer.acceptedEpoch) {
     write(peer, [{ kind: 'acceptedEpoch', epoch: promise }], { kind: 'nothing' }, orders)
   }
@@ -109,7 +111,8 @@ export function tryChooseEpoch(peer: Peer, role: Leading, orders: Order[]): void
   const config = quorumConfig(peer)
   if (role.epoch !== 0 || config === null || !hasQuorum(config, (id) => role.acceptedEpochs.has(id))) return
   role.epoch = Math.max(...role.acceptedEpochs.values()) + 1
-  // A change that this replica has left open is noted again, because a note counts for one epoch.
+  // A sole voter's note of an unfinished change of voters (open-change.ts) is valid for one
+  // accepted epoch only, so write it again with the new epoch.
   peer.progressUnwritten ||= peer.openChange?.noted === true
   write(
     peer,
@@ -119,7 +122,7 @@ export function tryChooseEpoch(peer: Peer, role: Leading, orders: Order[]): void
   )
 }
 
-/** 3. Leader: its own promise is durable, so its learners get the epoch. */
+/** 3. Leader: its own promise is durable, so it sends the epoch to its learners. */
 export function leaderOnEpochPromised(peer: Peer, role: Leading, orders: Order[]): void {
   role.epochPromised = true
   role.epochAcks.add(peer.options.id)
@@ -135,8 +138,8 @@ function sendLeaderInfo(peer: Peer, role: Leading, learner: Learner, orders: Ord
 }
 
 /**
- * 4. Learner: promises the epoch, durably, before it says so. If it had promised this epoch before,
- * it says so at once, and the promise does not count again.
+ * 4. Learner: promises the epoch, and acknowledges once the promise is durable. If it had already
+ *    promised this epoch, it acknowledges immediately, and the promise does not count again.
  */
 export function learnerOnLeaderInfo(peer: Peer, role: Following, info: LeaderInfo, orders: Order[]): void {
   if (role.phase !== 'discovery' || role.epoch !== 0) return stepDown(peer, 'LeaderInfo out of turn', orders)
@@ -156,7 +159,10 @@ export function learnerOnLeaderInfo(peer: Peer, role: Following, info: LeaderInf
   write(peer, [{ kind: 'acceptedEpoch', epoch: info.epoch }], { kind: 'ackEpoch', generation: peer.generation }, orders)
 }
 
-/** 5. Learner: the promise is durable. It tells the leader, with what its disk has of the log. */
+/**
+ * 5. Learner: reports its durable promise and the end of its log. `counts` is false if it had
+ *    already promised this epoch.
+ */
 export function sendAckEpoch(peer: Peer, role: Following, counts: boolean, orders: Order[]): void {
   role.phase = 'synchronization'
   const currentEpoch = counts ? peer.durable.currentEpoch : -1
@@ -166,14 +172,14 @@ export function sendAckEpoch(peer: Peer, role: Following, counts: boolean, order
 }
 
 /**
- * 6. Leader: a learner has promised. If a voter has more than the leader, the leader gives up,
- * because a committed transaction could get lost.
+ * 6. Leader: handles a learner's promise. If a voter has a more recent log than the leader, the
+ *    leader steps down, because a committed transaction could otherwise be lost.
  */
 export function leaderOnAckEpoch(peer: Peer, role: Leading, learner: Learner, ack: AckEpoch, orders: Order[]): void {
   if (learner.stage !== 'promising') return mark(orders, 'ackepoch-out-of-turn')
-  // A learner that had promised this epoch before sends −1. If it was counted in this epoch, this
-  // epoch is its current one. If not, what is recorded of it is of an earlier epoch, so the
-  // comparison cannot find that it lost anything.
+  // A learner that had already promised this epoch sends −1. Use this epoch instead to check for
+  // lost state. If the learner was counted in this epoch, that is its true current epoch. If not,
+  // its recorded progress is from an earlier epoch, so the check cannot report a loss.
   const currentEpoch = ack.currentEpoch === -1 ? role.epoch : ack.currentEpoch
   if (
     !learner.demoted &&
@@ -201,8 +207,8 @@ export function leaderOnAckEpoch(peer: Peer, role: Leading, learner: Learner, ac
 }
 
 /**
- * 7. Leader: a quorum has promised, and no voter in it has more. The leader takes the epoch,
- * durably.
+ * 7. Leader: once a quorum has promised, and no voter in it has a more recent log, writes the new
+ *    epoch as its current epoch.
  */
 function tryTakeEpoch(peer: Peer, role: Leading, orders: Order[]): void {
   const config = quorumConfig(peer)
@@ -220,8 +226,8 @@ function tryTakeEpoch(peer: Peer, role: Leading, orders: Order[]): void {
 }
 
 /**
- * 8. Leader: the epoch is durably its own, and synchronization begins. The mark `established` has
- * ZooKeeper's sense of the word; elsewhere a leader is established in phase 3.
+ * 8. Leader: its current epoch is durable, so synchronization begins. The counter `established`
+ *    uses the word as ZooKeeper does here; elsewhere in this module it means "in phase 3".
  */
 export function leaderOnEpochTaken(peer: Peer, role: Leading, orders: Order[]): void {
   role.phase = 'synchronization'

@@ -2,8 +2,8 @@ import type { ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
 
 /**
- * What a replica has said that its disk holds. On a healthy disk neither epoch ever goes down, nor
- * does `zxid` within one `currentEpoch`.
+ * What a replica has reported to be on its disk. Others compare these reports to detect data loss:
+ * on a healthy disk neither epoch ever decreases, nor does `zxid` within one `currentEpoch`.
  */
 export interface DurableProgress {
   /** The last epoch that the replica promised. */
@@ -16,7 +16,10 @@ export interface DurableProgress {
 /** What this replica has recorded of another one. */
 export interface PeerProgress extends DurableProgress {
   readonly id: ReplicaId
-  /** The epochs of this replica's log that the other one led (see lineage.ts). */
+  /**
+   * The epochs of this replica's log that the other replica led, as flat triples of epoch, leader's
+   * incarnation, and the zxid after which the epoch began (lineage.ts).
+   */
   readonly led?: readonly number[]
 }
 
@@ -24,21 +27,22 @@ const isShorter = (one: DurableProgress, other: DurableProgress): boolean =>
   one.currentEpoch !== other.currentEpoch ? one.currentEpoch < other.currentEpoch : one.zxid < other.zxid
 
 /**
- * Does `one` lack something that `other` has? If so, a replica that had `other` and now has `one`
- * has lost data. A log that ends earlier in a later epoch lacks nothing: a leader has truncated it.
+ * True if `one` lacks something that `other` has, so that a replica that went from `other` to `one`
+ * has lost data. A shorter log in a later epoch lacks nothing: a leader has truncated it.
  */
 export const hasLess = (one: DurableProgress, other: DurableProgress): boolean =>
   one.acceptedEpoch < other.acceptedEpoch || isShorter(one, other)
 
-/** Combines two reports of one replica: the most that it has had. */
+/** Combines two reports from the same replica into the furthest progress that it has made. */
 export function furthest(a: DurableProgress, b: DurableProgress): DurableProgress {
   const { currentEpoch, zxid } = isShorter(a, b) ? b : a
   return { acceptedEpoch: Math.max(a.acceptedEpoch, b.acceptedEpoch), currentEpoch, zxid }
 }
 
 /**
- * What the replica `self` has stored of others. Some elements only say which epochs a replica led;
- * that of `self` may also say that it decides alone (see open-change.ts).
+ * Returns the progress of other replicas from the stored records of replica `self`. Skips records
+ * that only list the epochs that a replica led, and the record of `self`, which is used for another
+ * purpose (open-change.ts).
  */
 export const readProgress = (memory: readonly PeerProgress[], self: ReplicaId): Map<ReplicaId, DurableProgress> =>
   new Map(

@@ -15,8 +15,8 @@ import type { Following, Leading, Peer } from './peer.ts'
 import { hasQuorum } from './quorum.ts'
 
 /**
- * Leader: are it and this learner a quorum? Not during a change of voters, and not if the leader
- * has no vote.
+ * True if the leader and this learner together are a quorum. Always false while a configuration is
+ * uncommitted, or if the leader has no vote.
  */
 function decidesWith(peer: Peer, { id, demoted }: Learner): boolean {
   const { history, committed, options } = peer

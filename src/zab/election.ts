@@ -1,12 +1,16 @@
 /**
- * Phase 0: leader election, after ZooKeeper's FastLeaderElection. Replicas vote in rounds. The
- * better vote has the higher (current epoch, last durable zxid, id), and a replica leads once a
- * quorum agrees on it in one round. The result is only a hint: discovery makes it safe.
+ * Phase 0 of Zab: leader election, modelled on ZooKeeper's FastLeaderElection. Replicas vote in
+ * rounds. The better vote has the higher (current epoch, last durable zxid, id), and a replica
+ * leads once a quorum agrees on it in one round. The result is only a hint: discovery makes it
+ * safe.
  *
- * The main differences from ZooKeeper: That a replica leads counts only if it says so itself,
- * because its learners need a link to it anyway. And a replica that does not stand for election
- * says `observing` in place of `looking`; it may still support others. docs/protocol.md has the
- * others, under "Where this differs from ZooKeeper, and why".
+ * There are two main differences from ZooKeeper. A replica is accepted as an existing leader only
+ * on its own report, because its learners need a link to it anyway. And a replica that does not
+ * stand for election sends the state `observing` instead of `looking`; it may still support others.
+ * docs/protocol.md lists the rest, under "Where this differs from ZooKeeper, and why".
+ *
+ * A *witness* is a voter whose log is at a signaling server; it never leads. A *demoted* replica
+ * has lost durable state, and does not vote until a leader readmits it.
  */
 import { backoff } from '../base/backoff.ts'
 import type { LinkId, ReplicaId } from '../base/ids.ts'
@@ -27,22 +31,23 @@ import { noteRival, standInForVoter } from './two-histories.ts'
 import { reachesQuorum } from './visibility.ts'
 import { votesAtServer } from './witness.ts'
 
-/** Is `a` the better vote? */
+/** True if `a` is the better vote. */
 const beats = (a: Vote, b: Vote): boolean =>
   a.epoch !== b.epoch ? a.epoch > b.epoch : a.zxid !== b.zxid ? a.zxid > b.zxid : a.leader > b.leader
 
-/** Does the log for which `a` stands hold no less than that of `b`? */
+/** True if log `a` is at least as recent as log `b`, by epoch and then zxid. */
 export const noWorse = (a: Omit<Vote, 'leader'>, b: Omit<Vote, 'leader'>): boolean =>
   a.epoch > b.epoch || (a.epoch === b.epoch && a.zxid >= b.zxid)
 
-/** Of a replica that has not said what its log holds. */
+/** The log position assumed for a replica that has not reported its own. */
 export const NO_LOG: Omit<Vote, 'leader'> = { epoch: 0, zxid: 0 as Zxid }
 
 const sameVote = (a: Vote, b: Vote): boolean => a.leader === b.leader && a.epoch === b.epoch && a.zxid === b.zxid
 
 /**
- * 1. The previous role has ended, or this replica was demoted while it looked. It votes only once
- * the disk has all writes that were issued, because a vote says what is durable.
+ * 1. Starts looking for a leader, after the previous role has ended or after a demotion. The
+ *    replica votes only once all issued writes are on disk (it has *settled*), because a vote
+ *    reports what is durable.
  */
 export function startLooking(peer: Peer, orders: Order[]): void {
   peer.role = makeLooking(peer.options.id, peer.now)
@@ -50,8 +55,9 @@ export function startLooking(peer: Peer, orders: Order[]): void {
 }
 
 /**
- * 2. Once the disk has caught up: votes in a new round, for itself or, after a hand-over, for the
- * successor. An observer that was sent elsewhere first goes on with its search.
+ * 2. Once all issued writes are durable, votes in a new round: for itself or, after a hand-over,
+ *    for the successor. An observer that was redirected first continues its search for a replica to
+ *    follow.
  */
 export function trySettle(peer: Peer, orders: Order[]): void {
   const role = peer.role
@@ -70,8 +76,8 @@ export function trySettle(peer: Peer, orders: Order[]): void {
   peer.round++
   const { preferredLeader } = peer
   peer.preferredLeader = null
-  // This replica does not know the successor's epoch and zxid. It puts its own, which are no
-  // higher, and the successor's notification corrects them.
+  // The successor's epoch and zxid are unknown here. Use this replica's own, which are no higher;
+  // the successor's notification will correct them.
   role.vote =
     preferredLeader !== null && peer.now < preferredLeader.until && peer.links.has(preferredLeader.leader)
       ? { ...ownVote(peer), leader: preferredLeader.leader }
@@ -84,8 +90,8 @@ export function trySettle(peer: Peer, orders: Order[]): void {
 }
 
 /**
- * The candidate that this replica votes for is gone or silent, or does not stand for election.
- * Those that agreed on it would wait for ever, so this begins a new round without it.
+ * Starts a new round because this replica's candidate is gone, is silent, or no longer stands for
+ * election. Its supporters would otherwise wait forever.
  */
 export function candidateLost(peer: Peer, role: Looking, orders: Order[]): void {
   peer.round++
@@ -117,9 +123,9 @@ export const ownVote = (peer: Peer): Vote => ({
 })
 
 /**
- * Does this replica stand for election? One whose tree is wrong first lets others lead. It stands
- * only after `timing.establish` without a leader, because its log may hold what no other log in
- * reach does.
+ * True if this replica stands for election. A replica whose tree has diverged first lets others
+ * lead. It does stand after `timing.establish` without a leader, because its log may hold entries
+ * that no other reachable log has.
  */
 const standsForElection = (peer: Peer, role: Looking): boolean =>
   peer.options.witness !== true &&
@@ -137,8 +143,8 @@ const isCandidate = (peer: Peer): boolean =>
   isLastResort(peer)
 
 /**
- * Could this replica be elected if it had a link to the witness? Not if so many of the other voters
- * are away, or have more in their logs, that the rest is no quorum.
+ * True if this replica could be elected given a link to the witness. False if so many other voters
+ * are unreachable or have more recent logs that the rest is no quorum.
  */
 export function wouldWinWith(peer: Readonly<Peer>, witness: ReplicaId): boolean {
   const config = quorumConfig(peer)
@@ -150,13 +156,13 @@ export function wouldWinWith(peer: Readonly<Peer>, witness: ReplicaId): boolean 
   return isCandidate(peer) && config !== null && hasQuorum(config, agrees)
 }
 
-/** The only vote is at a server, so a page leads without one. A page that is closing does not. */
+/** True if the witness has the only vote, so that any page may lead, unless it is closing. */
 const leadsWithoutVote = (peer: Peer): boolean => !peer.demoted && !peer.closing && votesAtServer(quorumConfig(peer))
 
 /**
- * This replica has lost its vote by a record that is not committed yet. Perhaps only its own log
- * holds that record. Then no other replica can win, so this one stands for election, without
- * counting itself (Raft thesis, 4.2.2). It steps down once the record is committed.
+ * True if this replica has lost its vote by a record that is not committed yet. Its log may be the
+ * only one with that record, and then no other replica can win. So it stands for election without
+ * counting itself (Raft thesis, 4.2.2), and steps down once the record is committed.
  */
 function mayHoldLongestLog(peer: Peer): boolean {
   const { history } = peer
@@ -165,14 +171,15 @@ function mayHoldLongestLog(peer: Peer): boolean {
 }
 
 /**
- * The voters are here, and have found no leader for long. Perhaps one was restored from a backup,
- * and waits for others by a configuration that is over. So every replica stands, also without a
- * vote: the one with the best log wins, brings the voters up to date, and steps down.
+ * True if there has been no leader for a long time. A voter may have been restored from a backup,
+ * and be waiting for the quorum of an obsolete configuration. So every replica stands for election,
+ * even without a vote. The one with the best log wins, brings the voters up to date, and steps
+ * down.
  */
 const isLastResort = ({ demoted, now, servedAt, options }: Peer): boolean =>
   !demoted && now - servedAt > 2 * options.timing.establish
 
-/** What this replica answers when asked: its vote, or the leader that it has. */
+/** Returns this replica's election notification: its vote, or its current leader. */
 export function currentNotification(peer: Peer): Notification {
   const role = peer.role
   const about = (state: Notification['state'], vote: Vote, established: boolean): Notification => ({
@@ -193,9 +200,9 @@ export function currentNotification(peer: Peer): Notification {
 }
 
 /**
- * A link has opened: sends the new peer a notification. If this link was missing for a quorum, this
- * replica stands for election from now on, and tells all peers. While it settles it sends nothing,
- * because `trySettle` tells all peers.
+ * Sends a notification over a newly opened link. If that link completes a quorum, this replica now
+ * stands for election, and announces that to all peers. While it waits for its disk it sends
+ * nothing, because `trySettle` will notify all peers.
  */
 export function notifyNewLink(peer: Peer, to: ReplicaId, link: LinkId, orders: Order[]): void {
   const { role } = peer
@@ -210,7 +217,7 @@ function notify(peer: Peer, to: ReplicaId, link: LinkId, orders: Order[]): void 
   orders.push({ kind: 'send', to, link, message: currentNotification(peer) })
 }
 
-/** Sends the vote to all peers, and plans to send it again after a pause that grows each time. */
+/** Sends the vote to all peers, and schedules a resend with backoff and jitter. */
 function announce(peer: Peer, role: Looking, orders: Order[]): void {
   role.announcedCandidacy = standsForElection(peer, role)
   const message = currentNotification(peer)
@@ -220,23 +227,24 @@ function announce(peer: Peer, role: Looking, orders: Order[]): void {
 }
 
 /**
- * 3. A notification has arrived. A replica that leads or follows answers a sender that looks for a
- * leader. A replica that looks as well counts the vote, or follows a sender that leads.
+ * 3. Handles a notification. A replica that leads or follows replies to a sender that is looking
+ *    for a leader. A replica that is looking itself counts the vote, or follows a sender that
+ *    leads.
  */
 export function onNotification(peer: Peer, from: ReplicaId, link: LinkId, n: Notification, orders: Order[]): void {
   const role = peer.role
   noteRival(peer, from, n)
-  // A replica that looks for a leader has all its writes on disk, and a vote for itself says how
-  // much that is.
+  // A replica that is looking has all its writes on disk, and its vote for itself reports where its
+  // log ends. Use that to check whether it has lost durable state.
   const looks = n.state === 'looking' || n.state === 'observing'
   const says = { acceptedEpoch: n.accepted, ...(n.leader === from ? { currentEpoch: n.epoch, zxid: n.zxid } : {}) }
-  // A sender that is `observing` gets its answer all the same. It may have forgotten that it votes,
-  // or know already that its store went backwards.
+  // An `observing` sender still gets a reply. It may have forgotten that it is a voter, or may
+  // already know that it has lost state.
   if (looks && reportRegression(peer, from, link, says, orders) && n.state === 'looking') return
   if (role.kind !== 'looking') {
-    // This replica has voted for the sender and waits for it to lead, but the sender does not stand
-    // for election. If this replica waited until the sender stands again, it would only choose it
-    // once more.
+    // This replica voted for the sender and is waiting for it to lead, but the sender no longer
+    // stands for election. Give up now: if it waited until the sender stands again, it would only
+    // choose the sender once more.
     if (role.kind === 'following' && role.phase === 'discovery' && role.leader === from && n.state === 'observing')
       return stepDown(peer, 'it does not stand for election', orders)
     if (looks) {
@@ -271,11 +279,11 @@ export function onNotification(peer: Peer, from: ReplicaId, link: LinkId, n: Not
   if (looks) onVote(peer, role, from, link, n, orders)
 }
 
-/** Did this leader's log not fit a moment ago? */
+/** True if this replica recently rejected this leader for lacking committed entries. */
 const avoids = ({ avoids: one, now }: Peer, leader: ReplicaId): boolean => one?.leader === leader && now < one.until
 
 function onVote(peer: Peer, role: Looking, from: ReplicaId, link: LinkId, n: Notification, orders: Order[]): void {
-  // A demoted replica may have forgotten what it promised, so it has no say in the election.
+  // A demoted replica may have forgotten its promises, so it takes no part in the election.
   if (peer.demoted) return
   if (n.round > peer.round + ROUND_JUMP_MAX) return catchUpRound(peer, role, n, orders)
   const vote: Vote = { leader: n.leader, epoch: n.epoch, zxid: n.zxid }
@@ -284,8 +292,7 @@ function onVote(peer: Peer, role: Looking, from: ReplicaId, link: LinkId, n: Not
   // The sender supports no candidate.
   const abstains = n.state === 'observing' && n.leader === from
   if (abstains) role.votes.delete(from)
-  // The sender, for which this replica votes, does not stand any more. It may even vote for this
-  // replica by now.
+  // This replica's candidate has withdrawn. It may even vote for this replica by now.
   if (n.state === 'observing' && role.vote.leader === from) return candidateLost(peer, role, orders)
   if (n.round < peer.round || abstains) return answer()
   const reachable = isReachable(peer, vote)
@@ -302,14 +309,14 @@ function onVote(peer: Peer, role: Looking, from: ReplicaId, link: LinkId, n: Not
 }
 
 /**
- * A replica that does not stand for election still supports a candidate whose log holds no less
- * than its own. Its vote may count even if it is no voter by its own log, which may end before the
- * joint configuration that makes it one (Raft thesis, 4.2.2). The candidate decides that by its
- * log.
+ * Handles a vote in a replica that does not stand for election. It still supports a candidate whose
+ * log is at least as recent as its own. Its vote may count even if its own log does not list it as
+ * a voter, because that log may end before the joint configuration that adds it (Raft thesis,
+ * 4.2.2). The candidate decides that from its own log.
  *
- * As long as this replica supports no candidate it has no round of its own, because a candidate
- * that needs it may be in a lower one. It ignores candidates that it cannot support, and their
- * rounds: two of them in different rounds would make it announce for ever.
+ * While this replica supports no candidate, it adopts any round, because a candidate that needs it
+ * may be in a lower one. It ignores candidates that it cannot support, and their rounds: two of
+ * them in different rounds would make it announce forever.
  */
 function support(peer: Peer, role: Looking, n: Notification, vote: Vote, answer: () => void, orders: Order[]): void {
   if (n.state !== 'looking' || !isReachable(peer, vote) || !noWorse(vote, ownVote(peer))) return
@@ -325,14 +332,14 @@ function support(peer: Peer, role: Looking, n: Notification, vote: Vote, answer:
 }
 
 /**
- * A voter has to follow its candidate, so it votes only for itself or for a replica that it has
- * heard lately.
+ * True if the candidate is this replica or was heard from recently. A voter must be able to follow
+ * its candidate, so it votes for no other.
  */
 const isReachable = (peer: Peer, { leader }: Vote): boolean => leader === peer.options.id || isResponsive(peer, leader)
 
 /**
- * Has this peer been heard lately? A replica that looks for a leader speaks every few seconds, and
- * a leader answers. A frozen page keeps its links but says nothing.
+ * True if this peer was heard from recently. A replica that is looking sends a notification every
+ * few seconds, and a leader replies. A frozen page keeps its links open but sends nothing.
  */
 export function isResponsive(peer: Peer, id: ReplicaId): boolean {
   const link = peer.links.get(id)
@@ -340,15 +347,15 @@ export function isResponsive(peer: Peer, id: ReplicaId): boolean {
 }
 
 /**
- * The most by which one notification may move the round, so that a forged number cannot use up all
- * rounds.
+ * The most by which one notification may advance the round, so that a forged number cannot exhaust
+ * the round numbers.
  */
 const ROUND_JUMP_MAX = 2 ** 32
 
 /**
- * The vote is of a round too far ahead. Ignores it, but moves this replica's round ahead by the
- * most that is allowed. The sender may be honest, and a forged number may have moved it so far. It
- * never goes back, so if this replica stayed behind, the two could never agree.
+ * Ignores a vote whose round is too far ahead, but advances this replica's round by the allowed
+ * maximum. The sender may be honest, and have been pushed ahead by a forged number. Rounds never
+ * decrease, so if this replica stayed behind, the two could never agree.
  */
 function catchUpRound(peer: Peer, role: Looking, n: Notification, orders: Order[]): void {
   mark(orders, 'round-jump-refused', String(n.round))
@@ -359,9 +366,9 @@ function catchUpRound(peer: Peer, role: Looking, n: Notification, orders: Order[
 }
 
 /**
- * A candidate that others vote for, and that is not elected, steps aside for a while. Some voters
- * that it needs may hold more than it does and never vote for it, and one of its supporters may
- * have links to others.
+ * Withdraws for a while a candidate that has supporters but does not get elected. Some voters that
+ * it needs may have more recent logs and never vote for it, while one of its supporters may be able
+ * to reach a different quorum.
  */
 function stepAside(peer: Peer, role: Looking, orders: Order[]): void {
   const { establish, silence } = peer.options.timing
@@ -369,8 +376,8 @@ function stepAside(peer: Peer, role: Looking, orders: Order[]): void {
     role.supportedSince = peer.now
   if (peer.now - role.supportedSince <= establish) return
   mark(orders, 'steps-aside')
-  // At some time all candidates that cannot win must be aside together, so that one that can win
-  // stands alone. So the pauses are random, and differ more the longer there is no leader.
+  // A candidate that can win must at some point stand alone, with all the others withdrawn. So the
+  // pauses are random, and vary more the longer there is no leader.
   const spread = Math.min(2 * establish, peer.now - role.since - establish)
   role.asideUntil = peer.now + silence + nextRandom(peer) * spread
   announce(peer, role, orders)
@@ -385,12 +392,13 @@ function adopt(peer: Peer, role: Looking, vote: Vote, orders: Order[]): void {
 }
 
 /**
- * 4. Once a quorum agrees: waits a little for a better vote, unless all voters in reach agree
- * already, and then leads or follows.
+ * 4. Once a quorum agrees, waits briefly for a better vote, and then leads or follows. It does not
+ *    wait if all reachable voters already agree.
  */
 export function decide(peer: Peer, role: Looking, orders: Order[]): void {
   const config = quorumConfig(peer)
-  // A witness follows its candidate at once, because no other voter can decide without it.
+  // A witness follows its candidate although it never stands for election itself, because no other
+  // voter can decide without it.
   const follows = peer.options.witness === true && role.vote.leader !== peer.options.id
   if (config === null || !(follows || standsForElection(peer, role))) return
   const agrees = (id: ReplicaId): boolean => {
@@ -408,7 +416,7 @@ export function decide(peer: Peer, role: Looking, orders: Order[]): void {
   else startFollowing(peer, role.vote.leader, orders)
 }
 
-/** 5. As time passes: decides after the wait, or sends the vote again, less and less often. */
+/** 5. On each tick: decides once the wait is over, or resends the vote with backoff. */
 export function lookingOnTick(peer: Peer, role: Looking, orders: Order[]): void {
   if (role.settling) return trySettle(peer, orders)
   continueSearch(peer, orders)

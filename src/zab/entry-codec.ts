@@ -20,7 +20,7 @@ function writeEntry(writer: Writer, entry: Entry): void {
   writer.long(entry.zxid).byte(ENTRY_KINDS.indexOf(entry.kind)).buffer(entry.bytes)
 }
 
-/** The entry's bytes are a view into the reader's input. */
+/** Reads one entry. Its bytes are a view into the reader's input, not a copy. */
 function readEntry(reader: Reader): Entry {
   const zxid = readZxid(reader)
   if (zxid === 0) throw new DecodeError('an entry with zxid 0')
@@ -69,5 +69,5 @@ export function encodeEntries(entries: readonly Entry[]): Uint8Array<ArrayBuffer
   return writer.finish()
 }
 
-/** Throws DecodeError. */
+/** Decodes the output of `encodeEntries`. Throws DecodeError if the bytes are malformed. */
 export const decodeEntries = (bytes: Uint8Array): Entry[] => decode(bytes, readEntries)

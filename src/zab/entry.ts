@@ -1,8 +1,8 @@
 import type { Zxid } from '../base/zxid.ts'
 
 /**
- * One record of the replicated log. The bytes of a `txn` are opaque here. A `config` record says
- * which replicas vote, a `format` record which log format a replica must be able to read.
+ * One record of the replicated log. The bytes of a `txn` are opaque here. A `config` record lists
+ * the voters, and a `format` record names the log format that a replica must be able to read.
  */
 export interface Entry {
   readonly zxid: Zxid

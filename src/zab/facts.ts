@@ -5,24 +5,22 @@ import type { Entry } from './entry.ts'
 import type { Message } from './messages.ts'
 
 /**
- * How the process of a page or gateway has ended. `closed`: it said goodbye. `died`: the browser
- * has released its lock without that; its page may only be reloading.
+ * How the process of a page or gateway ended. `closed`: it announced its shutdown. `died`: the
+ * browser released its Web Lock without such an announcement; the page may only be reloading.
  */
 export type HowGone = 'closed' | 'died'
 
 /**
- * What the host tells the core: something that has happened. The kinds are in the past tense,
- * because the core cannot refuse a fact.
+ * An input event of the Zab state machine (the *core*). The core does no I/O: its *host*, the
+ * module `replica`, passes it facts through `step` and carries out the {@link Order}s that it
+ * returns. The kinds are in the past tense, because the core cannot refuse a fact.
  */
 export type Fact =
-  /**
-   * Time has passed. `now` is the replica's clock (replica/replica-clock.ts) in milliseconds and
-   * never goes back.
-   */
+  /** Time has passed. `now` is the replica's monotonic clock, in milliseconds. */
   | { readonly kind: 'ticked'; readonly now: number }
   /**
    * The clock has a gap of `gap` milliseconds: the tab was frozen, or the machine slept. This fact
-   * comes before the messages that gathered meanwhile.
+   * comes before the messages that were queued meanwhile.
    */
   | { readonly kind: 'woke'; readonly now: number; readonly gap: number }
   | { readonly kind: 'linkOpened'; readonly peer: ReplicaId; readonly link: LinkId; readonly about: PeerAbout }
@@ -31,9 +29,9 @@ export type Fact =
   /** Every write up to and including this id is durable. */
   | { readonly kind: 'stored'; readonly write: number }
   /**
-   * The log has failed: the disk refused a write (quota, abort, closed database) or has not ended
-   * one for a minute, or another process has taken over the log. No write after the last `stored`
-   * may be relied on.
+   * The log has failed: the disk rejected a write (quota, abort, closed database), a write has been
+   * pending for a minute, or another process has taken over the log. No write after the last
+   * `stored` may be relied on.
    */
   | { readonly kind: 'storeFailed'; readonly reason: string }
   /** Requests of this replica's own clients, in order. */
@@ -41,13 +39,13 @@ export type Fact =
   /** The answer to the order `prepare`: the txn that the request became. */
   | { readonly kind: 'prepared'; readonly zxid: Zxid; readonly bytes: Uint8Array }
   /**
-   * A client of this replica asks for a sync. The order `synced` with the same tag answers it,
-   * unless this replica's role ends before.
+   * A client of this replica requests a sync. The order `synced` with the same tag is the response,
+   * unless this replica's role ends first.
    */
   | { readonly kind: 'syncRequested'; readonly tag: number }
   /**
    * These sessions of this replica's own clients are alive. The bytes are opaque here. A learner
-   * sends them to its leader in a pong; a leader gives them back by the order `touch`.
+   * sends them to its leader in a pong; a leader returns them to its host in the order `touch`.
    */
   | { readonly kind: 'touched'; readonly sessions: Uint8Array }
   /**
@@ -61,14 +59,14 @@ export type Fact =
    */
   | { readonly kind: 'visibilityChanged'; readonly hidden: boolean }
   /**
-   * This replica shall give up the lead, to a voter of its choice that has the whole log. With
-   * `closes` the replica ends soon: a leader also gives its vote away if the other voters are no
-   * quorum without it, and a follower tells its leader.
+   * This replica should hand the lead to a voter of its choice that has the whole log. With
+   * `closes`, the replica is about to shut down: a leader also gives its vote away if the other
+   * voters have no quorum without it, and a follower notifies its leader.
    */
   | { readonly kind: 'stepDownRequested'; readonly reason: string; readonly closes?: boolean }
   /**
-   * The process of this peer is surely gone: the peer said goodbye, or the browser has granted the
-   * lock that the process held.
+   * This peer's process has certainly ended: the peer announced its shutdown, or the browser has
+   * released the Web Lock that the process held.
    */
   | { readonly kind: 'peerGone'; readonly peer: ReplicaId; readonly how: HowGone }
   /**
@@ -76,32 +74,38 @@ export type Fact =
    * leader gets it with its heartbeat.
    */
   | { readonly kind: 'digested'; readonly zxid: Zxid; readonly digest: string }
-  /** The inbox is empty: what the core has gathered in this turn may leave now. */
+  /**
+   * The inbox is empty, which ends this *turn* of the event loop. The core now sends and delivers
+   * what it has batched.
+   */
   | { readonly kind: 'turnEnded' }
 
-/** What a peer says about itself in the handshake of a link. */
+/** What a peer reports about itself in the handshake of a link. */
 export interface PeerAbout {
   readonly incarnation: number
   /**
-   * The browser profile in which the peer runs. All its tabs may fail at once, so votes are spread
+   * The browser profile in which the peer runs. All its tabs may fail together, so votes are spread
    * over browsers first.
    */
   readonly browser: string
   /** The highest log format that the peer can read. */
   readonly format: number
   /**
-   * Another tab runs this replica in place of a dead one, for its vote. It counts in quorums, but
-   * it should not lead, and it is voted out as soon as a live replica can replace it.
+   * True if the replica's tab has died, and another tab runs it so that its vote still counts. It
+   * should not lead, and it loses its vote as soon as a live replica can replace it.
    */
   readonly adopted?: boolean
   /**
-   * The peer runs on a server and not in a page that may be closed. It is preferred as leader, and
-   * it gets the vote if there is only one.
+   * True if the peer runs in a server process (a gateway), not in a page that may be closed. It is
+   * preferred as leader, and it gets the vote if there is only one.
    */
   readonly lasting?: boolean
   /** The peer's page runs on a phone. */
   readonly phone?: boolean
-  /** How long the peer's answers are known to take, in milliseconds. Only a witness's link has it. */
+  /**
+   * The known round-trip time to the peer, in milliseconds. Set only for a witness, the voter whose
+   * log is at a signaling server.
+   */
   readonly roundTrip?: number
 }
 
@@ -115,16 +119,16 @@ export type DurableChange =
   | { readonly kind: 'truncate'; readonly zxid: Zxid }
   | { readonly kind: 'acceptedEpoch'; readonly epoch: number }
   | { readonly kind: 'currentEpoch'; readonly epoch: number }
-  /** Replaces what this replica has recorded of the other voters (see known-progress.ts). */
+  /** Replaces the stored record of what other voters have promised and acknowledged. */
   | { readonly kind: 'remember'; readonly of: readonly PeerProgress[] }
   /**
-   * True: this store went backwards, so the replica neither votes nor counts. False: a leader has
-   * readmitted it.
+   * True: this replica has lost durable state, so it neither votes nor counts in quorums. False: a
+   * leader has readmitted it.
    */
   | { readonly kind: 'demoted'; readonly demoted: boolean }
   /**
-   * Empties the log, and forgets the current epoch. The host first stores a copy of the tree,
-   * because nothing else keeps what only this replica has (see two-histories.ts).
+   * Empties the log and resets the current epoch, because the ensemble has a conflicting history.
+   * The host first stores a copy of the tree, since it may hold data that exists nowhere else.
    */
   | { readonly kind: 'setAside' }
   /** Replaces log and snapshot. Afterwards `zxid` is the log's base. */
@@ -154,8 +158,8 @@ export type Order =
     }
   | { readonly kind: 'closeLink'; readonly peer: ReplicaId; readonly link: LinkId; readonly reason: string }
   /**
-   * Make these changes durable; the fact `stored` answers. Unless `relaxed`, it comes only when the
-   * disk itself has them.
+   * Make these changes durable, then report the fact `stored`. Unless `relaxed` is set, report it
+   * only after an fsync.
    */
   | {
       readonly kind: 'write'
@@ -164,7 +168,7 @@ export type Order =
       readonly relaxed: boolean
     }
   /**
-   * Turn this request into the txn with this zxid. The host answers at once with the fact
+   * Turn this request into the txn with this zxid. The host responds immediately with the fact
    * `prepared`.
    */
   | { readonly kind: 'prepare'; readonly zxid: Zxid; readonly request: Uint8Array }
@@ -188,9 +192,9 @@ export type Order =
       readonly epoch: number
       readonly serving: boolean
       /**
-       * An attempt to lead or to follow has begun or ended since the last order of this kind, so
-       * the outcome of requests that were under way is unknown. False: the same role goes on, and
-       * another field of this order has changed.
+       * True if an attempt to lead or follow has begun or ended since the last `role` order, so the
+       * outcome of in-flight requests is unknown. False if the same role continues and only another
+       * field has changed.
        */
       readonly restarted: boolean
     }
@@ -201,11 +205,11 @@ export type Order =
   | { readonly kind: 'leading' }
   | { readonly kind: 'notLeading' }
   /**
-   * Answers the fact `syncRequested` with this tag: this replica has delivered all that was
-   * committed when the leader got the question.
+   * Responds to the fact `syncRequested` with this tag: this replica has delivered everything that
+   * was committed when the leader received the request.
    */
   | { readonly kind: 'synced'; readonly tag: number }
-  /** Leader: these sessions are alive, by what this replica or a learner says. */
+  /** Leader: these sessions are alive, as reported by this replica or by a learner. */
   | { readonly kind: 'touch'; readonly sessions: Uint8Array }
   /**
    * Answers the fact `reconfigRequested` with this tag. `error`: the name of an error code, or
@@ -214,7 +218,7 @@ export type Order =
   | { readonly kind: 'reconfigured'; readonly tag: number; readonly error: string | null }
   /** Counts a rare branch or a refusal by its name. `inspect()` shows the counts. */
   | { readonly kind: 'mark'; readonly name: string; readonly detail: string }
-  /** Tells the page of trouble that its user should see. The replica goes on. */
+  /** Report a problem that the page's user should see. The replica keeps running. */
   | {
       readonly kind: 'notice'
       readonly code: 'WentBackwards' | 'Diverged' | 'NoQuorum' | 'SetAside'
@@ -222,7 +226,11 @@ export type Order =
       /** The replica that the notice is about, or for which this one waits. */
       readonly peer?: ReplicaId | undefined
     }
-  /** This replica cannot go on. The host ends it, and a notice says why. */
+  /** This replica cannot continue. The host stops it, and emits a notice with the reason. */
   | { readonly kind: 'halt'; readonly code: 'UpdateNeeded' | 'StorageFailed'; readonly reason: string }
 
+/**
+ * A replica's role in its ensemble. `looking`: it has no leader yet. `leading`: it is the leader.
+ * `following`: it follows the leader and votes. `observing`: it follows the leader without a vote.
+ */
 export type Role = 'looking' | 'following' | 'leading' | 'observing'

@@ -1,8 +1,8 @@
 /**
- * The log's format: what a replica must know to read the log and to apply it. Tabs stay open for
- * weeks, so one ensemble has builds of several ages. A later format begins at a record of the log,
- * once all voters and all learners of the leader can read it. A replica that comes upon a format
- * that it cannot read stops (`UpdateNeeded`); it neither skips entries nor guesses.
+ * The log format: what a replica must understand to read and apply the log. Tabs stay open for
+ * weeks, so one ensemble runs mixed versions of the library. A newer format takes effect at a log
+ * record, once all voters and all learners of the leader can read it. A replica that meets a format
+ * that it cannot read stops with `UpdateNeeded`; it neither skips entries nor guesses.
  */
 import { KeeperError } from '../base/errors.ts'
 import type { Entry } from './entry.ts'
@@ -10,7 +10,7 @@ import type { DurableChange } from './facts.ts'
 import { decodeConfig, decodeFormat, FIRST_FORMAT, formatOf } from './membership.ts'
 import type { PeerStart } from './options.ts'
 
-/** The lowest format that a replica must be able to read, to take these changes. */
+/** Returns the format that a replica must be able to read before it may write these changes. */
 export function formatRequired(changes: readonly DurableChange[]): number {
   let required = FIRST_FORMAT
   for (const change of changes) {
@@ -20,7 +20,7 @@ export function formatRequired(changes: readonly DurableChange[]): number {
   return required
 }
 
-/** The highest format that a record of this log begins. */
+/** Returns the highest format that any record of this log requires. */
 export const formatOfLog = ({ baseConfig, entries }: Pick<PeerStart, 'baseConfig' | 'entries'>): number =>
   entries.reduce((most, entry) => Math.max(most, formatFrom(entry)), formatFrom(baseConfig))
 

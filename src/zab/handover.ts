@@ -1,7 +1,14 @@
 /**
- * A leader hands over before it ends, which saves the others a timeout, and when another replica
- * should lead. This is only a hint: the successor still needs a quorum for the election and for its
- * epoch.
+ * Leadership transfer. A leader hands over before it shuts down, which saves the others a timeout,
+ * and when another replica is better suited to lead. This is only a hint: the successor still needs
+ * a quorum for the election and for its epoch. The numbered functions are the steps.
+ *
+ * Terms used here:
+ * - *successor*: the voter that is to lead next. The set of voters does not change.
+ * - *heir*: the replica that is to become the only voter, if the others cannot continue without the
+ *   leader's vote. The *goodbye* is the log record that completes this transfer (leaving.ts).
+ * - *adopted* replica: one whose tab has died, and which another tab runs so that its vote counts.
+ * - *lasting*, or "on a server": running in a gateway process rather than in a page.
  */
 
 import { backoff } from '../base/backoff.ts'
@@ -21,24 +28,25 @@ import { stepDown } from './roles.ts'
 import { isHiddenForLong, isSteadilyVisible, makePong } from './visibility.ts'
 
 /**
- * Milliseconds. A leader that has handed over because its page was hidden does not do so again for
- * this long. The pause doubles each time that it hands over again, up to PAUSE_MAX.
+ * The minimum time between two voluntary hand-overs of a leader whose page is hidden, in
+ * milliseconds. The pause doubles with each further hand-over, up to PAUSE_MAX.
  */
 const PAUSE_MIN = 30_000
 /**
- * The same for a leader that is run for a dead tab. It tries again sooner, because no other replica
- * gets a vote while it leads, and its successor may only have been slow.
+ * The same for an adopted leader. It retries sooner, because no other replica gets a vote while it
+ * leads, and its successor may only have been slow.
  */
 const PAUSE_ADOPTED = 3000
-/** The longest pause. If the last one ended longer ago than this, the next one is short again. */
+/** The longest pause. The backoff also resets once this much time has passed after a pause. */
 const PAUSE_MAX = 600_000
 
 const anyLearner = (): boolean => true
 const isActive = ({ stage }: Learner): boolean => stage === 'active'
 
 /**
- * The best voter to lead next: one on a server, then one whose page is visible, then the one that
- * has acknowledged most. Never one that is run for a dead tab.
+ * Returns the best voter to lead next among those for which `fits` is true, or null. Prefers a
+ * gateway, then a visible page, then the voter that has acknowledged the most. Never returns an
+ * adopted replica.
  */
 export const successor = (
   peer: Peer,
@@ -48,9 +56,10 @@ export const successor = (
   bestOf(peer, role, (learner) => isActive(learner) && isVoter(configOf(peer.history), learner.id) && fits(learner))
 
 /**
- * The replica that is to have the only vote after this leader. A server gives it to no page,
- * because a server comes back and a page may not. With `keepVote` it stays in this browser, or goes
- * to a server. If this leader closes, that may be a replica that is only joining it.
+ * Returns the replica that should become the only voter after this leader, or null. A gateway
+ * passes its vote only to another gateway, because it will come back and a page may not. With
+ * `keepVote`, the heir must be in this browser or a gateway. A closing leader may also choose a
+ * replica that is still synchronizing.
  */
 export const heir = (peer: Peer, role: Leading, fits: (learner: Learner) => boolean = anyLearner): Learner | null => {
   const { lasting, keepVote } = peer.options
@@ -66,14 +75,14 @@ export const heir = (peer: Peer, role: Leading, fits: (learner: Learner) => bool
   return best(isActive) ?? (peer.closing ? best(anyLearner) : null)
 }
 
-/** Is this replica in the same browser as the leader, or on a server? */
+/** True if replica `id` is in the same browser as this one, or is a gateway. */
 export const isHereOrOnServer = (peer: Peer, id: ReplicaId): boolean =>
   runsOnServer(peer, id) || peer.links.get(id)?.about.browser === peer.options.browser
 
 /**
- * How good an heir a replica is. A server comes before a page, and a page that has not been hidden
- * for long before one that browsers may stop. Of two equal pages, the one in another browser comes
- * first, because the tabs of one window close together.
+ * Scores a replica as an heir; higher is better. A gateway ranks above a page. A page that has long
+ * been hidden ranks below other pages, because browsers may stop it. Of two otherwise equal pages,
+ * the one in another browser wins, because the tabs of one window close together.
  */
 export const heirRank = (peer: Peer, id: ReplicaId): number =>
   (runsOnServer(peer, id) ? 4 : 0) +
@@ -101,7 +110,7 @@ function bestOf(
   )
 }
 
-/** Has this peer neither said that it is closing, nor lost its process, as far as is known? */
+/** True if this peer is connected, has not announced that it is closing, and is not known dead. */
 export function isStaying(peer: Peer, id: ReplicaId): boolean {
   const link = peer.links.get(id)
   return link !== undefined && !link.closing && link.closesAt === null
@@ -110,8 +119,8 @@ export function isStaying(peer: Peer, id: ReplicaId): boolean {
 export const runsOnServer = (peer: Peer, id: ReplicaId): boolean => peer.links.get(id)?.about.lasting === true
 
 /**
- * Are the others a quorum without this replica and those that are closing? If not, a successor
- * could do nothing with the lead once this replica has ended.
+ * True if the other voters form a quorum without this replica and without those that are closing.
+ * Otherwise a successor could commit nothing once this replica has shut down.
  */
 function othersFormQuorum(peer: Peer, role: Leading): boolean {
   const config = configOf(peer.history)
@@ -121,8 +130,9 @@ function othersFormQuorum(peer: Peer, role: Leading): boolean {
 }
 
 /**
- * Is one vote enough for those that stay? Of three browsers, two stay, and have one vote between
- * them. So this leader gives that one immediately, as long as its page is alive.
+ * True if exactly two voters will remain, both pages in other browsers. The number of voters must
+ * be odd, so those two will end up with a single vote. A closing leader therefore gives that vote
+ * to one of them right away, while its own page is still alive.
  */
 export function leavesOneVote(peer: Peer): boolean {
   const staying = votersOf(configOf(peer.history)).filter((id) => isStaying(peer, id))
@@ -130,9 +140,10 @@ export function leavesOneVote(peer: Peer): boolean {
 }
 
 /**
- * 1. This replica is to step down: its host asks for that, its tree is wrong, or an earlier attempt
- * has failed. A leader hands over to the best voter, or gives its vote away if the others could not
- * decide without it. A follower that is closing notifies its leader.
+ * 1. Steps down, because the host asked for it, the tree has diverged, or an earlier attempt
+ *    failed. `closes` means that this replica is about to shut down. A leader hands over to the
+ *    best voter, or gives its vote to an heir if the others would have no quorum without it. A
+ *    closing follower only notifies its leader.
  */
 export function onStepDownRequested(peer: Peer, reason: string, orders: Order[], closes = false): void {
   const role = peer.role
@@ -140,16 +151,17 @@ export function onStepDownRequested(peer: Peer, reason: string, orders: Order[],
   if (role.kind === 'following') return closes ? announceClosing(peer, role, orders) : undefined
   if (role.kind !== 'leading') return stepDown(peer, reason, orders)
   if (role.phase !== 'broadcast') {
-    // Without this replica no other one can write. So it leads first, and gives its vote away then.
+    // No other replica can commit without this sole voter. So it first finishes becoming the
+    // leader, and gives its vote away afterwards.
     const config = quorumConfig(peer)
     if (closes && config !== null && votesAlone(config, peer.options.id)) return
     return stepDown(peer, reason, orders)
   }
-  // A leader that votes alone gives its vote to its heir, if that is prepared: see leaving.ts.
+  // A sole voter completes the transfer of its vote if that is prepared. If not, and it is closing,
+  // it prepares the transfer now.
   if (sayGoodbye(peer, role, orders)) return
   if (closes && prepareGoodbye(peer, role, orders)) return
-  // The successor has to do without this replica if it is closing, so it needs links to enough of
-  // the others.
+  // If this replica is closing, the successor must be connected to a quorum without it.
   const best = successor(peer, role, ({ id }) => !closes || peer.links.get(id)?.reachesQuorumAlone !== false)
   if (closes && (best === null || !othersFormQuorum(peer, role) || leavesOneVote(peer)))
     return giveAwayVote(peer, role, orders)
@@ -158,10 +170,10 @@ export function onStepDownRequested(peer: Peer, reason: string, orders: Order[],
 }
 
 /**
- * 1b. A leader hands over by itself if it is run for a dead tab and another voter is alive, or if
- * its page has been hidden for long and a voter that has all that is committed runs on a server or
- * in a visible page. If that voter cannot win, the lead comes back. The pauses grow, because with
- * each new leader the timeouts of all sessions restart.
+ * 1b. Hands over voluntarily in two cases: this leader is adopted and another voter is alive; or
+ * its page has long been hidden, and a voter runs in a gateway or a visible page. The successor
+ * must have all committed entries. If it cannot win the election, the lead comes back. Attempts
+ * back off, because each new leader restarts the timeouts of all sessions.
  */
 export function yieldLead(peer: Peer, role: Leading, orders: Order[]): void {
   const { now, yieldPause } = peer
@@ -183,13 +195,14 @@ export function yieldLead(peer: Peer, role: Leading, orders: Order[]): void {
   const pause =
     yieldPause === null || now - yieldPause.until > PAUSE_MAX ? first : backoff(yieldPause.pause, 1, PAUSE_MAX)
   peer.yieldPause = { until: now + pause, pause }
-  // The heir of the only vote needs no election.
+  // A sole voter passes on its vote instead. The heir then needs no election.
   if (!sayGoodbye(peer, role, orders)) handOver(peer, role, best, orders)
 }
 
 /**
- * A follower that is closing says so in a pong (`leaves`). The leader then takes its vote away
- * while this replica can still acknowledge that: without it there may be no quorum for the change.
+ * Notifies the leader that this follower is closing, in an unsolicited pong with `leaves` set. The
+ * leader then removes its vote while this replica can still acknowledge the change, which might
+ * otherwise have no quorum.
  */
 function announceClosing(peer: Peer, role: Following, orders: Order[]): void {
   sendToLeader(role, makePong(peer, role, EMPTY), orders)
@@ -201,8 +214,8 @@ function handOver(peer: Peer, role: Leading, { id }: Learner, orders: Order[]): 
 }
 
 /**
- * 2. Once the successor has the whole log: tells all voters to vote for it, and steps down. They
- * would vote for the highest id otherwise.
+ * 2. Once the successor has the whole log, asks all voters to vote for it, and steps down. They
+ *    would otherwise vote for the highest id. Steps down anyway if the successor takes too long.
  */
 export function tryHandOver(peer: Peer, role: Leading, orders: Order[]): void {
   const { handingOver } = role
@@ -222,8 +235,8 @@ export function tryHandOver(peer: Peer, role: Leading, orders: Order[]): void {
     }
     stepDown(peer, 'handed over', orders)
   } else if (learner === undefined && peer.closing) {
-    // The successor has left as well. Perhaps only a replica that gets the only vote can continue
-    // now.
+    // The successor has left too. Start over: the remaining voters may have no quorum now, and then
+    // the vote must go to an heir.
     mark(orders, 'successor-left')
     role.handingOver = null
     onStepDownRequested(peer, 'this replica closes', orders, true)
@@ -231,7 +244,7 @@ export function tryHandOver(peer: Peer, role: Leading, orders: Order[]): void {
     stepDown(peer, 'no successor has the whole log', orders)
 }
 
-/** 3. Voter: the leader steps down, and has named this replica or another one as its successor. */
+/** 3. Voter: starts an election in which it votes for the successor that the leader named. */
 export function learnerOnHandOver(peer: Peer, { to }: HandOver, orders: Order[]): void {
   if (to === undefined || to === peer.options.id) mark(orders, 'successor')
   else if (amVoter(peer)) peer.preferredLeader = { leader: to, until: peer.now + HAND_OVER_MS }

@@ -15,12 +15,14 @@ interface ConfigAt {
  * `base` are known only by their effect on the tree.
  */
 export interface History {
-  /** At first the snapshot's zxid, later that of the last entry that was forgotten. */
+  /** Initially the snapshot's zxid; later the zxid of the last entry evicted from memory. */
   base: Zxid
-  /** In order. The first `start` entries are forgotten already and are removed in bulk later. */
+  /**
+   * In zxid order. The first `start` entries are already evicted, and are removed in bulk later.
+   */
   entries: Entry[]
   start: number
-  /** The size of the entries from `start` on. */
+  /** The total size in bytes of the entries from `start` on. */
   bytes: number
   /**
    * The configuration records in this part of the log, ascending. The one in force at `base` comes
@@ -50,7 +52,7 @@ export function append(history: History, entries: readonly Entry[]): void {
   }
 }
 
-/** Is this zxid the log's base or one of its entries? */
+/** True if this zxid is the log's base or one of its entries. */
 export const holdsZxid = (history: History, zxid: Zxid): boolean =>
   zxid === history.base || history.entries[indexAfter(history, zxid) - 1]?.zxid === zxid
 
@@ -139,9 +141,10 @@ export function epochEnds(history: History): Zxid[] {
 }
 
 /**
- * The last zxid that both logs hold, or null if it lies before what memory holds. Two logs that
- * have entries of one epoch are equal up to the earlier of their ends of that epoch, because one
- * leader proposed its entries, in order, on top of one history.
+ * Returns the last zxid that both logs hold, or null if it precedes what is in memory. `theirs` is
+ * the other log's `epochEnds`. Two logs with entries of the same epoch are equal up to the point
+ * where that epoch ends first, because one leader proposed those entries, in order, on top of one
+ * history.
  */
 export function commonZxid(history: History, theirs: readonly Zxid[]): Zxid | null {
   const mine = new Map(epochEnds(history).map((end) => [epochOf(end), end]))
@@ -171,7 +174,7 @@ export function whyNotAppend(last: Zxid, entries: readonly Entry[], epoch: numbe
 }
 
 /**
- * Can this build read the record, if it is a `config` or `format` record? The content of a txn is
+ * False for a `config` or `format` record that this version cannot decode. The content of a txn is
  * checked where it is applied.
  */
 export function isReadable(entry: Entry): boolean {

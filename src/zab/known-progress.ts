@@ -1,7 +1,7 @@
 /**
- * What this replica has recorded of the promises and acknowledgements of other voters: all that it
- * has counted in a quorum. It shows when another voter's store goes backwards, because a browser
- * profile was restored or a disk lied. See docs/protocol.md, "A store that went backwards".
+ * Records the promises and acknowledgements of other voters that this replica has counted in a
+ * quorum. If a voter later reports less, it has lost durable state: a browser profile was restored,
+ * or a disk did not honour an fsync. See docs/protocol.md, "A store that went backwards".
  */
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -15,7 +15,7 @@ import { mark, type Peer } from './peer.ts'
 import { hasQuorum } from './quorum.ts'
 import { write } from './writes.ts'
 
-/** Records what a voter has said and this replica has counted. */
+/** Records a voter's promise or acknowledgement that this replica has counted. */
 export function recordProgress(peer: Peer, id: ReplicaId, said: DurableProgress): void {
   const before = peer.knownProgress.get(id)
   if (before !== undefined && !hasLess(before, said)) return
@@ -30,8 +30,10 @@ export function replaceProgress(peer: Peer, id: ReplicaId, has: DurableProgress)
 }
 
 /**
- * The change that makes the records durable; none if nothing is new. Replicas that no longer vote
- * are dropped, so that it stays small. `acceptedEpoch`: that of this replica after the same write.
+ * Returns the storage change that persists the records, or none if nothing is new. The same change
+ * carries the log's lineage (who led each epoch) and a sole voter's note of an unfinished change of
+ * voters. Replicas that no longer vote are dropped to keep it small. `acceptedEpoch` is this
+ * replica's accepted epoch after the write.
  */
 export function takeProgressChange(peer: Peer, acceptedEpoch = peer.acceptedEpoch): DurableChange[] {
   if (!peer.progressUnwritten) return []
@@ -50,10 +52,10 @@ export function takeProgressChange(peer: Peer, acceptedEpoch = peer.acceptedEpoc
   return [{ kind: 'remember', of }]
 }
 
-/** Of a voter of which only the lineage of a log says anything. */
+/** Placeholder progress for a replica that appears only as a past leader in the log's lineage. */
 export const NOTHING: DurableProgress = { acceptedEpoch: 0, currentEpoch: 0, zxid: 0 as Zxid }
 
-/** The log has another lineage from now on. The caller writes it in the same write as the log. */
+/** Replaces the log's lineage. The caller must persist it in the same write as the log change. */
 export function setLineage(peer: Peer, lineage: Lineage): void {
   peer.lineage = lineage
   peer.progressUnwritten = true
@@ -69,13 +71,14 @@ export function writeProgress(peer: Peer, orders: Order[]): void {
 }
 
 /**
- * Compares what a voter says with what is recorded of that voter; `says` has only the fields that
- * its message had. If the voter says less, its store went backwards: this sends it `Regressed` and
- * returns true, and the caller must not count what it said.
+ * Compares a voter's report with its recorded progress; `says` has only the fields that the message
+ * contained. If the voter reports less, it has lost durable state. This function then sends it
+ * `Regressed` and returns true, and the caller must not count the report.
  *
- * A voter that every quorum needs goes on voting. Without it nothing could ever be decided, and no
- * other replica can use a promise that it has forgotten, because every leader needs it again. What
- * else it has forgotten is found when the logs are compared (see two-histories.ts).
+ * The exception is a voter that every quorum needs, which continues to vote. Without it nothing
+ * could ever be committed, and no other replica can exploit a promise that it has forgotten,
+ * because every leader needs its promise again. Lost entries are detected when the logs are
+ * compared (two-histories.ts).
  */
 export function reportRegression(
   peer: Peer,

@@ -1,7 +1,8 @@
 /**
- * How a page gives up the lead while the only vote is at a server. There is no voter to hand over
- * to. So the leader waits until the witness has the whole log, and steps down. Its host then stops
- * the witness, and another page runs it, which has or gets everything from there.
+ * How a page gives up the lead while the only voter is the *witness*: a replica whose log is at a
+ * signaling server, and which the leading page runs. There is no voter to hand over to. So the
+ * leader waits until the witness has the whole log, and steps down. Its host then stops the
+ * witness. Another page starts it, and fetches from it any entries that it lacks.
  */
 import { HAND_OVER_MS } from '../base/closing-timeouts.ts'
 import type { ReplicaId } from '../base/ids.ts'
@@ -12,12 +13,13 @@ import { quorumConfig } from './quorum.ts'
 import { isHiddenForLong, isSteadilyVisible } from './visibility.ts'
 import { votesAtServer, witnessOf } from './witness.ts'
 
-/** Milliseconds. A leader that has given way does not do so again for this long. */
+/** The minimum time between two voluntary step-downs of a hidden leader, in milliseconds. */
 const PAUSE = 60_000
 
 /**
- * This replica is to step down. Returns false if it does not lead without a vote. `closes`: also if
- * no other page is there.
+ * Handles a request to step down. Returns false, and does nothing, unless this replica leads with
+ * the witness as the only voter. It steps down only if another page could take over, or if `closes`
+ * is set because it is shutting down.
  */
 export function leaveWitness(peer: Peer, closes: boolean, orders: Order[]): boolean {
   const { role } = peer
@@ -33,7 +35,7 @@ export function leaveWitness(peer: Peer, closes: boolean, orders: Order[]): bool
   return true
 }
 
-/** A leader in a page that has been hidden for long gives way to one that is visible. */
+/** Steps down if this leader's page has long been hidden and another page is visible. */
 export function giveWay(peer: Peer, role: Leading, orders: Order[]): void {
   const { now, yieldPause, options } = peer
   if (!isHiddenForLong(peer, options.id) || now - role.since < options.timing.handoverAfterHidden) return

@@ -4,22 +4,28 @@ import type { Order } from './facts.ts'
 import type { FollowerInfo, Message } from './messages.ts'
 import type { Leading, Peer } from './peer.ts'
 
-/** What a leader or a relay knows of one of its learners. */
+/**
+ * The state that a leader keeps for each of its learners (followers and observers), like
+ * ZooKeeper's LearnerHandler. A *relay*, a follower that serves observers, keeps the same.
+ */
 export interface Learner {
   readonly id: ReplicaId
   readonly link: LinkId
   readonly nonce: number
   mode: 'follower' | 'observer'
   /**
-   * Which message of the session came last: FollowerInfo, LeaderInfo, AckEpoch, NewLeader or
-   * AckNewLeader.
+   * The stage of the handshake. In this order, the last message was: FollowerInfo, LeaderInfo,
+   * AckEpoch, NewLeader, AckNewLeader.
    */
   stage: 'info' | 'promising' | 'promised' | 'syncing' | 'active'
   snapshotWanted: boolean
-  /** These two are from AckEpoch, and serve to plan the synchronization. */
+  /** `lastZxid` and `epochEnds` come from AckEpoch, and are used to plan the synchronization. */
   lastZxid: Zxid
   epochEnds: readonly Zxid[]
-  /** An observer waits for its synchronization, because it may be ahead by an early Commit. */
+  /**
+   * True while an observer's synchronization is delayed, because an early Commit (early-commit.ts)
+   * may have given it entries that the leader has not committed yet.
+   */
   isAhead: boolean
   /** The learner's disk has everything up to here. */
   acked: Zxid
@@ -33,24 +39,25 @@ export interface Learner {
   /** The learner's digest, if it differs from this replica's, and since when. */
   contradiction: { readonly zxid: Zxid; readonly digest: string; readonly since: number } | null
   /**
-   * The learner's store went backwards: it gets the whole log, but it does not count in quorums.
+   * True if the learner has lost durable state. It gets the whole log, but does not count in
+   * quorums.
    */
   demoted: boolean
   /** The last epoch that the learner had promised when it arrived. */
   readonly promisedEpoch: number
-  /** The learner is taken even if there is no room (see `FollowerInfo.insists`). */
+  /** True if the learner must be accepted even beyond the limit on observers. */
   readonly insists: boolean
   /**
-   * The learner counts again once a quorum without it has the entry `record` on disk. `sent`: the
-   * message Readmit has left.
+   * Set while a demoted learner is being readmitted. It counts again once a quorum without it has
+   * the entry `record` on disk. `sent` is true once the Readmit message has been sent.
    */
   readmission: { readonly record: Zxid; readonly sent: boolean } | null
 }
 
-/** Names one learner session: one attempt of a learner to follow a leader or a relay. */
+/** Identifies a learner session: one attempt of a learner to follow a leader or a relay. */
 export type LearnerSession = Pick<Learner, 'id' | 'link' | 'nonce'>
 
-/** Leader or relay: a learner that has just sent FollowerInfo. */
+/** Leader or relay: creates the state for a learner that has just sent FollowerInfo. */
 export const makeLearner = (
   peer: Peer,
   id: ReplicaId,
@@ -85,9 +92,7 @@ export function sendToLearner({ id: to, link }: Pick<Learner, 'id' | 'link'>, me
   orders.push({ kind: 'send', to, link, message })
 }
 
-/**
- * The learner with this id. Undefined if it is demoted, because then it must not count in a quorum.
- */
+/** Returns the learner with this id, unless it is demoted and so must not count in a quorum. */
 export function countingLearner(role: Leading, id: ReplicaId): Learner | undefined {
   const learner = role.learners.get(id)
   return learner?.demoted === true ? undefined : learner

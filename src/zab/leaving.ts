@@ -1,8 +1,14 @@
 /**
- * How the only vote leaves with a page that is closed. Such a page cannot wait for an answer. So
- * the leader that votes alone, the *holder*, begins to give its vote to an *heir* while both are
- * there: it proposes the joint record [heir ← holder], and leaves this change open. The second
- * record, which completes the change, is its *goodbye*. See docs/protocol.md, "The only vote".
+ * Passes on the only vote when the page that has it closes. A closing page cannot wait for a reply,
+ * so the two-record reconfiguration (joint consensus) is split:
+ *
+ * 1. In advance, the leader that is the sole voter (the *holder*) picks an *heir* and proposes the
+ *    joint record from [holder] to [heir]. It leaves this change *open*, and keeps committing
+ *    alone.
+ * 2. When it closes, it sends the final record, its *goodbye*, which makes the heir the sole voter.
+ *
+ * A holder may also store a *note* of the open change, which lets it commit alone after a restart
+ * (open-change.ts). See docs/protocol.md, "The only vote".
  */
 import {
   CLOSING_VOTER_WAIT_MS,
@@ -29,8 +35,8 @@ export const votesAlone = ({ voters, oldVoters }: Config, id: ReplicaId): boolea
   oldVoters === null && voters.length === 1 && voters[0] === id
 
 /**
- * 1. Holder, when no other change is due: leaves a change to the best heir open, or takes it back
- * if there is no heir any more. `config`: the configuration without the open change.
+ * 1. Holder, when no other change is due: opens a change to the best heir, or reverts the open
+ *    change if there is no heir any more. `config` is the configuration without the open change.
  */
 export function keepChangeOpen(peer: Peer, role: Leading, config: Config, orders: Order[]): void {
   if (!votesAlone(config, peer.options.id) || role.preparing !== null) return
@@ -44,15 +50,15 @@ export function keepChangeOpen(peer: Peer, role: Leading, config: Config, orders
   if (present !== null && heirRank(peer, best.id) <= heirRank(peer, present.id))
     return keepNote(peer, peer.openChange as OpenChange, orders)
   if (best.stage !== 'active') {
-    // It is only joining this leader, which closes. As a follower it gets the open change, and the
-    // goodbye behind it, right after its synchronization.
+    // The heir is still joining, and this leader is closing. As a follower, the heir receives the
+    // joint record and then the goodbye right after its synchronization.
     if (best.stage !== 'syncing') best.mode = 'follower'
     if (best.mode !== 'follower' || !isAlmostCaughtUp(peer, best)) return
   }
   const isReady = best.mode === 'follower' && best.acked >= peer.committed
   if (best.mode !== 'follower') becomeCandidate(peer, role, best, orders)
-  // A page that is being closed cannot wait for the heir. The link keeps its order, so with the
-  // goodbye the heir has the whole log.
+  // A closing page cannot wait for the heir to catch up. The link preserves order, so the heir has
+  // the whole log by the time the goodbye arrives.
   if (!isReady && !(peer.closing && role.learners.has(best.id))) return
   mark(orders, 'change-left-open')
   proposeRecord(peer, role, 'config', encodeConfig({ ...config, voters: [best.id], oldVoters: config.voters }), orders)
@@ -60,10 +66,10 @@ export function keepChangeOpen(peer: Peer, role: Leading, config: Config, orders
 }
 
 /**
- * 1b. Holder: notes the open change on its disk as long as its process may end without a word, as a
- * hidden page or a server does. A page that is visible has no note: it says goodbye when it is
- * closed, and there may be no time to remove a note first. No note is needed for an heir in this
- * browser, because whatever opens this log again can also run that heir.
+ * 1b. Holder: keeps a note of the open change on disk while its process may end without warning, as
+ * a hidden page or a gateway can. A visible page keeps no note: it sends its goodbye when it is
+ * closed, and may have no time to remove a note first. No note is needed for an heir in this
+ * browser, because whichever tab reopens this log can also run that heir's replica.
  */
 function keepNote(peer: Peer, openChange: OpenChange, orders: Order[]): void {
   const { visibility, options } = peer
@@ -81,8 +87,8 @@ function writeNote(peer: Peer, openChange: OpenChange, orders: Order[]): void {
 }
 
 /**
- * The configuration to show to users. As long as the holder leads, an open change has changed
- * nothing.
+ * Returns the configuration to show to users. An open change is hidden as long as the holder leads,
+ * because it has no effect yet.
  */
 export function presentConfig(peer: Readonly<Peer>): Config | null {
   const { role } = peer
@@ -96,14 +102,12 @@ export function presentConfig(peer: Readonly<Peer>): Config | null {
 const wasHeardRecently = (peer: Peer, { heardAt }: Learner): boolean =>
   peer.now - heardAt <= peer.options.timing.silence
 
-/**
- * The most that an heir may still lack when it gets the vote of a page that is closed, in bytes.
- */
+/** The most bytes of log that an heir may still lack when a closing page passes it the vote. */
 const LACKS_MAX = 16_384
 
 /**
- * A leader that closes synchronizes this learner: does that take only a moment? If the page ended
- * before the learner has everything, neither of the two could open the data alone.
+ * True if this leader is closing, and the learner's synchronization will take only a moment. If the
+ * page ended before the learner had everything, neither of the two could continue alone.
  */
 function isAlmostCaughtUp({ closing, history }: Peer, { stage, snapshotWanted, lastZxid: from }: Learner): boolean {
   if (!closing || stage !== 'syncing' || snapshotWanted || !holdsZxid(history, from)) return false
@@ -112,7 +116,7 @@ function isAlmostCaughtUp({ closing, history }: Peer, { stage, snapshotWanted, l
   return bytes <= LACKS_MAX
 }
 
-/** The heir that the open change names, if it is still there. */
+/** Returns the heir that the open change names, if it is still able to take over. */
 function openHeir(peer: Peer, role: Leading): Learner | null {
   const { openChange, history } = peer
   if (openChange === null) return null
@@ -128,10 +132,10 @@ function openHeir(peer: Peer, role: Leading): Learner | null {
 }
 
 /**
- * The replica in another browser that needs some of this one's last messages when its page is
- * closed, or null. If this replica votes alone, that is its heir: only the goodbye can give it the
- * vote. If there are several votes, the others need this one to choose voters without it. What is
- * in the same browser could also run this replica in place of the dead page, for its vote.
+ * Returns a replica in another browser that depends on this one's last messages when its page
+ * closes, or null. For a sole voter that is the heir, because only the goodbye can give it the
+ * vote. With several voters, the others need this one to reconfigure without it. Replicas in the
+ * same browser do not count: they can run a dead tab's replica themselves, for its vote.
  */
 export function heirElsewhere(peer: Peer): ReplicaId | null {
   const { openChange, history, links, options, role } = peer
@@ -148,11 +152,11 @@ export function heirElsewhere(peer: Peer): ReplicaId | null {
 }
 
 /**
- * 2. Holder, when its page is closed or it gives up the lead: proposes the second record, after all
- * that it has proposed before. It may do so only if its own disk has the first record and no note
- * that it decides alone, because then this replica decides nothing without the heir, however it
- * comes back. So it first removes the note, and continues when that is on the disk. Returns false
- * if there is no such change that can be completed now.
+ * 2. Holder, when its page closes or it gives up the lead: proposes the final record, after all
+ *    earlier proposals. This is safe only if its own disk has the joint record and no note, because
+ *    then it can commit nothing without the heir, even after a restart. So it first removes the
+ *    note, and continues when that is durable. Returns false if no open change can be completed
+ *    now.
  */
 export function sayGoodbye(peer: Peer, role: Leading, orders: Order[]): boolean {
   const { openChange, durable } = peer
@@ -164,13 +168,13 @@ export function sayGoodbye(peer: Peer, role: Leading, orders: Order[]): boolean 
     return true
   }
   mark(orders, 'goodbye')
-  // It takes no more requests, because they would come after its goodbye.
+  // Stop accepting requests, because they would be ordered after the goodbye.
   role.handingOver = { to: to.id, until: peer.now + HAND_OVER_MS }
   proposeRecord(peer, role, 'config', encodeConfig({ ...openChange.previousConfig, voters: [to.id] }), orders)
   return true
 }
 
-/** 2b. Holder: its disk has more, so a goodbye that waited for this may leave. */
+/** 2b. Holder, after each durable write: sends a goodbye that was waiting for the disk. */
 export function goodbyeOnStored(peer: Peer, orders: Order[]): void {
   const { role, openChange, closing } = peer
   if (role.kind !== 'leading' || openChange === null || !(closing || openChange.ends)) return
@@ -178,24 +182,25 @@ export function goodbyeOnStored(peer: Peer, orders: Order[]): void {
 }
 
 /**
- * 2c. Holder: it is closing, and no open change can be completed now. If there is an heir, it opens
- * the change to that one, and the goodbye leaves once this is on the disk (`goodbyeOnStored`). If
- * not, it takes back what it had left open, and needs no other replica when it is opened again.
- * Returns false if this leader does not vote alone.
+ * 2c. Holder, when it is closing and no open change can be completed now. If there is an heir,
+ * opens a change to it; `goodbyeOnStored` sends the goodbye once that is durable. If not, reverts
+ * any open change, so that this replica needs no other when it restarts. Returns false if this
+ * leader is not the sole voter.
  */
 export function prepareGoodbye(peer: Peer, role: Leading, orders: Order[]): boolean {
   const config = quorumConfig(peer)
   if (config === null || !votesAlone(config, peer.options.id)) return false
-  // A change that was begun, and not proposed yet, is dropped for this one.
+  // Drop any change that was begun but not yet proposed.
   role.voterChange = null
   if (configZxid(peer.history) <= peer.committed) keepChangeOpen(peer, role, config, orders)
   return true
 }
 
 /**
- * 3. Heir, as time passes: takes over once the record that gives it the only vote is on its disk,
- * and its leader is silent. A leader that is alive steps down as soon as the heir has acknowledged
- * that record, and says so after all that it has proposed.
+ * 3. Heir, on each tick: stops following, in order to lead, once the record that makes it the sole
+ *    voter is on its disk and the old leader is silent. Returns true if it did. An old leader that
+ *    is still alive needs no timeout: it steps down when the heir has acknowledged that record, and
+ *    reports that after all its proposals.
  */
 export function takeOver(peer: Peer, role: Following, orders: Order[]): boolean {
   const { now, history, durable, options } = peer
@@ -208,10 +213,9 @@ export function takeOver(peer: Peer, role: Following, orders: Order[]): boolean 
 }
 
 /**
- * 3b. The process of this peer is gone, or its page is being closed. Its last messages may still be
- * in flight: a goodbye, perhaps also the record that names this replica its heir, or what a page
- * that lives a little longer does for the others. Returns true if the link therefore stays open for
- * a moment.
+ * 3b. Called when a peer's process has ended or its page is closing. Its last messages may still be
+ * in flight: a goodbye, the joint record that names this replica as heir, or a closing voter's part
+ * in a reconfiguration. Returns true if the link is kept open briefly to receive them.
  */
 export function awaitGoodbye(peer: Peer, id: ReplicaId, how: HowGone, orders: Order[]): boolean {
   const link = peer.links.get(id)
@@ -224,7 +228,7 @@ export function awaitGoodbye(peer: Peer, id: ReplicaId, how: HowGone, orders: Or
   return true
 }
 
-/** For how many milliseconds to wait for the last messages of this peer. */
+/** Returns how many milliseconds to wait for the last messages of this peer. */
 function goodbyeWait(peer: Peer, id: ReplicaId, how: HowGone): number {
   const { role, history, options, links } = peer
   const config = configOf(history)

@@ -1,7 +1,7 @@
 /**
- * The lineage of a log: in which epochs its entries were written, and by whom. Zxids alone cannot
- * tell two logs apart, because a leader that was restored from a backup gives epochs their numbers
- * a second time. See docs/protocol.md, "Two histories".
+ * The lineage of a log: in which epochs its entries were written, and by which leaders. Zxids alone
+ * cannot tell two logs apart, because a leader that was restored from a backup reuses epoch
+ * numbers. See docs/protocol.md, "Two histories".
  */
 import type { ReplicaId } from '../base/ids.ts'
 import { epochOf, type Zxid } from '../base/zxid.ts'
@@ -12,43 +12,44 @@ export interface EpochStart {
   readonly epoch: number
   readonly leader: ReplicaId
   /**
-   * The leader's incarnation. It follows the clock, so a replica that was restored has another one
-   * than in the time that it forgot. 0: not known.
+   * Identifies the run of the leader's process. It is derived from the clock, so a restored replica
+   * does not repeat the incarnations that it has forgotten. 0 if unknown.
    */
   readonly incarnation: number
-  /** The end of the history on which the leader began. Null: not known. */
+  /** The last zxid in the leader's log when the epoch began. Null if unknown. */
   readonly after: Zxid | null
 }
 
 /** The last epochs of a log, in order and without a gap. Empty: nothing is known. */
 export type Lineage = readonly EpochStart[]
 
-/** What two replicas compare: the lineage of a log, and where the log ends. */
+/** What two replicas compare: the lineage of a log, and the zxid at which the log ends. */
 export interface Line {
   readonly lineage: Lineage
-  /** Null: not known. */
+  /** Null if unknown. */
   readonly last: Zxid | null
 }
 
-/**
- * So many epochs are remembered. A log that parted from another one earlier cannot be told apart.
- */
+/** How many epochs a lineage keeps. A divergence that is older than that cannot be detected. */
 export const LINEAGE_MAX = 256
 
-/** Adds the beginning of an epoch. An epoch that never came to anything may have begun before. */
+/**
+ * Appends the start of an epoch. Replaces any entries with the same or a higher epoch, which an
+ * unsuccessful leader may have left.
+ */
 export const withEpoch = (lineage: Lineage, start: EpochStart): Lineage =>
   [...lineage.filter(({ epoch }) => epoch < start.epoch), start].slice(-LINEAGE_MAX)
 
 /**
- * The lineage of a log that was cut after `zxid`: without the epochs that began later. The last one
- * that began before stays, even if nothing of it is left.
+ * Returns the lineage of a log truncated after `zxid`, without the epochs that began later. The
+ * last epoch that began earlier stays, even if none of its entries remain.
  */
 export const cutLineage = (lineage: Lineage, zxid: Zxid): Lineage =>
   lineage.filter(({ epoch, after }) => epoch <= epochOf(zxid) || (after !== null && after < zxid))
 
 /**
- * The last zxid up to which two logs can be equal. They are equal up to there, unless a lineage
- * does not say everything. If nothing tells the logs apart, this is the earlier of their ends.
+ * Returns the last zxid up to which two logs can be equal. If both lineages are complete, the logs
+ * are equal up to there. If nothing tells them apart, this is the end of the shorter log.
  */
 export function partingPoint(mine: Line, theirs: Line): Zxid | null {
   for (let i = mine.lineage.length - 1; i >= 0; i--) {
@@ -57,13 +58,13 @@ export function partingPoint(mine: Line, theirs: Line): Zxid | null {
     if (j >= 0) return earlier(endOf(mine, i), endOf(theirs, j))
   }
   const [first, other] = [mine.lineage[0], theirs.lineage[0]]
-  // Both logs began in one place, and went different ways at once.
+  // Both lineages start after the same zxid but share no epoch, so they diverge right there.
   if (first !== undefined && other !== undefined && first.after !== null && first.after === other.after)
     return first.after
   return earlier(mine.last, theirs.last)
 }
 
-/** Is this the beginning of one epoch in one log, as far as both are known? */
+/** True if both describe the same start of an epoch. Unknown fields match anything. */
 export const isSame = (a: EpochStart, b: EpochStart): boolean =>
   a.epoch === b.epoch &&
   a.leader === b.leader &&
@@ -79,12 +80,12 @@ const endOf = ({ lineage, last }: Line, index: number): Zxid | null => {
 const earlier = (a: Zxid | null, b: Zxid | null): Zxid | null =>
   a === null ? b : b === null ? a : (Math.min(a, b) as Zxid)
 
-/** Three numbers of `PeerProgress.led` for each epoch; 0 for an end that is not known. */
+/** `PeerProgress.led` holds three numbers per epoch: epoch, incarnation, `after` (0 if unknown). */
 const NUMBERS = 3
 
 /**
- * The lineage as the disk stores it: with what this replica remembers of others, by the leader.
- * Earlier builds keep it there or drop it.
+ * Converts a lineage to its stored form: grouped by leader, to be saved in the per-replica progress
+ * records (`PeerProgress.led`). Older versions either preserve that field or drop it.
  */
 export function storedLineage(lineage: Lineage): Map<ReplicaId, number[]> {
   const led = new Map<ReplicaId, number[]>()
@@ -97,8 +98,8 @@ export function storedLineage(lineage: Lineage): Map<ReplicaId, number[]> {
 }
 
 /**
- * Reads the lineage of a log whose current epoch is this one. If the lineage does not end with it,
- * an earlier build went on with the log, and nothing is certain.
+ * Reads the stored lineage. Returns an empty one if it does not end with `currentEpoch`: an older
+ * version has then continued the log without updating it, so it cannot be trusted.
  */
 export function readLineage(memory: readonly PeerProgress[], currentEpoch: number): Lineage {
   const lineage: EpochStart[] = []

@@ -9,30 +9,30 @@ export interface LinkState {
   readonly link: LinkId
   readonly about: PeerAbout
   heardAt: number
-  /** Is the peer's page hidden? A peer without a page says no. Null: it has not said yet. */
+  /** Whether the peer's page is hidden (never, without a page). Null until it has reported. */
   visibility: Visibility | null
-  /** Does this learner have links to a quorum without its leader? Null: it has not said. */
+  /** Whether this learner has links to a quorum without its leader. Null until it has reported. */
   reachesQuorumAlone: boolean | null
-  /** This learner ends soon. */
+  /** True if this learner has announced that it is about to shut down. */
   closing: boolean
   /**
-   * The peer's process is gone, but its last message may still arrive: the link stays open until
-   * this time. Null: there is no such limit.
+   * Set when the peer's process has ended but its last message may still arrive: the time at which
+   * to close the link. Otherwise null.
    */
   closesAt: number | null
   /** A FollowerInfo that arrived before this replica knew that it leads. */
   earlyInfo: FollowerInfo | null
-  /** The peer says that it is an established leader, as this replica may be. */
+  /** Set if the peer claims to be an established leader, which this replica may be too. */
   rival: Rival | null
-  /** What the peer's log holds at least, as it has said while it supported no other replica. */
+  /** A lower bound on the peer's log, from its last notification if that was a vote for itself. */
   log: Omit<Vote, 'leader'>
 }
 
 /** Another established leader, as its last notification describes it. */
 export interface Rival extends Vote {
-  /** The number of voters behind it. Null: it has not said. */
+  /** The number of voters in its configuration. Null if it has not reported that. */
   readonly voters: number | null
   readonly since: number
-  /** When it said so last. */
+  /** When its latest such notification arrived. */
   readonly at: number
 }

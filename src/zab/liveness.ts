@@ -1,6 +1,7 @@
 /**
- * Decides which peers are alive, by heartbeats, silence, closed links, processes that have ended,
- * and gaps in the clock. The content of messages plays no part here.
+ * Failure detection. Decides which peers are alive from heartbeats, silence, closed links, ended
+ * processes and gaps in the clock, and ends this replica's role when it loses its leader or its
+ * quorum. The content of messages plays no part here.
  */
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import { autopilotOnTick } from './autopilot.ts'
@@ -36,10 +37,10 @@ export function onTicked(peer: Peer, now: number, orders: Order[]): void {
 }
 
 /**
- * This replica slept, or was too busy to run. Others may have gone on without it, and what waits in
- * its inbox is old. So a learner gives up its role. An established leader asks whether a quorum
- * still follows it. Until that has answered, the leader commits nothing, and its host serves no
- * client.
+ * Handles a gap in the clock: this replica slept, or was too busy to run. The others may have
+ * continued without it, and its inbox is stale. So a learner gives up its role. An established
+ * leader becomes *late*: it pings its followers, and until a quorum has answered it commits nothing
+ * and its host serves no clients.
  */
 export function onWoke(peer: Peer, now: number, gap: number, orders: Order[]): void {
   peer.now = Math.max(peer.now, now)
@@ -56,7 +57,7 @@ export function onWoke(peer: Peer, now: number, gap: number, orders: Order[]): v
   stepDown(peer, 'this replica slept', orders)
 }
 
-/** A leader that was late goes on if a quorum has answered a ping that was sent after the gap. */
+/** Lets a late leader continue once a quorum has answered a ping that was sent after the gap. */
 export function resume(peer: Peer, role: Leading, orders: Order[]): void {
   if (role.late === null || !isAnswered(peer, role, role.late.token)) return
   mark(orders, 'lead-resumed')
@@ -65,8 +66,9 @@ export function resume(peer: Peer, role: Leading, orders: Order[]): void {
 }
 
 /**
- * A leader that was late waits for as long as for any silent quorum. Its followers may have looked
- * for another leader meanwhile, and come back now. If one of them leads by now, this one gives up.
+ * A late leader waits as long as it would for any silent quorum, because its followers may have
+ * started an election meanwhile and may now return. It steps down early if a replica leads in a
+ * later epoch.
  */
 function lateOnTick(peer: Peer, role: Leading, since: number, orders: Order[]): void {
   for (const { rival } of peer.links.values())
@@ -76,38 +78,37 @@ function lateOnTick(peer: Peer, role: Leading, since: number, orders: Order[]): 
 
 /**
  * With fixed timeouts no election would succeed on slow links and disks. So the timeouts that end a
- * role are multiplied by `Peer.patience`. Each time that a role ends by one of them, that factor
- * becomes about PATIENCE_GROWTH times as large, up to PATIENCE_MAX. It shrinks again once all is
- * well.
+ * role are multiplied by `Peer.patience`. Each time one of them expires, that factor grows by about
+ * PATIENCE_GROWTH, up to PATIENCE_MAX. It shrinks again while nothing times out.
  */
 const PATIENCE_MAX = 8
 const PATIENCE_GROWTH = 1.5
 /**
- * The most by which `patience` extends the silence that ends an established role: a leader that is
- * cut off must not serve old reads for long.
+ * Caps `patience` for the silence timeout of an established role, because a leader that is cut off
+ * must not serve stale reads for long.
  */
 const SILENCE_PATIENCE_MAX = 3
 /** After this many milliseconds without trouble `patience` shrinks by one step. */
 const STEADY_STEP = 20_000
 
-/** Wait this many times as long as the longest silence that ended by itself. */
+/** The timeout is raised to this multiple of the longest silence from which a peer recovered. */
 const SILENCE_MARGIN = 2
 
 const silenceLimit = (peer: Peer): number => peer.options.timing.silence * Math.min(SILENCE_PATIENCE_MAX, peer.patience)
 
-/** The patience with which a silence of so many milliseconds ends no role. */
+/** Returns the `patience` needed to tolerate a silence of this many milliseconds. */
 const patienceFor = (peer: Peer, silence: number): number =>
   Math.min(SILENCE_PATIENCE_MAX, (SILENCE_MARGIN * silence) / peer.options.timing.silence)
 
-/** Ends the role by a timeout, and has the next role wait longer. */
+/** Ends the role after a timeout, and lengthens the timeouts of the next role. */
 export function giveUpWaiting(peer: Peer, reason: string, orders: Order[]): void {
   peer.patience = Math.min(PATIENCE_MAX, peer.patience * PATIENCE_GROWTH * (0.9 + nextRandom(peer) / 5))
   stepDown(peer, reason, orders)
 }
 
 /**
- * If a silence ends by itself, the links were slow. From then on this replica waits longer before a
- * silence ends its role.
+ * Raises `patience` when a silence ends before its timeout, since that shows that the links are
+ * slow. `silent` is the length of the current silence, in milliseconds.
  */
 function adaptPatience(peer: Peer, role: Following | Leading, silent: number): void {
   if (silent < role.silentFor) {
@@ -128,7 +129,8 @@ function relaxPatience(peer: Peer, role: Following | Leading): void {
 function followingOnTick(peer: Peer, role: Following, orders: Order[]): void {
   const { timing } = peer.options
   if (role.phase !== 'broadcast') {
-    // A relay answers at once, unless its page is frozen. The search has others to ask.
+    // A relay (a follower that serves observers) replies immediately unless its page is frozen. So
+    // use the shorter timeout, and try the next one.
     if (asksRelay(peer, role) && peer.now - role.progressAt > silenceLimit(peer))
       return stepDown(peer, 'the relay does not answer', orders)
     if (peer.now - role.progressAt > timing.establish * peer.patience) {
@@ -155,7 +157,7 @@ function leadingOnTick(peer: Peer, role: Leading, orders: Order[]): void {
   }
   if (peer.now - role.pingedAt >= timing.heartbeat) pingAll(peer, role, orders)
   if (role.late !== null) return lateOnTick(peer, role, role.late.since, orders)
-  // Syncs also send pings, and must not put this off.
+  // This has its own timer, because syncs also send pings and would keep postponing it.
   if (peer.now - role.progressWrittenAt >= timing.heartbeat) {
     role.progressWrittenAt = peer.now
     writeProgress(peer, orders)
@@ -174,9 +176,10 @@ function leadingOnTick(peer: Peer, role: Leading, orders: Order[]): void {
 
 /**
  * Closes the link to a learner that has been silent for `timing.evictAfter`. A data channel may
- * stall in one direction: the learner hears its leader and believes that all is well, while its own
- * messages do not arrive. Only another link helps, and its page opens one. A frozen page is treated
- * alike. A voter loses its vote with the link, because it counts as gone since it fell silent.
+ * stall in one direction: the learner hears its leader and notices nothing, while its own messages
+ * do not arrive. Only a new link helps, which its page then opens. A frozen page is treated the
+ * same way. A voter also loses its vote at this point, because it counts as gone since it fell
+ * silent.
  */
 function dropSilentLearners(peer: Peer, role: Leading, orders: Order[]): void {
   for (const { id, link, heardAt } of [...role.learners.values()]) {
@@ -199,7 +202,7 @@ export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[]): v
     id === peer.options.id ? peer.now : (countingLearner(role, id)?.heardAt ?? Number.NEGATIVE_INFINITY)
   const silent = peer.now - quorumReached(config, heardAt)
   if (silent <= silenceLimit(peer)) return adaptPatience(peer, role, silent)
-  // Only silence may be slowness, and makes this replica more patient; closed links do not.
+  // Silence may mean slow links, so it lengthens the timeouts. Closed links do not.
   const linked = (id: ReplicaId): boolean => id === peer.options.id || countingLearner(role, id) !== undefined
   if (hasQuorum(config, linked)) giveUpWaiting(peer, 'no quorum in reach', orders)
   else stepDown(peer, 'no quorum in reach', orders)
@@ -260,11 +263,12 @@ export function recordGoneVoter(peer: Peer, role: Leading, id: ReplicaId, how: H
   if (isVoter(configOf(peer.history), id)) role.goneVoters.set(id, { at, how })
 }
 
-/** The process of this peer is surely gone (see the fact `peerGone`). */
+/** Handles the report that a peer's process has certainly ended. */
 export function onPeerGone(peer: Peer, id: ReplicaId, seen: HowGone, orders: Order[]): void {
   const state = peer.links.get(id)
   const role = peer.role
-  // The lock of a page that has said goodbye is granted a little later.
+  // A page that announced its shutdown is reported again as `died` when its Web Lock is released a
+  // little later. Keep `closed`.
   const how = peer.goneVoters.get(id) === 'closed' ? 'closed' : seen
   peer.goneVoters.set(id, how)
   for (const one of peer.goneVoters.keys()) if (!isVoter(configOf(peer.history), one)) peer.goneVoters.delete(one)

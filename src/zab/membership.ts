@@ -23,16 +23,16 @@ export interface Config {
 }
 
 /**
- * The highest log format that this build can read (see format.ts). From format 2 on, the end of a
- * replica's log may be in its journal (storage/journal.ts), and tasks may have compact records.
+ * The highest log format that this version can read. From format 2 on, the tail of a replica's log
+ * may be in its write-ahead journal (storage/journal.ts), and tasks may have compact records.
  */
 export const HIGHEST_FORMAT = 2
 /** The first format that allows a journal. */
 export const JOURNAL_FORMAT = 2
-/** The format that every build can read. */
+/** The format that every version can read. */
 export const FIRST_FORMAT = 1
 
-/** The first byte numbers the layout of the record. */
+/** Encodes a `config` record. The first byte is the version of the record's layout. */
 export function encodeConfig(config: Config): Uint8Array {
   const writer = new Writer().byte(1).string(config.ensemble)
   writer.vector(config.voters, (to, id) => to.long(id))
@@ -64,10 +64,10 @@ function readVoters(reader: Reader): ReplicaId[] {
 }
 
 /**
- * A `format` record says the log's format, as `Config.format` does; the highest one in the log
- * counts. It is the second record of each ensemble. A later format begins with a `config` record,
- * because snapshots keep that one. A `format` record of the first format changes nothing, so a
- * leader may also use it as filler (see readmission.ts).
+ * Encodes a `format` record, which names the log's format as `Config.format` does; the highest one
+ * in the log applies. It is the second record of each ensemble. A later format is introduced by a
+ * `config` record instead, because snapshots preserve those. A `format` record of the first format
+ * changes nothing, so a leader also uses it as a no-op entry (readmission.ts).
  */
 export const encodeFormat = (version: number): Uint8Array => new Writer().int(version).finish()
 
@@ -88,9 +88,9 @@ export const isVoter = (config: Config | null, id: ReplicaId): boolean =>
   config !== null && (config.voters.includes(id) || (config.oldVoters?.includes(id) ?? false))
 
 /**
- * The first two records of a new ensemble: its only voter, and the log's format. A new ensemble
- * begins in the first format, which its leader raises later (see raise-format.ts). A fork begins in
- * the format of the ensemble that it continues.
+ * Returns the first two records of a new ensemble: its only voter, and the log's format. A new
+ * ensemble starts in the first format, which its leader raises later. A fork, which starts with
+ * another ensemble's data, keeps that ensemble's format.
  */
 export function bootstrapEntries(
   ensemble: EnsembleId,

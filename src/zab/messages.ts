@@ -6,10 +6,11 @@ import type { Lineage } from './lineage.ts'
 
 /**
  * Every message that peers exchange, in the order in which an epoch uses them. docs/protocol.md has
- * them in a table. Between a relay and its observers, "leader" means the relay.
+ * them in a table. A *relay* is a follower that serves observers; between a relay and its
+ * observers, "leader" means the relay.
  *
  * All but Notification and Regressed belong to one *learner session*: one attempt of a learner to
- * follow a leader. The learner numbers it by its `nonce`, which every message of the session
+ * follow a leader. The learner identifies it by a `nonce`, which every message of the session
  * carries. A message with another nonce is stale, because a data channel outlives the attempts that
  * run over it. (ZooKeeper opens a new TCP connection for each attempt.)
  */
@@ -50,9 +51,8 @@ export type FromLearner = Extract<
 >
 
 /**
- * Any replica → any replica, to find a leader. A replica that looks for one sends its vote: as
- * `looking` if it stands for election, as `observing` if not. The others answer with the leader
- * that they have.
+ * Any replica → any replica, to find a leader. A replica without one sends its vote: as `looking`
+ * if it stands for election, as `observing` if not. The others reply with their current leader.
  */
 export interface Notification {
   readonly kind: 'notification'
@@ -66,13 +66,15 @@ export interface Notification {
    */
   readonly epoch: number
   readonly zxid: Zxid
-  /** Is the sender an established leader (phase 3), or a learner that is up to date with one? */
+  /**
+   * True if the sender is an established leader (phase 3), or a learner that is in sync with one.
+   */
   readonly established: boolean
   /** The last epoch that the sender itself has promised, durably. */
   readonly accepted: number
-  /** The sender follows the leader itself, and would take one more observer. */
+  /** True if the sender is a learner that would accept one more observer as a relay. */
   readonly room: boolean
-  /** An established leader says how many voters it has. */
+  /** The number of voters. An established leader sends it to a rival leader. */
   readonly voters?: number
 }
 
@@ -85,19 +87,19 @@ export interface FollowerInfo {
   readonly nonce: number
   readonly acceptedEpoch: number
   /**
-   * The learner's log did not fit in its last attempt, or its tree is wrong: only a snapshot will
-   * do.
+   * True if the learner needs a snapshot: its log did not match in its last attempt, or its tree is
+   * wrong.
    */
   readonly snapshotWanted: boolean
   /**
-   * The learner's store went backwards: it follows, but it does not count until a leader readmits
-   * it.
+   * True if the learner has lost durable state. It follows, but does not count in quorums until a
+   * leader readmits it.
    */
   readonly demoted: boolean
   /**
-   * This observer is taken even if there is no room: it found none elsewhere, the leader has asked
-   * for it, a relay has sent it to the leader, or its tree is wrong and it needs a snapshot from
-   * this leader.
+   * True if this observer must be accepted even beyond the limit on observers: it found no room
+   * elsewhere, the leader has asked for it, a relay has redirected it to the leader, or its tree is
+   * wrong and it needs a snapshot from this leader.
    */
   readonly insists: boolean
 }
@@ -111,7 +113,7 @@ export interface LeaderInfo {
   readonly epoch: number
   /** The leader of the epoch: the sender, or the leader that the sender follows. */
   readonly leader: ReplicaId
-  /** Relay: how many links there are between it and the leader. */
+  /** Set by a relay: the number of hops between it and the leader. */
   readonly level?: number
 }
 
@@ -143,13 +145,13 @@ export interface Sync {
   readonly mode: 'diff' | 'trunc' | 'snap'
   readonly from: Zxid
   /**
-   * True: by the leader's log the learner votes, or may vote again. So it writes strictly and
-   * acknowledges. False: it is an observer and takes Inform.
+   * True if the leader's log lists the learner as a voter, or it may become one again; it must
+   * fsync and acknowledge proposals. False if it is an observer and receives Inform.
    */
   readonly voting: boolean
   /** With `snap`: the configuration record in force at `from`. */
   readonly config: Entry | null
-  /** Who wrote the sender's log, and where it will end for the learner. */
+  /** Which leaders wrote the sender's log, and the learner's last zxid after synchronization. */
   readonly history: { readonly lineage: Lineage; readonly last: Zxid }
 }
 
@@ -192,8 +194,8 @@ export interface UpToDate {
 }
 
 /**
- * Leader → observer: behave as a follower without a vote, so that you can become a voter. From here
- * on the observer gets Proposal and Commit in place of Inform, writes strictly and acknowledges.
+ * Leader → observer: "behave as a follower without a vote, so that you can become a voter." From
+ * here on the observer gets Proposal and Commit instead of Inform, fsyncs and acknowledges.
  */
 export interface Candidate {
   readonly kind: 'candidate'
@@ -223,7 +225,10 @@ export interface Commit {
   readonly kind: 'commit'
   readonly nonce: number
   readonly zxid: Zxid
-  /** Only as far as the follower has acknowledged it (see early-commit.ts). */
+  /**
+   * If true, entries are committed only as far as the follower has acknowledged them. The leader
+   * has them on disk, and the two form a quorum (early-commit.ts).
+   */
   readonly early?: boolean
 }
 
@@ -250,8 +255,8 @@ export interface Ping {
    */
   readonly wanted: boolean
   /**
-   * These replicas shall follow the leader itself, to become voters: a relay tells those that
-   * follow it.
+   * The replicas that should follow the leader directly, to become voters. A relay passes this on
+   * to its observers.
    */
   readonly named?: readonly ReplicaId[]
 }
@@ -265,9 +270,9 @@ export interface Pong {
   readonly nonce: number
   readonly token: number
   readonly touched: Uint8Array
-  /** Is the learner's page hidden? */
+  /** True if the learner's page is hidden. */
   readonly hidden: boolean
-  /** Does the learner have links to a quorum without the leader? */
+  /** True if the learner has links to a quorum without the leader. */
   readonly alone: boolean
   /** The learner is closing. The leader should first take its vote away, if it has one. */
   readonly leaves: boolean
@@ -288,8 +293,8 @@ export interface SyncRequest {
 }
 
 /**
- * Leader → learner: the answer, sent once a quorum has confirmed since the question that the leader
- * still leads.
+ * Leader → learner: the reply to SyncRequest. It is sent once a quorum has confirmed, after the
+ * request arrived, that the leader still leads.
  */
 export interface SyncReply {
   readonly kind: 'syncReply'
@@ -310,8 +315,8 @@ export interface HandOver {
 }
 
 /**
- * Any replica → a learner: "this learner session is over", because the sender does not lead, or
- * cannot serve this learner; `reason` says more. The learner starts again.
+ * Any replica → a learner: "this learner session is over", because the sender does not lead or
+ * cannot serve this learner; `reason` has the details. The learner starts again.
  */
 export interface Refuse {
   readonly kind: 'refuse'
@@ -320,14 +325,14 @@ export interface Refuse {
 }
 
 /**
- * Any replica → a voter: "your disk once had this, and now you say less: your store went
- * backwards." The voter compares that with its log, and demotes itself if it is true.
+ * Any replica → a voter: "you once had this much on disk and now report less, so you have lost
+ * state." The voter compares that with its log, and demotes itself if it is true.
  */
 export interface Regressed extends DurableProgress {
   readonly kind: 'regressed'
   /**
-   * The sender follows the receiver, which leads, and offers to lead in its place until the
-   * receiver has everything.
+   * True if the sender is a learner of the receiver, has committed entries that the receiver lacks,
+   * and offers to lead until the receiver has caught up.
    */
   readonly standsIn?: boolean
 }
@@ -341,7 +346,7 @@ export interface Readmit {
   readonly nonce: number
 }
 
-/** Learner → leader: "that is on my disk." From here on the learner's acknowledgements count. */
+/** Learner → leader: "my readmission is durable." From here on its acknowledgements count. */
 export interface Readmitted {
   readonly kind: 'readmitted'
   readonly nonce: number

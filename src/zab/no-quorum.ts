@@ -7,16 +7,16 @@ import { type Looking, mark, type Peer } from './peer.ts'
 import { hasQuorum, quorumConfig } from './quorum.ts'
 
 /**
- * Milliseconds. Longer than an election, and longer than a page needs to run the replicas of dead
- * tabs of its browser for their votes.
+ * How long a replica looks for a leader before it reports, in milliseconds. This is longer than an
+ * election, and longer than a page needs to start the replicas of dead tabs for their votes.
  */
 const REPORT_AFTER = 5000
-/** The same for a replica that has met no other one since it was started: nothing delays it. */
+/** The same for a replica that has met no peer since it started, so neither delay applies. */
 const REPORT_ALONE_AFTER = 2500
 
 /**
- * Looking, as time passes: sends the notice if voters are missing, and then not again until there
- * has been a leader.
+ * Runs on each tick while looking for a leader. Emits the notice if a quorum is unreachable, and
+ * then not again until there has been a leader.
  */
 export function reportNoQuorum(peer: Peer, role: Looking, orders: Order[]): void {
   const after = peer.lastFollowed === null && peer.links.size === 0 ? REPORT_ALONE_AFTER : REPORT_AFTER

@@ -1,10 +1,15 @@
 /**
- * How the right to decide alone outlives a restart. A leader that votes alone has begun to give its
- * vote to an heir, and goes on as if it had not (see leaving.ts). After a restart it may do so only
- * if the heir cannot have taken over. For that the heir needs the leader's goodbye, or its promise
- * to follow. So the leader may have a note of the open change on its disk, which is valid for one
- * accepted epoch: it is removed before a goodbye leaves, and each promise to another leader raises
- * the epoch.
+ * Lets a sole voter keep committing alone after a restart.
+ *
+ * A leader with the only vote prepares for its page being closed (leaving.ts). It logs a joint
+ * configuration that moves the vote to a chosen replica, the *heir*, but withholds the final
+ * record, its *goodbye*. While this change is *open*, the running leader ignores it and commits
+ * alone. After a restart, the joint record in its log would make it wait for the heir.
+ *
+ * It may ignore the record again only if the heir cannot have taken over. To take over, the heir
+ * needs either the goodbye or this replica's promise to follow it. A *note* on disk proves that
+ * neither happened: the note is removed before a goodbye is sent, and it is valid for one accepted
+ * epoch only, which any promise to another leader raises.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -14,13 +19,18 @@ import type { PeerStart } from './options.ts'
 import type { OpenChange, Peer } from './peer.ts'
 
 /**
- * The note, as part of what this replica remembers, under its own id. `acceptedEpoch`: that of this
- * replica once the note is on the disk. Null: it decides alone only as long as its process lives.
+ * Returns the note to store, or null if this replica may commit alone only until its process ends.
+ * The note is stored among the progress records of other replicas, under this replica's own id, and
+ * holds the zxid of the joint record. `acceptedEpoch` is this replica's accepted epoch after the
+ * write.
  */
 export const noteOfOpenChange = ({ openChange }: Peer, acceptedEpoch: number): DurableProgress | null =>
   openChange?.noted === true ? { acceptedEpoch, currentEpoch: 0, zxid: openChange.zxid } : null
 
-/** The change that this replica left open before it was started, if its disk has a valid note. */
+/**
+ * Restores the open change at startup. Returns null unless the stored note matches both the newest
+ * configuration record and the accepted epoch.
+ */
 export function readOpenChange(
   self: ReplicaId,
   history: History,

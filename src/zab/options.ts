@@ -5,8 +5,8 @@ import type { Entry } from './entry.ts'
 import type { PeerAbout } from './facts.ts'
 
 /**
- * All times are in milliseconds; TIMES in base/limits.ts says what each one means. Applications can
- * set `handoverAfterHidden`.
+ * The protocol's timeouts, in milliseconds. TIMES in base/limits.ts documents each one.
+ * Applications can set `handoverAfterHidden`.
  */
 export interface Timing {
   readonly heartbeat: number
@@ -23,7 +23,9 @@ export interface Timing {
 
 export interface PeerOptions extends Pick<PeerAbout, 'browser' | 'format' | 'adopted' | 'lasting'> {
   readonly id: ReplicaId
-  /** As in the hello of this replica's links. 0 or left out: not known. */
+  /**
+   * Identifies this run of the replica's process, as in the link handshake. 0 or absent: unknown.
+   */
   readonly incarnation?: number
   /**
    * When a page with the only vote closes, the vote stays in this browser or goes to a server. By
@@ -31,8 +33,8 @@ export interface PeerOptions extends Pick<PeerAbout, 'browser' | 'format' | 'ado
    */
   readonly keepVote?: boolean
   /**
-   * This replica keeps the log and no tree (see witness.ts). It never leads, and no replica follows
-   * it.
+   * True for a witness: a voter whose log is at a signaling server, and which has no tree. It never
+   * leads, and no replica follows it.
    */
   readonly witness?: boolean
   /** How many voters the autopilot aims at: 1, 3 or 5. */
@@ -43,9 +45,9 @@ export interface PeerOptions extends Pick<PeerAbout, 'browser' | 'format' | 'ado
   readonly historyEntriesMax: number
   /** How many observers may follow this replica; base/limits.ts names the exceptions. */
   readonly observersMax: number
-  /** How many may follow this replica while it follows itself. Left out: `observersMax`. */
+  /** The limit on observers while this replica is itself a learner. Defaults to `observersMax`. */
   readonly relayedMax?: number
-  /** Seeds the random numbers of the core, which has no other source of chance. */
+  /** Seeds the state machine's random number generator, its only source of randomness. */
   readonly seed: number
 }
 
@@ -56,11 +58,11 @@ export interface PeerStart {
   readonly base: Zxid
   readonly baseConfig: Entry | null
   readonly entries: readonly Entry[]
-  /** What this replica has recorded of other voters (see known-progress.ts). */
+  /** The stored record of what other voters have promised and acknowledged. */
   readonly memory: readonly PeerProgress[]
   readonly demoted: boolean
   /** The host has applied the log up to here. */
   readonly committed: Zxid
-  /** The log was copied to this place since it was last open, so it may be older than it was. */
+  /** True if the log was copied here since it was last open, so it may be an outdated backup. */
   readonly copied?: boolean
 }

@@ -1,7 +1,8 @@
 /**
- * Which replica an observer follows: the leader while it has room, else one of its followers (a
- * relay), else the leader even without room. Voters always follow the leader. In ZooKeeper
- * (ObserverMaster) the administrator decides.
+ * Chooses which replica an observer follows: the leader while it is below its limit on observers
+ * ("has room"), otherwise one of the leader's learners, which acts as a *relay*. As a last resort
+ * the observer *insists*, and is accepted beyond the limit. Voters always follow the leader. In
+ * ZooKeeper (ObserverMaster) the administrator decides.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import type { Order } from './facts.ts'
@@ -12,17 +13,17 @@ import type { Notification, Ping, Redirect } from './messages.ts'
 import { type Following, type Leading, type Looking, mark, nextRandom, type Peer } from './peer.ts'
 import { startFollowing, stepDown } from './roles.ts'
 
-/** The most replicas that one message names: enough to choose from. */
+/** The maximum number of replicas listed in one Redirect or Ping. */
 const NAMED_MAX = 16
 /**
- * How long an observer waits for a link to a follower that was named, as a multiple of
- * `timing.silence`, before it insists at the leader.
+ * How long an observer waits for a link to a suggested relay before it insists on following the
+ * leader, as a multiple of `timing.silence`.
  */
 const NAMED_WAIT = 2
 
 /**
- * Leader: the learners that could take an observer. Its voters come first, because its observers
- * may leave sooner.
+ * Leader: returns the learners that could serve as relays. Voters come first, because observers may
+ * leave sooner.
  */
 function relaysOf(peer: Peer, role: Leading): ReplicaId[] {
   const config = configOf(peer.history)
@@ -42,8 +43,8 @@ const observersAt = (role: Leading): number => {
 }
 
 /**
- * Leader, before it synchronizes an observer: if it has no room, but followers that may have some,
- * it sends the observer to them and returns true.
+ * Leader, before it synchronizes an observer: if it is full and has possible relays, redirects the
+ * observer to them and returns true.
  */
 export function redirectIfFull(peer: Peer, role: Leading, learner: Learner, orders: Order[]): boolean {
   if (learner.mode !== 'observer' || learner.demoted || learner.insists) return false
@@ -57,16 +58,16 @@ export function redirectIfFull(peer: Peer, role: Leading, learner: Learner, orde
 }
 
 /**
- * Leader: are fewer replicas here, itself and its learners, than there should be voters? Then it
- * asks for observers that follow relays.
+ * Leader: true if it and its learners are fewer than the desired number of voters. It then asks
+ * relays to send it some of their observers.
  */
 export const needsObservers = (peer: Peer, role: Leading): boolean => 1 + role.learners.size < peer.options.voters
 
 /**
- * Leader: replicas that it asks to follow it directly. They may follow a relay now, and only a
- * learner of the leader can get a vote. They are the voters that `keeper.reconfig` has named. If no
- * change is under way, and the leader and its learners run in fewer browsers than there should be
- * voters, it is one replica of another browser, because all tabs of one browser may close at once.
+ * Leader: returns the replicas that it asks to follow it directly, because only its own learners
+ * can get a vote. During `keeper.reconfig` these are the requested voters. With no change in
+ * progress, it is one replica of another browser, if the leader and its learners span fewer
+ * browsers than there should be voters: all tabs of one browser may close together.
  */
 export function observersToCall(peer: Peer, role: Leading): readonly ReplicaId[] {
   const { voterChange, learners } = role
@@ -85,8 +86,8 @@ function fromOtherBrowser({ links, options }: Peer, { learners }: Leading): read
 }
 
 /**
- * Observer: the replica that it follows has no room, or only the leader can help. It asks those
- * that the leader has named, and in the end the leader again.
+ * Observer: handles a Redirect, sent because the replica that it follows is full or only the leader
+ * can serve it. It tries the relays that the leader suggested, and finally the leader again.
  */
 export function learnerOnRedirect(peer: Peer, role: Following, message: Redirect, orders: Order[]): void {
   mark(orders, 'redirected')
@@ -102,7 +103,8 @@ export function learnerOnRedirect(peer: Peer, role: Following, message: Redirect
 }
 
 /**
- * The leader, if it has lately asked this observer, which follows a relay, to follow it directly.
+ * Returns the leader's id if it has recently asked this observer to leave its relay and follow it
+ * directly. Otherwise null.
  */
 export const wantedBy = (peer: Peer, role: Following): ReplicaId | null =>
   peer.now < role.wantedUntil && role.epochLeader !== role.leader ? role.epochLeader : null
@@ -124,7 +126,7 @@ export function learnerOnWanted(peer: Peer, role: Following, { wanted, named }: 
   moveToLeader(peer, role, orders)
 }
 
-/** Moves to the leader as soon as there is a link to it. The host opens one (see `wantedBy`). */
+/** Moves to the leader once there is a link to it. The host opens one, based on `wantedBy`. */
 export function moveToLeader(peer: Peer, role: Following, orders: Order[]): void {
   const leader = wantedBy(peer, role)
   if (leader === null || !peer.links.has(leader)) return
@@ -134,15 +136,15 @@ export function moveToLeader(peer: Peer, role: Following, orders: Order[]): void
 }
 
 /**
- * Looking, once the disk has caught up: an observer that found no room follows another one of the
- * replicas that were named. It waits a little for the first link to one of them. When it has asked
- * all in reach, or none was named, it insists at the leader, which takes it even without room.
+ * Lets a redirected observer try the next suggested relay, once its own writes are durable. It
+ * waits briefly for a first link to one of them. When it has tried all reachable ones, or none was
+ * suggested, it insists on following the leader.
  */
 export function continueSearch(peer: Peer, orders: Order[]): void {
   const { search } = peer
   if (search === null) return
-  // This replica searches even if it is a voter by its own log, because the leader knows better,
-  // and has sent it away as an observer.
+  // Search even if this replica's own log lists it as a voter. The leader has the newer
+  // configuration, and has redirected it as an observer.
   const reachable = search.untried.filter((id) => peer.links.has(id))
   const next = chooseRelay(peer, reachable)
   if (next !== undefined) {
@@ -157,8 +159,8 @@ export function continueSearch(peer: Peer, orders: Order[]): void {
 }
 
 /**
- * One of these linked replicas by chance, in this browser if there is one. Then entries and
- * heartbeats cross the network once for several tabs.
+ * Picks one of these connected replicas at random, preferring those in this browser. Entries and
+ * heartbeats then cross the network only once for several tabs.
  */
 function chooseRelay(peer: Peer, ids: readonly ReplicaId[]): ReplicaId | undefined {
   const near = ids.filter((id) => peer.links.get(id)?.about.browser === peer.options.browser)
@@ -166,16 +168,16 @@ function chooseRelay(peer: Peer, ids: readonly ReplicaId[]): ReplicaId | undefin
   return among[Math.floor(nextRandom(peer) * among.length)]
 }
 
-/** Does this observer wait for the first answer of a replica that the leader has named? */
+/** True if this observer is waiting for the first reply of a relay that the leader suggested. */
 export const asksRelay = ({ search }: Peer, { phase, leader }: Following): boolean =>
   phase === 'discovery' && search !== null && search.leader !== leader
 
-/** Looking: has this leader said that it has no room, while others are still to be asked? */
+/** True if this leader has redirected the observer, which is still trying the suggested relays. */
 export const searchesElsewhere = (peer: Peer, leader: ReplicaId): boolean => peer.search?.leader === leader
 
 /**
- * Looking: a follower says whether it has room. `takeOffer` uses that after a while, because the
- * leader itself may still answer.
+ * While looking for a leader: records whether a follower has room for an observer. `takeOffer` uses
+ * that only after a delay, because the leader itself may still reply.
  */
 export function onOffer(peer: Peer, role: Looking, from: ReplicaId, n: Notification): void {
   if (n.state === 'following' && n.established)
@@ -184,17 +186,17 @@ export function onOffer(peer: Peer, role: Looking, from: ReplicaId, n: Notificat
 }
 
 /**
- * Looking, as time passes: a replica that cannot reach the leader follows a follower that has room.
- * If none has room for a while, it insists at one of them.
+ * On each tick while looking: a replica that cannot reach the leader follows a relay that has room.
+ * If none has room for a while, it insists on following one of them.
  */
 export function takeOffer(peer: Peer, role: Looking, orders: Order[]): void {
   const { finalizeVote, silence, establish, evictAfter } = peer.options.timing
-  // A voter follows only the leader. After `evictAfter` without a way to the leader, though, this
-  // replica has lost its vote, and may learn that only from a follower. If it still votes, the
-  // follower refuses it.
+  // A voter follows only the leader. But after `evictAfter` without reaching the leader, this
+  // replica has lost its vote, and may be able to learn that only from a follower. If it is still a
+  // voter, the follower refuses it.
   const votes = isVoter(configOf(peer.history), peer.options.id) && peer.now - role.since <= evictAfter
   if (role.relayOffers.size === 0 || votes) return
-  // A leader without room has answered already.
+  // A leader that has redirected this replica has already replied.
   const mayAnswer = (leader: ReplicaId): boolean => peer.links.has(leader) && !searchesElsewhere(peer, leader)
   const free: ReplicaId[] = []
   const full: ReplicaId[] = []

@@ -1,3 +1,6 @@
+// The state of one Zab peer, as plain data: `Peer`, and one type for each role. `step.ts` changes
+// it in response to *facts* (input events) and returns *orders* (commands for the host, which does
+// all I/O). A *learner* is a follower or an observer; a *relay* is a learner that serves observers.
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { type DurableProgress, readProgress } from './durable-progress.ts'
@@ -25,7 +28,7 @@ export interface Vote {
 export interface Staged {
   readonly mode: 'diff' | 'trunc' | 'snap'
   readonly from: Zxid
-  /** The lineage of the leader's log. */
+  /** The lineage of the leader's log: which replica led each of its epochs. */
   readonly lineage: Lineage
   readonly config: Entry | null
   readonly chunks: Uint8Array[]
@@ -51,27 +54,29 @@ export interface VoterChange {
 }
 
 /**
- * The leader hands over to `to`: it takes no more requests, and waits until `to` has its whole log.
+ * A leadership transfer in progress. The leader accepts no more requests, and waits until `to` has
+ * its whole log, or until the deadline `until`.
  */
 export interface HandingOver {
   readonly to: ReplicaId
   readonly until: number
 }
 
-/** A change of voters that its leader leaves unfinished on purpose (see leaving.ts). */
+/**
+ * A change of voters that a sole voter deliberately leaves unfinished, so that it can pass on its
+ * vote with one last record, its *goodbye*, when its page closes (leaving.ts).
+ */
 export interface OpenChange {
   /** The zxid of the joint record. */
   readonly zxid: Zxid
-  /**
-   * The configuration before the change. It still counts for the process that proposed the record.
-   */
+  /** The configuration before the change. The proposing process still forms quorums by it. */
   readonly previousConfig: Config
   /**
-   * The disk has a note of the change, or will have one soon. With it this replica decides alone
-   * after a restart, too (see open-change.ts).
+   * True if a note of the change is on disk or being written. With the note, this replica may also
+   * commit alone after a restart (open-change.ts).
    */
   readonly noted: boolean
-  /** The goodbye leaves as soon as the note is removed. */
+  /** True if the goodbye is to be sent as soon as the note is removed. */
   readonly ends: boolean
 }
 
@@ -80,21 +85,21 @@ export interface Looking {
   readonly kind: 'looking'
   readonly since: number
   /**
-   * Writes of the previous role are still being written. Until they are there, this replica sends
-   * no vote, because a vote says what is durable.
+   * True while writes of the previous role are pending. The replica sends no vote until they are on
+   * disk, because a vote reports what is durable.
    */
   settling: boolean
   vote: Vote
   /** The votes of this round, this replica's own included. */
   readonly votes: Map<ReplicaId, Vote>
   /**
-   * What followers have said last: which leader they follow, and whether they have room for an
+   * The latest report of each follower: which leader it follows, and whether it has room for an
    * observer.
    */
   readonly relayOffers: Map<ReplicaId, { readonly leader: ReplicaId; readonly room: boolean; readonly at: number }>
   resendAt: number
   resendPause: number
-  /** Did the last announcement say that this replica stands for election? */
+  /** True if the last announcement stated that this replica stands for election. */
   announcedCandidacy: boolean
   /** Since when this replica has been a candidate that others vote for. */
   supportedSince: number
@@ -113,11 +118,11 @@ export interface Following {
   epochLeader: ReplicaId | null
   readonly link: LinkId
   readonly nonce: number
-  /** An observer takes committed entries only, and acknowledges none. */
+  /** An observer receives only committed entries, and acknowledges none. */
   mode: 'follower' | 'observer'
   /**
-   * The first strict write of an observer that has become a follower. Once it is durable, so are
-   * the relaxed writes before it, and the replica may acknowledge. 0: there is none.
+   * The id of the first fsynced write after an observer became a follower, or 0. Once that write is
+   * durable, so are the unsynced writes before it, and the replica may acknowledge.
    */
   ackBarrier: number
   /** The zxid of its last Ack, and that of the leader's last early Commit. */
@@ -143,7 +148,7 @@ export interface Following {
   readonly answeredSyncs: { readonly tag: number; readonly zxid: Zxid }[]
   /** The leader's last round of pings. */
   pingToken: number
-  /** Reports of sessions that are alive, which wait for the next ping, and when the first came. */
+  /** Reports of live sessions that wait for the next ping, and when the first of them arrived. */
   readonly touched: Uint8Array[]
   touchedAt: number
   /** The observers that follow this replica. */
@@ -155,7 +160,7 @@ export interface Following {
   wantedUntil: number
 }
 
-/** A leader. Until its phase is `broadcast` it is not established, and only wants to lead. */
+/** A leader. It is only a prospective leader until its phase is `broadcast` ("established"). */
 export interface Leading {
   readonly kind: 'leading'
   phase: 'discovery' | 'synchronization' | 'broadcast'
@@ -163,8 +168,8 @@ export interface Leading {
   patienceReviewedAt: number
   silentFor: number
   /**
-   * This replica's epoch and last zxid when it began to lead. It gives up if a voter that promises
-   * its epoch has more.
+   * This replica's epoch and last zxid when it began to lead. It steps down if a voter that
+   * promises its epoch has a more recent log.
    */
   readonly initialVote: Vote
   epoch: number
@@ -175,8 +180,8 @@ export interface Leading {
   readonly newLeaderAcks: Set<ReplicaId>
   readonly learners: Map<ReplicaId, Learner>
   /**
-   * Voters that are gone, since when, and how they went. `lost`: the voter does not follow this
-   * replica any more, and its process may live.
+   * The voters that are gone, since when, and how. `lost` means that the voter no longer follows
+   * this replica, but its process may be alive.
    */
   readonly goneVoters: Map<ReplicaId, { readonly at: number; readonly how: HowGone | 'lost' }>
   /** The counter of the last zxid that was given to a request or a record. */
@@ -215,8 +220,8 @@ export interface Leading {
   voterChange: VoterChange | null
   handingOver: HandingOver | null
   /**
-   * There was a gap in this leader's clock, and it waits until a quorum has answered the round of
-   * pings `token`, or a later one (see `onWoke`). Null: it does not wait.
+   * Set after a gap in this leader's clock, while it waits for a quorum to answer ping round
+   * `token` or a later one (see `onWoke`). Otherwise null.
    */
   late: { readonly since: number; readonly token: number } | null
 }
@@ -224,7 +229,8 @@ export interface Leading {
 export type RoleState = Looking | Following | Leading
 
 /**
- * What the core does once a write is durable; nothing, if the role of that `generation` has ended.
+ * The step to take once a write is durable. It is skipped if the role of that `generation` has
+ * ended.
  */
 export type AfterWrite =
   | { readonly kind: 'nothing' }
@@ -245,7 +251,7 @@ export interface PendingWrite {
   readonly restore: { readonly zxid: Zxid; readonly chunks: readonly Uint8Array[] } | null
 }
 
-/** What the last order `role` said, and the `generation` of that role. */
+/** The content of the last `role` order, and the `generation` of that role. */
 interface ReportedRole {
   readonly role: 'looking' | 'following' | 'observing' | 'leading'
   readonly leader: ReplicaId | null
@@ -258,7 +264,7 @@ interface ReportedRole {
 export interface Peer {
   readonly options: PeerOptions
   now: number
-  /** Both epochs as issued to the disk; `durable` says what the disk has. */
+  /** Both epochs, including pending writes. `durable` has the values that are on disk. */
   acceptedEpoch: number
   currentEpoch: number
   history: History
@@ -270,8 +276,8 @@ export interface Peer {
   readonly pending: PendingWrite[]
   readonly links: Map<ReplicaId, LinkState>
   /**
-   * The change of voters that this replica has left open, and that no other replica can have
-   * finished.
+   * The change of voters that this replica has left open, as long as no other replica can have
+   * completed it.
    */
   openChange: OpenChange | null
   /** The last replica, leader or relay, that has brought this one up to date since it started. */
@@ -279,71 +285,78 @@ export interface Peer {
   /** The notice `NoQuorum` was sent, and no leader has been found since. */
   noQuorumReported: boolean
   /**
-   * Voters whose process is surely gone, and how it ended. The host does not repeat such a report,
-   * and this replica has to know it if it leads later.
+   * Voters whose process has certainly ended, and how. The host does not repeat such a report, and
+   * this replica needs it if it leads later.
    */
   readonly goneVoters: Map<ReplicaId, HowGone>
   role: RoleState
-  /** Counts the roles of this replica. What was ordered for an earlier role has no effect. */
+  /** Incremented on each role change, so that work begun in an earlier role can be ignored. */
   generation: number
   /** The election round. */
   round: number
   /** Counts the attempts to follow: the nonce of the last learner session. */
   nonce: number
-  /** Who wrote this replica's log. It changes and is stored together with the current epoch. */
+  /** Which replica led each epoch of this log. It is stored together with the current epoch. */
   lineage: Lineage
   /**
    * Until this time the replica stands for election although it has no vote, because it holds
    * committed entries that the last leader lacked (see two-histories.ts).
    */
   standsInUntil: number
-  /** When this replica last led, followed an established leader, or entered the epoch of one. */
+  /** When this replica last led, followed an established leader, or synchronized with a leader. */
   servedAt: number
-  /** Until this time the replica does not stand for election, because others may hold more. */
+  /**
+   * Until this time the replica does not stand for election, because others may have newer logs.
+   */
   defersUntil: number
-  /** This leader's log does not fit, so the replica does not follow it again before this time. */
+  /**
+   * A leader that lacked committed entries. The replica does not follow it again before `until`.
+   */
   avoids: { readonly leader: ReplicaId; readonly until: number } | null
-  /** The last attempt to follow failed because this log does not fit: ask for a snapshot. */
+  /**
+   * True if the last attempt to follow failed on a log mismatch, so the next requests a snapshot.
+   */
   snapshotWanted: boolean
-  /** The search of an observer that was sent elsewhere, or that the leader has called. */
+  /**
+   * Set while a redirected observer, or one that the leader asked for, seeks a replica to follow.
+   */
   search: Search | null
   /** The state of `nextRandom`. */
   random: number
   /**
-   * What other voters have promised and acknowledged, as far as this replica has counted it. None
-   * of them may have less later.
+   * What other voters have promised and acknowledged, as far as this replica has counted it. A
+   * voter that later reports less has lost durable state.
    */
   readonly knownProgress: Map<ReplicaId, DurableProgress>
-  /** Has `knownProgress` changed since it was last written? */
+  /** True if `knownProgress` has changed since it was last written. */
   progressUnwritten: boolean
   /**
-   * This store went backwards. The replica does not vote, and its acknowledgements do not count,
-   * until a leader readmits it.
+   * True if this replica has lost durable state, for example to a restored backup. It does not
+   * vote, and its acknowledgements do not count, until a leader readmits it.
    */
   demoted: boolean
   /**
-   * Other replicas agree on another tree. So this one serves no clients, and leads only if no other
-   * replica can. Its log is not in doubt: it votes and acknowledges. This is not stored, because
-   * after a restart the trees are compared again.
+   * True if other replicas agree on a different tree. This one then serves no clients, and leads
+   * only if no other replica can. Its log is not in doubt, so it votes and acknowledges. The flag
+   * is not stored, because the trees are compared again after a restart.
    */
   diverged: boolean
-  /** It led although `diverged` was set, and has handed over once. */
+  /** True if it led although `diverged` was set, and has already handed over once. */
   divergedHandedOver: boolean
   /**
-   * The factor by which this replica waits longer than usual before it gives up a role. It grows
-   * when a role ends by a timeout or a link proves slow, and shrinks when all is well (see
-   * liveness.ts).
+   * The factor applied to the timeouts that end a role. It grows when one of them expires or a link
+   * proves slow, and shrinks again over time (liveness.ts).
    */
   patience: number
   halted: boolean
   /**
-   * This replica ends soon: the fact `stepDownRequested` has said so. Others are to do without its
+   * True if this replica is about to shut down, as reported by `stepDownRequested`. It gives up its
    * lead and its vote as early as possible.
    */
   closing: boolean
   /** The role that the host was last notified of. It is notified only of changes. */
   reportedRole: ReportedRole | null
-  /** Is this replica's own page hidden, and since when? */
+  /** Whether this replica's own page is hidden, and since when. */
   visibility: Visibility
   yieldPause: YieldPause | null
   /**
@@ -420,13 +433,13 @@ export function sendToLeader({ leader: to, link }: Following, message: Message, 
   orders.push({ kind: 'send', to, link, message })
 }
 
-/** The leader of the epoch, or the replica that this one follows as long as that is not known. */
+/** Returns the leader of the epoch or, until that is known, the replica that this one follows. */
 export const leaderOf = ({ epochLeader, leader }: Following): ReplicaId => epochLeader ?? leader
 
-/** Does this replica vote, by its own log? Not while it is demoted. */
+/** True if this replica's own log lists it as a voter, and it is not demoted. */
 export const amVoter = (peer: Peer): boolean => !peer.demoted && isVoter(configOf(peer.history), peer.options.id)
 
-/** This replica's tree is not in doubt: it may serve clients and send snapshots. */
+/** True if this replica's tree is not in doubt, so it may serve clients and send snapshots. */
 export const hasTrustedTree = (peer: Peer, role: RoleState): boolean =>
   !peer.diverged && !(role.kind === 'following' && role.treeDiffers)
 

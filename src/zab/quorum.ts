@@ -13,16 +13,17 @@ function hasMajority(voters: readonly ReplicaId[], has: (id: ReplicaId) => boole
 }
 
 /**
- * The configuration by which this replica forms quorums: the newest one in its log. The only
- * exception is the process that has left a change of voters open (see leaving.ts): it uses the
- * configuration before that change until a newer one is in its log or it follows another replica.
+ * Returns the configuration by which this replica forms quorums: the newest one in its log. The
+ * exception is a sole voter that has prepared the transfer of its vote but left it unfinished
+ * (`openChange`; leaving.ts). It uses the previous configuration until a newer one is in its log or
+ * it follows another replica.
  */
 export const quorumConfig = ({ history, openChange }: Readonly<Peer>): Config | null =>
   openChange !== null && openChange.zxid === configZxid(history) ? openChange.previousConfig : configOf(history)
 
 /**
- * Do the voters for which `has` is true form a quorum? While the configuration is joint, that takes
- * a majority of the old and of the new voters. Observers never count (ZOOKEEPER-2959).
+ * True if the voters for which `has` is true form a quorum. While the configuration is joint, that
+ * takes a majority of the old and of the new voters. Observers never count (ZOOKEEPER-2959).
  */
 export const hasQuorum = (config: Config, has: (id: ReplicaId) => boolean): boolean =>
   hasMajority(config.voters, has) && (config.oldVoters === null || hasMajority(config.oldVoters, has))

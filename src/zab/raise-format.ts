@@ -5,17 +5,17 @@ import { type Config, encodeConfig, FIRST_FORMAT, formatOf, votersOf } from './m
 import { type Leading, mark, type Peer } from './peer.ts'
 
 /**
- * The format is raised only once this many replicas vote, or as many as the ensemble aims at, but
- * never fewer than `VOTERS_MIN`. So the log stays as it is where one replica is to vote alone, such
- * as a single server: its zxids are those that a ZooKeeper server gives.
+ * The format is raised only once there are `VOTERS` voters, or the configured number if that is
+ * lower, but never fewer than `VOTERS_MIN`. So an ensemble that is meant to have one voter, such as
+ * a single gateway, gets no extra record, and its zxids match those of a ZooKeeper server.
  */
 const VOTERS = 3
 const VOTERS_MIN = 2
 
 /**
- * Leader: begins a later log format once every voter and every learner can read it, while no change
- * of voters is under way. A new ensemble waits until it has its voters, so that a page that knows
- * only an earlier format can still join it.
+ * Leader: switches the log to a newer format once every voter and every learner can read it, and no
+ * change of voters is in progress. A new ensemble waits until it has its voters, so that a page
+ * that knows only an older format can still join it.
  */
 export function raiseFormat(peer: Peer, role: Leading, config: Config, orders: Order[]): void {
   if (peer.options.format <= formatOf(config) || role.handingOver !== null || role.preparing !== null) return
@@ -27,8 +27,8 @@ export function raiseFormat(peer: Peer, role: Leading, config: Config, orders: O
 }
 
 /**
- * The highest format that all voters and learners can read. A voter that is away counts with the
- * first one, because it may come back with an old build.
+ * Returns the highest format that all voters and learners can read. An absent voter counts as
+ * knowing only the first format, because it may come back with an old version.
  */
 function knownToAll(peer: Peer, role: Leading, config: Config): number {
   const others = new Set<ReplicaId>([...votersOf(config), ...role.learners.keys()])

@@ -1,9 +1,9 @@
 /**
- * A voter whose store went backwards may have forgotten a promise or an acknowledgement that others
- * have counted. It is *demoted*: it still follows, writes its log and serves clients, but it
- * neither votes nor counts. A leader readmits it once a quorum without it has a new record on its
- * disks. See docs/protocol.md, "A store that went backwards" (and, for recovery, Viewstamped
- * Replication Revisited, 4.3).
+ * A voter that has lost durable state, for example to a restored backup, may have forgotten a
+ * promise or an acknowledgement that others have counted. It is *demoted*: it still follows, writes
+ * its log and serves clients, but it neither votes nor counts in quorums. A leader readmits it once
+ * a quorum without it has a new record on disk. See docs/protocol.md, "A store that went
+ * backwards", and Viewstamped Replication Revisited, 4.3.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import { proposeRecord, tryCommit } from './broadcast.ts'
@@ -22,8 +22,8 @@ import { onStandIn } from './two-histories.ts'
 import { write } from './writes.ts'
 
 /**
- * 1. Another replica has recorded that this one's disk once held more than it says now. This
- * compares again, because writes that were under way at that time may have ended since.
+ * 1. Handles another replica's claim that this one's disk once held more than it now reports.
+ *    Checks the claim first, because writes that were pending at the time may have completed since.
  */
 export function onRegressed(peer: Peer, from: ReplicaId, recorded: Regressed, orders: Order[]): void {
   if (recorded.standsIn === true) return onStandIn(peer, from, orders)
@@ -44,14 +44,14 @@ function demote(peer: Peer, reason: string, orders: Order[]): void {
 }
 
 /**
- * 3. Leader, at the end of a turn: when a demoted learner has the whole history, the leader
- * proposes a new record after it. Once a quorum without the learner has that record on disk, the
- * learner may count again.
+ * 3. Leader, at the end of each event-loop turn: when a demoted learner has the whole history,
+ *    proposes a no-op record. Once a quorum without the learner has that record on disk, the
+ *    learner may count again.
  *
- * Why it takes a record: another would-be leader may hold a promise that the learner has forgotten,
- * and may still wait for more promises. Whatever quorum promises it now, at least one other voter
- * of that quorum has the new record. So that voter has more than the would-be leader, which gives
- * up.
+ * The record is needed because another prospective leader may hold a promise that the learner has
+ * forgotten, and may still be waiting for more promises. Any quorum that it gathers now includes
+ * another voter with the new record. That voter's log is more recent, so the prospective leader
+ * steps down.
  */
 export function readmitAll(peer: Peer, role: Leading, orders: Order[]): void {
   for (const learner of role.learners.values()) {
@@ -77,7 +77,7 @@ function quorumHasRecord(peer: Peer, role: Leading, learner: Learner, record: nu
   return config !== null && hasQuorum(config, has)
 }
 
-/** 4. Learner: counts again, and makes that durable before it says so. */
+/** 4. Learner: clears its demotion, and confirms that to the leader once it is durable. */
 export function learnerOnReadmit(peer: Peer, role: Following, orders: Order[]): void {
   if (role.phase !== 'broadcast' || !peer.demoted) return stepDown(peer, 'Readmit out of turn', orders)
   write(peer, [{ kind: 'demoted', demoted: false }], { kind: 'readmitted', generation: peer.generation }, orders)

@@ -2,20 +2,22 @@ import type { LinkId, ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Learner } from './learner.ts'
 
-/** What a follower knows of its own observers. It ends with the role. */
+/**
+ * The state of a learner as a *relay*, which serves observers of its own like ZooKeeper's
+ * ObserverMaster. It is discarded when the role ends.
+ */
 export interface Relay {
   readonly learners: Map<ReplicaId, Learner>
   /**
-   * How many links there are between this replica and the leader: 1, if it follows the leader
-   * itself. 0: not known yet.
+   * The number of hops to the leader: 1 if this replica follows it directly, 0 if not yet known.
    */
   level: number
-  /** Has this observer said that it has room (see `offerRoom`)? */
+  /** True once this observer has announced that it can serve as a relay (see `offerRoom`). */
   offered: boolean
   /** Counts the rounds of its own pings. */
   token: number
   pingedAt: number
-  /** Syncs that were passed on, by the tag that the leader got. */
+  /** Observers' sync requests that were forwarded, keyed by the tag sent to the leader. */
   readonly syncs: Map<
     number,
     { readonly to: ReplicaId; readonly link: LinkId; readonly nonce: number; readonly tag: number }
@@ -24,7 +26,7 @@ export interface Relay {
   nextTag: number
   /** The zxid of the configuration by which the observers were last checked for voters. */
   config: Zxid
-  /** Has the leader asked for observers since the last round of pings? */
+  /** True if the leader has asked for observers since the last round of pings. */
   wanted: boolean
   /** Observers that the leader has asked for by id. */
   named: readonly ReplicaId[]
@@ -53,8 +55,8 @@ export const makeRelay = (now: number): Relay => ({
 })
 
 /**
- * The search of an observer that was sent elsewhere, or that the leader has called: the leader, and
- * the replicas that the observer is to ask before, and has not asked yet.
+ * An observer's search for a replica to follow, after a redirect or after the leader has asked for
+ * it. It tries the relays in `untried` first, and then `leader`.
  */
 export interface Search {
   readonly leader: ReplicaId

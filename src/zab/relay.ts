@@ -1,9 +1,9 @@
 /**
- * A relay: a follower with observers of its own. An observer that follows the leader itself can be
- * one, too. A relay sends its observers only what it delivers itself, in the epoch in which it
- * follows, and passes their requests and syncs on to the leader. It promises and acknowledges
- * nothing in their name. When it stops following, it refuses them immediately. In ZooKeeper:
- * ObserverMaster.
+ * A *relay* is a learner that serves observers of its own, to take load off the leader. Both
+ * followers and observers can be relays. A relay sends its observers only what it delivers itself,
+ * in the epoch in which it follows, and forwards their requests and syncs to the leader. It
+ * promises and acknowledges nothing on their behalf. When it stops following, it drops them
+ * immediately. In ZooKeeper: ObserverMaster.
  */
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import { epochOf, type Zxid } from '../base/zxid.ts'
@@ -22,22 +22,22 @@ import { planSync, sendHistory } from './synchronization.ts'
 import { relayTouched } from './touched.ts'
 
 /**
- * Rounds of pings that an observer may leave unanswered: 6 s at the usual heartbeat, more than slow
- * links take. One that reads more slowly is refused, and synchronizes again.
+ * How many ping rounds an observer may leave unanswered: 6 s at the default heartbeat, which is
+ * more than slow links need. A slower observer is dropped, and synchronizes again.
  */
 const UNANSWERED_MAX = 24
 
-/** An observer with this many links between it and the leader is no relay. */
+/** An observer this many hops from the leader does not act as a relay. */
 const LEVELS_MAX = 5
 
-/** May this replica be a relay? Voters always follow the leader itself. */
+/** True if this replica may be a relay. A voter always may, as it follows the leader directly. */
 const mayServe = (peer: Peer, { relay: { level } }: Following): boolean =>
   amVoter(peer) || (level > 0 && level < LEVELS_MAX)
 
 const isFull = ({ options }: Peer, { relay }: Following): boolean =>
   relay.learners.size >= (options.relayedMax ?? options.observersMax)
 
-/** Does this follower take one more observer? */
+/** True if this learner would accept one more observer. */
 export const hasRoom = (peer: Peer, role: Following): boolean =>
   mayServe(peer, role) && hasTrustedTree(peer, role) && !isFull(peer, role)
 
@@ -73,7 +73,7 @@ export function relayOnFollowerInfo(
 const redirect = (role: Following, learner: Learner, orders: Order[]): void =>
   sendToLearner(learner, { kind: 'redirect', nonce: learner.nonce, leader: leaderOf(role), to: [] }, orders)
 
-/** 2. A message of an observer, in its present learner session. */
+/** 2. Handles a message from an observer's current learner session. */
 export function relayOnMessage(
   peer: Peer,
   role: Following,
@@ -153,8 +153,8 @@ export function relayInform(peer: Peer, role: Following, upTo: Zxid, orders: Ord
 }
 
 /**
- * 5. After the follower has delivered: admits and synchronizes observers that wait, and sends those
- * that have become voters to the leader.
+ * 5. At the end of an event-loop turn, after delivery: admits and synchronizes waiting observers,
+ *    and redirects those that have become voters to the leader.
  */
 export function relayTurnEnded(peer: Peer, role: Following, orders: Order[]): void {
   const { relay } = role
@@ -174,8 +174,8 @@ export function relayTurnEnded(peer: Peer, role: Following, orders: Order[]): vo
 }
 
 /**
- * Tells all peers once that this observer can be a relay. Some of them may look for one, as all do
- * after the end of a leader, and would ask again only later.
+ * Announces once to all peers that this observer can be a relay. Some may be looking for one, as
+ * all are after a leader fails, and would otherwise find out only at their next retry.
  */
 function offerRoom(peer: Peer, role: Following, orders: Order[]): void {
   if (amVoter(peer) || !hasRoom(peer, role)) return
@@ -186,7 +186,7 @@ function offerRoom(peer: Peer, role: Following, orders: Order[]): void {
 
 function admit(role: Following, learner: Learner, orders: Order[]): void {
   if (learner.promisedEpoch > role.epoch) {
-    // Only a leader can begin the higher epoch that this learner can follow.
+    // This learner can follow only in a higher epoch, and only a leader can start one.
     return sendAway(role, learner, 'relay-learner-promised-later', orders)
   }
   learner.stage = 'promising'
@@ -196,10 +196,10 @@ function admit(role: Following, learner: Learner, orders: Order[]): void {
 }
 
 /**
- * Sends an observer what it lacks, and never makes it remove a committed entry. What the observer
- * has of this epoch came from the same leader and may be committed, so the relay first waits until
- * it has delivered as much itself. What the observer has of earlier epochs, and the relay's log has
- * not, was never committed.
+ * Sends an observer what it lacks, without ever making it remove a committed entry. The observer's
+ * entries of this epoch came from the same leader and may be committed, so the relay first waits
+ * until it has delivered as much itself. Entries of earlier epochs that the relay's log lacks were
+ * never committed.
  */
 function synchronize(peer: Peer, role: Following, learner: Learner, orders: Order[]): void {
   const { history, delivered } = peer
@@ -212,9 +212,9 @@ function synchronize(peer: Peer, role: Following, learner: Learner, orders: Orde
 }
 
 /**
- * 6. As time passes: sends pings of its own, and refuses observers that do not keep up. If the
- * leader wants observers, one at a time is asked to move to it; those that it has named are asked
- * immediately.
+ * 6. On each tick: pings the observers, and drops those that do not keep up. If the leader wants
+ *    more observers, asks one at a time to move to it. Those that the leader has named are asked
+ *    immediately.
  */
 export function relayOnTick(peer: Peer, role: Following, orders: Order[]): void {
   const { relay } = role
@@ -242,7 +242,7 @@ function pingLearner(role: Following, learner: Learner, wanted: boolean, orders:
   sendToLearner(learner, named.length > 0 ? { ...ping, named } : ping, orders)
 }
 
-/** Only the leader can help this learner, so the relay sends it there. */
+/** Redirects a learner to the leader, because only the leader can serve it. */
 function sendAway(role: Following, learner: Learner, why: string, orders: Order[]): void {
   role.relay.learners.delete(learner.id)
   mark(orders, why)
@@ -256,8 +256,8 @@ function drop(role: Following, learner: Learner, reason: string, orders: Order[]
 }
 
 /**
- * 7. The follower's role has ended, or its tree is in doubt: refuses all its observers, because
- * none may continue with it.
+ * 7. Ends the sessions of all observers, because the relay's role has ended or its tree is in
+ *    doubt.
  */
 export function relayStop(role: Following, reason: string, orders: Order[]): void {
   for (const learner of role.relay.learners.values()) {

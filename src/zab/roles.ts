@@ -1,6 +1,6 @@
 /**
- * How a replica begins and ends a role. `generation` grows each time, so that nothing that was
- * ordered for an earlier role takes effect.
+ * Starts and ends the roles of leader and learner. Each change increments `generation`, so that
+ * work begun in an earlier role, such as a pending write's next step, has no effect.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import { ZXID_NONE } from '../base/zxid.ts'
@@ -65,15 +65,17 @@ export function startLeading(peer: Peer, orders: Order[]): void {
 }
 
 /**
- * Follows `leader`, if there is a link to it. `insists`: the leader must take this observer even if
- * it has no room. `forTree`: the log is right but the tree is not, so only a snapshot helps.
+ * Starts following `leader`, if there is a link to it. With `insists`, the leader must accept this
+ * observer even beyond its limit. `forTree` requests a snapshot, because the log is correct but the
+ * tree is not.
  */
 export function startFollowing(peer: Peer, leader: ReplicaId, orders: Order[], insists = false, forTree = false): void {
   const state = peer.links.get(leader)
   if (state === undefined) return
   peer.generation++
   peer.nonce++
-  // The replica that is followed may complete the change of voters that this one has left open.
+  // The new leader may complete a change of voters that this replica left unfinished, so this
+  // replica may no longer ignore that change (leaving.ts).
   peer.openChange = null
   for (const [id, other] of peer.links) {
     const { link, earlyInfo } = other
@@ -113,14 +115,15 @@ export function startFollowing(peer: Peer, leader: ReplicaId, orders: Order[], i
     acceptedEpoch: peer.acceptedEpoch,
     snapshotWanted: peer.snapshotWanted || forTree,
     demoted: peer.demoted,
-    // A witness has a link to this leader only.
+    // A witness (the voter whose log is at a signaling server) has a link to this leader only, so
+    // it cannot be redirected.
     insists: insists || peer.options.witness === true,
   }
   orders.push({ kind: 'send', to: leader, link: state.link, message })
 }
 
 /**
- * Ends the role and looks for a leader again. A leader tells its learners, so that they need not
+ * Ends the role and looks for a leader again. A leader notifies its learners, so that they need not
  * wait for a timeout.
  */
 export function stepDown(peer: Peer, reason: string, orders: Order[]): void {
@@ -138,6 +141,6 @@ export function stepDown(peer: Peer, reason: string, orders: Order[]): void {
   startLooking(peer, orders)
 }
 
-/** Ends a learner session. */
+/** Ends a learner's attempt to follow this replica, by sending it Refuse. */
 export const refuse = (session: LearnerSession, reason: string, orders: Order[]): void =>
   sendToLearner(session, { kind: 'refuse', nonce: session.nonce, reason }, orders)

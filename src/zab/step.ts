@@ -1,6 +1,8 @@
 /**
- * The entry to the core: `step(peer, fact)` changes the peer and returns orders for the host. Stale
- * messages, of an earlier link or learner session, are dropped here.
+ * The entry point of the Zab state machine. `step(peer, fact)` applies one input event (a *fact*)
+ * to the peer, and returns *orders*: commands such as send, write and deliver, which the host
+ * carries out. Stale messages, from an earlier link or an earlier attempt to follow, are dropped
+ * here.
  */
 import { unreachable } from '../base/assert.ts'
 import type { LinkId, ReplicaId } from '../base/ids.ts'
@@ -121,8 +123,8 @@ export function step(peer: Peer, fact: Fact): Order[] {
 }
 
 /**
- * Tells the host the replica's role, if it has changed. The end of a lead comes first, so that the
- * host prepares no more requests for it.
+ * Reports the replica's role to the host if it has changed. `notLeading` comes first, so that the
+ * host stops preparing requests.
  */
 function reportRole(peer: Peer, before: Peer['role'], orders: Order[]): void {
   const role = peer.role
@@ -263,8 +265,8 @@ function learnerOnMessage(peer: Peer, role: Following, message: FromLeader, orde
       if (role.phase !== 'broadcast' || role.mode !== 'observer') return stepDown(peer, 'Candidate out of turn', orders)
       role.mode = 'follower'
       role.ackBarrier = peer.nextWrite
-      // As an observer, this replica did not wait for its disk. Any write but an append is strict,
-      // and brings the earlier ones to the disk before the first Ack. The epoch stays the same.
+      // As an observer, this replica did not fsync. Any write other than an append is fsynced, so
+      // rewrite the unchanged epoch to flush the earlier writes before the first Ack.
       return write(peer, [{ kind: 'currentEpoch', epoch: peer.currentEpoch }], { kind: 'nothing' }, orders)
     case 'ping':
       role.pingToken = message.token

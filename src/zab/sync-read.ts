@@ -1,7 +1,7 @@
 /**
- * A client's `sync` is a quorum round (ReadIndex; Raft thesis, 6.4). The leader notes what is
- * committed, makes sure that a quorum still follows it, and answers how far the asking replica must
- * have delivered. ZooKeeper answers without asking a quorum (ZOOKEEPER-1675).
+ * Implements a client's `sync` as a quorum round (ReadIndex; Raft thesis, 6.4). The leader records
+ * what is committed, confirms that a quorum still follows it, and replies with the zxid up to which
+ * the requesting replica must deliver. ZooKeeper replies without asking a quorum (ZOOKEEPER-1675).
  */
 import type { Zxid } from '../base/zxid.ts'
 import { forwardRequests } from './broadcast.ts'
@@ -20,24 +20,22 @@ export function onSyncRequested(peer: Peer, tag: number, orders: Order[]): void 
   const role = peer.role
   if (role.kind === 'leading' && role.phase === 'broadcast') leaderOnSync(peer, role, tag, null)
   else if (role.kind === 'following' && role.phase === 'broadcast') {
-    // After the requests of this turn, so that the order within a session holds.
+    // Forward the queued requests first, to preserve the order within each session.
     forwardRequests(role, orders)
     sendToLeader(role, { kind: 'syncRequest', nonce: role.nonce, tag }, orders)
   } else mark(orders, 'sync-without-leader')
 }
 
 /**
- * 2. Leader: notes all that any client can have seen. The answer waits for a round of pings that
- * begins after this.
+ * 2. Leader: records the highest zxid that any client can have seen. The reply waits for a round of
+ *    pings that starts after this.
  */
 export function leaderOnSync(peer: Peer, role: Leading, tag: number, learner: Learner | null): void {
   const { id: from, link, nonce } = learner ?? { id: peer.options.id, link: null, nonce: 0 }
   role.syncs.push({ tag, from, link, nonce, zxid: shownUpTo(peer, role), token: 0 })
 }
 
-/**
- * 3. Leader, at the end of the turn: begins one round of pings for all syncs that have gathered.
- */
+/** 3. Leader, at the end of an event-loop turn: starts one round of pings for all new syncs. */
 function startRound(peer: Peer, role: Leading, orders: Order[]): void {
   if (!role.syncs.some((one) => one.token === 0)) return
   pingAll(peer, role, orders)
@@ -57,7 +55,7 @@ export function pingAll(peer: Peer, role: Leading, orders: Order[]): void {
   }
 }
 
-/** Leader: has a quorum answered this round of pings, or a later one? */
+/** Leader: true if a quorum has answered this round of pings, or a later one. */
 export function isAnswered(peer: Peer, role: Leading, token: number): boolean {
   const config = quorumConfig(peer)
   return (
@@ -90,7 +88,7 @@ export function leaderAnswerSyncs(peer: Peer, role: Leading, orders: Order[]): v
   }
 }
 
-/** 5. Learner: the leader has answered how far this replica must deliver first. */
+/** 5. Learner: records the zxid that it must deliver first, or forwards an observer's reply. */
 export function learnerOnSyncReply(role: Following, reply: SyncReply, orders: Order[]): void {
   if (reply.tag >= RELAYED_TAGS) return relaySyncReply(role, reply, orders)
   role.answeredSyncs.push({ tag: reply.tag, zxid: reply.zxid })

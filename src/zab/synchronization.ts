@@ -43,8 +43,8 @@ export interface SyncPlan {
 }
 
 /**
- * How this learner gets the history. `limit`: the last zxid that it may have. `snapshotAt`: the
- * zxid of a snapshot, if one were taken now.
+ * Chooses DIFF, TRUNC or SNAP for a learner. `limit` is the last zxid that the learner may keep.
+ * `snapshotAt` is the zxid that a snapshot taken now would have.
  */
 export function planSync(
   history: History,
@@ -66,9 +66,10 @@ export function leaderSyncAll(peer: Peer, role: Leading, orders: Order[]): void 
 
 /**
  * 1. Leader: sends the plan, the content and NewLeader, and registers the learner, all in one step,
- * so that no proposal is lost in between (ZOOKEEPER-962, 3104). Observers and demoted learners wait
- * until the leader is established. An observer gets only what is committed, so one that has more by
- * an early Commit waits until the leader has committed that, too.
+ *    so that no proposal is lost in between (ZOOKEEPER-962, 3104). Observers and demoted learners
+ *    (those that have lost durable state) wait until the leader is established. An observer gets
+ *    only committed entries. If an early Commit (early-commit.ts) has put it ahead of the leader's
+ *    commit point, it waits until the leader has caught up.
  */
 export function leaderSyncLearner(peer: Peer, role: Leading, learner: Learner, orders: Order[]): void {
   const observer = learner.mode === 'observer'
@@ -78,8 +79,8 @@ export function leaderSyncLearner(peer: Peer, role: Leading, learner: Learner, o
   const { history } = peer
   const last = observer ? peer.committed : lastZxid(history)
   const plan = planSync(history, learner, last, peer.delivered)
-  // Other replicas agree on another tree than this leader's (see `Peer.diverged`). So the leader
-  // sends no snapshot of its own, unless it still needs the learner to be established at all.
+  // Other replicas agree on a different tree than this leader's. So the leader sends no snapshot of
+  // its own tree, unless it still needs the learner in order to become established.
   if (plan.mode === 'snap' && peer.diverged && role.phase === 'broadcast') return mark(orders, 'diverged-gives-no-snap')
   mark(orders, `sync-${plan.mode}`)
   sendHistory(peer, learner, plan, last, role.epoch, orders)
@@ -116,7 +117,7 @@ export function sendHistory(
   learner.epochEnds = []
 }
 
-/** 2. Learner: gets the plan. Its log does not change yet. */
+/** 2. Learner: validates and stores the plan. Its log does not change yet. */
 export function learnerOnSync(peer: Peer, role: Following, sync: Sync, orders: Order[]): void {
   if (role.phase !== 'synchronization' || role.staged !== null) return stepDown(peer, 'Sync out of turn', orders)
   const fits =
@@ -134,8 +135,8 @@ export function learnerOnSync(peer: Peer, role: Following, sync: Sync, orders: O
   // `learnerOnNewLeader` checks where those end.
   if (sync.mode !== 'snap' && sync.from < peer.committed) return refuseTakingBack(peer, role, orders)
   role.progressAt = peer.now
-  // By the leader's configuration, because this replica's own log may be older, or about to be
-  // truncated.
+  // Take the mode from the leader, because this replica's own configuration may be outdated or
+  // about to be truncated.
   role.mode = sync.voting ? 'follower' : 'observer'
   role.staged = {
     mode: sync.mode,
@@ -161,7 +162,7 @@ export function learnerOnSnapshotChunk(peer: Peer, role: Following, chunk: Snaps
 }
 
 /**
- * 3. Learner: gathers the content of the synchronization, which must have no gap (ZOOKEEPER-4925).
+ * 3. Learner: buffers the entries of the synchronization, which must have no gap (ZOOKEEPER-4925).
  */
 export function learnerGather(peer: Peer, role: Following, entries: readonly Entry[], orders: Order[]): void {
   const staged = role.staged
@@ -174,7 +175,7 @@ export function learnerGather(peer: Peer, role: Following, entries: readonly Ent
 }
 
 /**
- * 4. Learner: has all content. One atomic write makes the history and the current epoch durable.
+ * 4. Learner: all content has arrived. One atomic write stores the history and the current epoch.
  */
 export function learnerOnNewLeader(peer: Peer, role: Following, message: NewLeader, orders: Order[]): void {
   const staged = role.staged
@@ -197,8 +198,8 @@ export function learnerOnNewLeader(peer: Peer, role: Following, message: NewLead
   role.phase = 'awaitingUpToDate'
   role.staged = null
   role.progressAt = peer.now
-  // The voters get the same log. If this leader has no vote and steps down, one of them must lead
-  // next, and not another observer that has waited for as long (see `isLastResort`).
+  // Restart the timer of `isLastResort`. The voters get the same log, so if this leader has no vote
+  // and steps down, one of them must lead next, not another observer that has waited as long.
   peer.servedAt = peer.now
   write(
     peer,

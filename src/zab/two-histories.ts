@@ -1,7 +1,10 @@
 /**
- * A log that was restored from a backup may have continued without what others still know. These
- * rules find that out when two replicas meet, so that their logs are never mixed. See
- * docs/protocol.md, "Two histories".
+ * Detects and resolves conflicting histories. A replica that was restored from a backup may lead
+ * without committed entries that others still have, and reuse their zxids. When two replicas meet
+ * they compare *lineages* (which replica led each epoch), so that such logs are never mixed. If the
+ * restored leader has written nothing new, a replica with the lost entries *stands in* as leader.
+ * Otherwise that replica *sets aside* its own data and rejoins. See docs/protocol.md, "Two
+ * histories".
  */
 import type { ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -21,7 +24,7 @@ import { write } from './writes.ts'
 
 /**
  * 1. Learner: compares the leader's log with its own, before anything changes. Returns true if the
- * leader's plan does not fit; then this attempt is over.
+ *    leader's synchronization plan cannot be applied, which ends this attempt to follow.
  */
 export function partsFromLeader(peer: Peer, role: Following, sync: Sync, orders: Order[]): boolean {
   const { lineage, history, committed } = peer
@@ -35,21 +38,21 @@ export function partsFromLeader(peer: Peer, role: Following, sync: Sync, orders:
     stepDown(peer, 'its log has other entries under the same zxids', orders)
     return true
   }
-  // This replica knows entries to be committed that the leader lacks. With healthy disks that
-  // cannot be: a leader synchronizes others only once a quorum has promised its epoch, and none of
-  // it has more (`leaderOnAckEpoch`).
+  // The leader lacks entries that this replica knows to be committed. That is impossible with
+  // healthy disks: a leader synchronizes others only once a quorum has promised its epoch, and no
+  // voter in it has a more recent log (`leaderOnAckEpoch`).
   if (theirs.last > common) setAside(peer, role, orders)
-  // A replica that has forgotten something itself cannot lead in its place.
+  // A demoted replica has lost state itself, so it cannot stand in for the leader.
   else if (peer.demoted && role.leader === role.epochLeader) setAside(peer, role, orders)
   else leaderLacks(peer, role, orders)
   return true
 }
 
 /**
- * 2. Learner: the leader's history has continued without entries that this replica knows to be
- * committed. A quorum is there, so that history is the ensemble's. This replica's host stores a
- * copy of its tree; then the log is emptied, and the replica joins again. A voter that has
- * forgotten what the leader has counted is told so, and demoted, as always.
+ * 2. Learner: gives up its own history, because the leader's has continued without entries that
+ *    this replica knows to be committed. The leader has a quorum, so its history wins. The host
+ *    stores a copy of the tree; then the log is emptied, and the replica joins again. If the leader
+ *    had counted this replica's acknowledgements, the usual check for lost state then demotes it.
  */
 function setAside(peer: Peer, role: Following, orders: Order[]): void {
   mark(orders, 'set-aside')
@@ -66,18 +69,18 @@ function setAside(peer: Peer, role: Following, orders: Order[]): void {
 }
 
 /**
- * 3. Learner: the leader has nothing that this replica lacks, but lacks committed entries. It was
- * restored from a backup. If this replica could lead, it offers to stand in, by the ordinary
- * election: it enters the leader's epoch, in which nothing was proposed, so that its log is the
- * better one. Once the other one has everything, a replica without a vote steps down.
+ * 3. Learner: the leader's log is a prefix of this replica's and lacks committed entries, so the
+ *    leader was restored from a backup. If this replica can reach a quorum, it offers to stand in,
+ *    through an ordinary election. It adopts the leader's epoch, in which nothing was proposed, so
+ *    that its own log wins. A stand-in without a vote steps down once the other has caught up.
  */
 function leaderLacks(peer: Peer, role: Following, orders: Order[]): void {
   const { leader, link, epochLeader, epoch } = role
-  // A relay may only be late.
+  // A relay (a learner that serves observers) may merely be lagging.
   if (leader !== epochLeader || !reachesQuorum(peer)) return refuseTakingBack(peer, role, orders)
   mark(orders, 'stands-in')
   const last = lastZxid(peer.history)
-  // If the epoch was given twice, this replica has entered another one of that number already.
+  // If the leader has reused an epoch number, this replica has already reached that epoch.
   if (epoch > peer.currentEpoch) {
     const { incarnation } = (peer.links.get(leader) as LinkState).about
     setLineage(peer, withEpoch(peer.lineage, { epoch, leader, incarnation, after: last }))
@@ -91,9 +94,9 @@ function leaderLacks(peer: Peer, role: Following, orders: Order[]): void {
 }
 
 /**
- * 3b. Learner: the synchronization would remove entries that this replica knows to be committed. So
- * the attempt ends, and in the next one, after a pause, the leader may have caught up.
- * `snapshotWanted` is cleared; if the log does not fit, the next attempt sets it again.
+ * 3b. Learner: ends the attempt, because the synchronization would remove entries that this replica
+ * knows to be committed. By the next attempt, after a pause, the leader may have caught up.
+ * `snapshotWanted` is cleared; the next attempt sets it again if the log does not match.
  */
 export function refuseTakingBack(peer: Peer, { leader }: Following, orders: Order[]): void {
   mark(orders, 'sync-behind-committed')
@@ -103,9 +106,9 @@ export function refuseTakingBack(peer: Peer, { leader }: Following, orders: Orde
 }
 
 /**
- * 4. Leader: a learner has what this log lost. If nothing was proposed since this replica was
- * elected, it waits for the other one to lead. Otherwise there are two histories by now, and the
- * learner notices that when it comes again.
+ * 4. Leader: a learner has entries that this log has lost. If nothing was proposed since the
+ *    election, steps down and waits for that learner to lead. Otherwise the histories have already
+ *    diverged, and the learner detects that when it reconnects.
  */
 export function onStandIn(peer: Peer, from: ReplicaId, orders: Order[]): void {
   const { role } = peer
@@ -123,8 +126,9 @@ export function onStandIn(peer: Peer, from: ReplicaId, orders: Order[]): void {
 }
 
 /**
- * 4b. Looking: the only voter does not stand for election, and has less than this replica. Its log
- * was copied to its place, and it waits for others that may have more (see `PeerStart.copied`).
+ * 4b. While looking for a leader: stands for election without a vote, if the sole voter does not
+ * stand and has an older log than this replica. That voter's log was copied into place, so it is
+ * waiting for replicas that may have more (see `PeerStart.copied`).
  */
 export function standInForVoter(peer: Peer, from: ReplicaId, n: Notification, orders: Order[]): void {
   const config = configOf(peer.history)
@@ -136,8 +140,8 @@ export function standInForVoter(peer: Peer, from: ReplicaId, n: Notification, or
 }
 
 /**
- * Any replica: a notification says whether its sender is an established leader, and how far the
- * sender's log goes.
+ * Records from a notification whether its sender is an established leader (a possible *rival*), and
+ * where the sender's log ends.
  */
 export function noteRival(peer: Peer, from: ReplicaId, n: Notification): void {
   const state = peer.links.get(from)
@@ -149,14 +153,15 @@ export function noteRival(peer: Peer, from: ReplicaId, n: Notification): void {
   state.rival = leads ? { leader, epoch, zxid, voters, since, at: peer.now } : null
 }
 
-/** A leader that knows of another one repeats its notification with each heartbeat. */
+/** True if the rival's claim is fresh. A leader repeats it to its rivals with each heartbeat. */
 const isRecent = ({ now, options }: Peer, { at }: Rival): boolean => now - at <= options.timing.silence
 
 /**
- * 5. Leader, with its heartbeat: another replica leads, too. A leader that was cut off gives up
- * sooner than this. So one of the two was restored from a time at which it could decide alone. The
- * lesser one follows the other, and then the logs are compared. More voters come first, then a
- * replica on a server, then the better vote.
+ * 5. Leader, on each heartbeat: resolves a lasting conflict with another established leader. A
+ *    leader that was merely cut off would have stepped down by now, so one of the two was restored
+ *    from a time when it could commit alone. The lower-ranked one follows the other, and then the
+ *    logs are compared. The rank is by number of voters, then gateway before page, then the better
+ *    vote.
  */
 export function yieldToRival(peer: Peer, role: Leading, orders: Order[]): void {
   const voters = quorumConfig(peer)?.voters.length ?? 0

@@ -15,8 +15,8 @@ export interface Visibility {
 }
 
 /**
- * A leader that has handed over by itself (see `yieldLead`) does not do so again before `until`.
- * `pause`: the length of this pause, in milliseconds.
+ * The backoff between a leader's voluntary hand-overs (see `yieldLead`): none happens before
+ * `until`. `pause` is the current length of the backoff, in milliseconds.
  */
 export interface YieldPause {
   readonly until: number
@@ -28,7 +28,7 @@ export function onVisibilityChanged(peer: Peer, hidden: boolean): void {
 }
 
 /**
- * Learner: the answer to a ping. It is also sent unasked, to report sessions that are alive, or
+ * Learner: builds the reply to a ping. A pong is also sent unsolicited, to report live sessions or
  * that this replica is closing.
  */
 export function makePong(peer: Peer, { leader, nonce, pingToken }: Following, touched: Uint8Array): Pong {
@@ -45,8 +45,8 @@ export function makePong(peer: Peer, { leader, nonce, pingToken }: Following, to
 }
 
 /**
- * Does this replica have links to a quorum, as a leader needs? If not, it does not stand for
- * election. `without`: a replica that does not count, because it may end.
+ * True if this replica has links to a quorum, as it must to stand for election. `without` is a
+ * replica to leave out of the count, because it may shut down.
  */
 export function reachesQuorum(peer: Peer, without: ReplicaId | null = null): boolean {
   const config = quorumConfig(peer)
@@ -54,7 +54,7 @@ export function reachesQuorum(peer: Peer, without: ReplicaId | null = null): boo
   return config !== null && hasQuorum(config, reaches)
 }
 
-/** Leader: records what a learner says of itself in a pong. */
+/** Leader: records the status that a learner reports in a pong. */
 export function recordPong(peer: Peer, { id }: Learner, { hidden, alone, leaves }: Pong): void {
   // The pong has just come over this link.
   const link = peer.links.get(id) as LinkState
@@ -67,15 +67,15 @@ const visibilityOf = (peer: Peer, id: ReplicaId): Visibility | null =>
   id === peer.options.id ? peer.visibility : (peer.links.get(id)?.visibility ?? null)
 
 /**
- * Has this replica's page been visible for `timing.steady`? A replica without a page counts as one
- * with a visible page. False if the replica has not said.
+ * True if this replica's page has been visible for `timing.steady`. A replica without a page counts
+ * as visible. False if the replica has not reported yet.
  */
 export function isSteadilyVisible(peer: Peer, id: ReplicaId): boolean {
   const visibility = visibilityOf(peer, id)
   return visibility !== null && !visibility.hidden && peer.now - visibility.since >= peer.options.timing.steady
 }
 
-/** Has this replica's page been hidden for `timing.handoverAfterHidden`? */
+/** True if this replica's page has been hidden for `timing.handoverAfterHidden`. */
 export function isHiddenForLong(peer: Peer, id: ReplicaId): boolean {
   const visibility = visibilityOf(peer, id)
   return visibility?.hidden === true && peer.now - visibility.since >= peer.options.timing.handoverAfterHidden

@@ -1,20 +1,19 @@
 /**
- * The core's view of a *witness*, the voter that a signaling server keeps. It has a log but no
- * tree, never leads, and runs in the worker of the page that needs its vote (docs/protocol.md, "Who
- * votes").
+ * Recognizes a *witness*: a voter whose log is stored at a signaling server. It has no tree, never
+ * leads, and runs in the worker of the page that needs its vote (docs/protocol.md, "Who votes").
  */
 import type { ReplicaId } from '../base/ids.ts'
 import { isWitness } from '../base/witness-id.ts'
 import { type Config, votersOf } from './membership.ts'
 
 /**
- * Is the only vote with a witness? Then any page may lead that has a link to it, and counts it
- * instead of itself.
+ * True if a witness has the only vote. Any page with a link to it may then lead, and counts the
+ * witness's acknowledgements instead of its own.
  */
 export const votesAtServer = (config: Config | null): boolean =>
   config !== null && votersOf(config).every((id) => isWitness(config.ensemble, id))
 
-/** A leader asks for each request, so the answer is cached for each configuration. */
+/** Caches `witnessOf` per configuration, because a leader calls it for every request. */
 const witnesses = new WeakMap<Config, ReplicaId | null>()
 
 /** The witness among the voters, or null. */

@@ -1,4 +1,7 @@
-/** Issues writes to the disk, and says what may happen once they are durable. */
+/**
+ * Issues log writes as *orders* (commands to the host), and tracks them until the host reports them
+ * durable with the *fact* (input event) `stored`.
+ */
 import { assert } from '../base/assert.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { DurableChange, Order } from './facts.ts'
@@ -7,10 +10,10 @@ import { append, lastZxid, makeHistory, truncate } from './history.ts'
 import { type AfterWrite, mark, type Peer, type PendingWrite } from './peer.ts'
 
 /**
- * Issues one atomic write, and updates memory at once. That is safe, because a crash keeps a prefix
- * of the writes that were issued. Whatever tells others what this disk has must wait for the fact
- * `stored`. If the changes need a log format that this build does not know, the replica halts, and
- * nothing is written.
+ * Issues one atomic write, and updates the in-memory state immediately. That is safe, because a
+ * crash preserves a prefix of the issued writes. Any message that reports what is on disk must wait
+ * for `stored`; `after` names that step. If the changes need a log format that this version does
+ * not know, the replica halts and nothing is written.
  */
 export function write(peer: Peer, changes: readonly DurableChange[], after: AfterWrite, orders: Order[]): void {
   if (peer.halted) return
@@ -74,9 +77,7 @@ export function write(peer: Peer, changes: readonly DurableChange[], after: Afte
   orders.push({ kind: 'write', write: id, changes, relaxed })
 }
 
-/**
- * All writes up to `upTo` are durable. Returns what the core does now, in the order of the writes.
- */
+/** Marks all writes up to `upTo` as durable. Returns the steps that waited for them, in order. */
 export function stored(peer: Peer, upTo: number, orders: Order[]): AfterWrite[] {
   const next: AfterWrite[] = []
   while (peer.pending.length > 0 && (peer.pending[0] as PendingWrite).write <= upTo) {
@@ -93,8 +94,8 @@ export function stored(peer: Peer, upTo: number, orders: Order[]): AfterWrite[] 
 }
 
 /**
- * Is a snapshot on its way to the disk? Until it is there, nothing may be delivered: the tree is
- * still the old one.
+ * True while a snapshot is being written. Nothing may be delivered until it is durable, because the
+ * tree is still the old one.
  */
 export const restoring = (peer: Peer): boolean => peer.pending.some((one) => one.restore !== null)
 
