@@ -1,8 +1,9 @@
 import { KeeperError } from '../base/errors.ts'
 
 /**
- * The error for a wait that `signal` has ended: the signal's reason if that is a KeeperError, such
- * as the `Timeout` of a deadline; else `Aborted`, with the reason as its cause.
+ * Returns the error for a wait that `signal` has aborted. That is the signal's reason if it is a
+ * KeeperError, such as the `Timeout` of a deadline. Otherwise it is `Aborted`, with the reason as
+ * its cause.
  */
 export const abortError = (signal: AbortSignal): KeeperError =>
   signal.reason instanceof KeeperError
@@ -10,8 +11,8 @@ export const abortError = (signal: AbortSignal): KeeperError =>
     : new KeeperError('Aborted', 'the wait was aborted', { cause: signal.reason })
 
 /**
- * Settles as `promise` does; but if the signal aborts before, rejects with `error(signal)` at once.
- * This ends the wait only: the work behind the promise goes on.
+ * Settles like `promise`, but rejects immediately with `error(signal)` if the signal aborts first.
+ * This only ends the wait: the work behind the promise continues.
  */
 export function unlessAborted<T>(
   promise: Promise<T>,

@@ -3,13 +3,13 @@ import { microtask } from './microtask.ts'
 const RESOLVED = Promise.resolve()
 
 /**
- * Calls `then` after this number of microtasks, each of which begins the next. Promises that settle
- * together wake their callers a few microtasks apart. So `then` finds what all of them have asked
- * for, without a timer's delay.
+ * Calls `then` after a chain of `count` microtasks. Promises that settle together resume their
+ * callers a few microtasks apart, so this lets the session batch the next requests of all those
+ * callers without the delay of a timer.
  */
 export function afterMicrotasks(count: number, then: () => void): void {
-  // A promise's microtask takes a fraction of the time of `queueMicrotask` in a browser. The last
-  // one is not a promise's, so that an error of `then` is an uncaught one and no rejection.
+  // In a browser, a promise callback is much cheaper than `queueMicrotask`. Only the last step uses
+  // `queueMicrotask`, so that an error in `then` is an uncaught error and not a rejection.
   const step = (): void => (--count > 0 ? void RESOLVED.then(step) : microtask(then))
   step()
 }

@@ -7,13 +7,15 @@ import type { KeyPair } from './key-auth.ts'
 export type { Stat }
 
 /**
- * What becomes of a node, and how it is named.
+ * The lifetime of a node, and how it is named.
  *
- * - `persistent`: it stays until it is deleted.
- * - `ephemeral`: it is deleted with the session that created it, and has no children.
- * - `…Sequential`: the ensemble adds a number of ten digits to the name, higher for each new node.
- * - `container`: it is deleted some time after its last child.
- * - `…WithTtl`: it is deleted if it has no children and was not changed for `ttl` milliseconds.
+ * - `persistent`: the node stays until it is deleted.
+ * - `ephemeral`: the node is deleted when the session that created it ends. It cannot have
+ *   children.
+ * - `…Sequential`: the ensemble appends a ten-digit number to the name, higher for each new node.
+ * - `container`: the node is deleted some time after its last child.
+ * - `…WithTtl`: the node is deleted if it has no children and was not changed for `ttl`
+ *   milliseconds.
  */
 export type CreateMode =
   | 'persistent'
@@ -29,85 +31,118 @@ export type CreateMode =
  * names, to `write` the data, or to change the ACL itself (`admin`).
  */
 export type Permission = 'create' | 'delete' | 'read' | 'write' | 'admin'
-/** Permissions of one identity for one node. They do not apply to the nodes below it. */
+/**
+ * An entry of an access control list: the permissions of one identity on one node. Child nodes do
+ * not inherit them.
+ */
 export interface Acl {
-  /** How the identity is proved, such as `digest`. Everyone is `world`, with the id `anyone`. */
+  /**
+   * The authentication scheme, such as `digest`. The scheme `world` with the id `anyone` means
+   * everyone.
+   */
   readonly scheme: string
+  /** The identity, in the format of its scheme. */
   readonly id: string
+  /** The operations that this identity may perform. */
   readonly permissions: readonly Permission[]
 }
 
-/** The data of a node: bytes, a text (written as UTF-8), or null for none. */
+/** The data of a node: bytes, a string (stored as UTF-8), or null for no data. */
 export type Data = Uint8Array | string | null
 
+/** The kind of change that a watch reports, named as in ZooKeeper. */
 export type WatchEventType = 'NodeCreated' | 'NodeDeleted' | 'NodeDataChanged' | 'NodeChildrenChanged'
-/** A change of a node that is watched. */
+/** A change of a watched node. */
 export interface WatchEvent {
+  /** The kind of change. */
   readonly type: WatchEventType
+  /** The path of the node that changed. */
   readonly path: string
-  /** The zxid of the change; 0 if the server does not send it, as ZooKeeper before 3.9. */
+  /** The zxid of the change, or 0 if the server does not send it (ZooKeeper before 3.9). */
   readonly zxid: Zxid
 }
 
 /**
- * What `watch()` yields: changes, and what happens to the connection.
+ * An item that `watch()` yields: a change of a node, or a change of the connection.
  *
- * - `lost`: the connection is lost. No changes come until it is back.
- * - `resumed`: it is back, and all changes that were missed came before this notice, each once.
- * - `resync`: it is back, but changes may be missing. Read the nodes again.
+ * - `lost`: the connection is lost. No changes arrive until it is back.
+ * - `resumed`: the connection is back. Every missed change was delivered once, before this notice.
+ * - `resync`: the connection is back, but changes may be missing. Read the nodes again.
  *
- * A replica of this library resumes if it remembers all changes since the loss: the latest 40 000
- * at most. A ZooKeeper server cannot. A reader that is too slow gets `lost` and `resync`, too.
+ * A Tabkeeper replica resumes a watch if it still has all changes since the loss; it remembers at
+ * most the latest 40 000. A ZooKeeper server cannot resume. A consumer that is too slow also gets
+ * `lost` and `resync`.
  */
 export type WatchNotice =
   | WatchEvent
   | { readonly type: 'lost' | 'resumed' | 'resync'; readonly path: string; readonly zxid: Zxid }
 
+/** The options that every request accepts. */
 export interface CallOptions {
   /**
-   * Ends the wait with a KeeperError `Aborted`. A write that was sent already may still be applied;
-   * the error's `outcome` is `unknown` then.
+   * Aborts the call, which then rejects with the code `Aborted`. A write that was already sent may
+   * still be applied; the error's `outcome` is then `unknown`.
    */
   readonly signal?: AbortSignal
 }
+/** The options of `create`. */
 export interface CreateOptions extends CallOptions {
-  /** Default `persistent`. */
+  /**
+   * The lifetime and naming of the node.
+   *
+   * @defaultValue `'persistent'`
+   */
   readonly mode?: CreateMode
-  /** Which clients may do what with the node. By default all of them may do everything. */
+  /**
+   * The node's access control list.
+   *
+   * @defaultValue Everyone has all permissions.
+   */
   readonly acl?: readonly Acl[]
-  /** In milliseconds. Only for the modes `…WithTtl`, which need it. */
+  /**
+   * The time to live, in milliseconds. The modes `…WithTtl` require it, and all others reject it.
+   */
   readonly ttl?: number
   /**
-   * Also creates the missing nodes above, as `create(parent)` would: persistent, empty, and open to
-   * everyone. `mode` and `acl` are for the node itself. If the call fails, parents that it has
-   * created stay.
+   * Also creates missing ancestors, as `create(parent)` would: persistent, empty, and open to
+   * everyone. `mode` and `acl` apply only to the node itself. If the call fails, the ancestors that
+   * it has created remain.
+   *
+   * @defaultValue false
    */
   readonly parents?: boolean
   /**
-   * If the node exists already, it stays as it is, and `create` resolves with its `stat`. Not for
-   * the modes `…Sequential`, which always make a new node.
+   * If the node already exists, leaves it unchanged and resolves with its `stat`. Not allowed with
+   * the modes `…Sequential`, which always create a new node.
+   *
+   * @defaultValue false
    */
   readonly ifMissing?: boolean
 }
+/** The options of `exists`, `getData` and `getChildren`. */
 export interface ReadOptions extends CallOptions {
   /**
-   * A one-shot watch. It is called at most once, when what was read has changed, and before any
-   * reply that shows the change. A keeper's watch goes on in its next session. The call rejects
-   * with QuotaExceeded if there are hundreds of thousands of watches already.
+   * Sets a one-shot watch. The function is called at most once, when the result of the read has
+   * changed, and before any reply that shows the change. A keeper's watch carries over into its
+   * next session. The read rejects with `QuotaExceeded` if there are already hundreds of thousands
+   * of watches.
    */
   readonly watch?: (event: WatchEvent) => void
 }
+/** The options of a write that can be made conditional on a version (compare-and-swap). */
 export interface VersionOptions extends CallOptions {
   /**
-   * The version that the node must have; else the call rejects with BadVersion. −1 or left out: any
+   * The version that the node must have, or else the call rejects with `BadVersion`. −1 matches any
    * version.
+   *
+   * @defaultValue -1
    */
   readonly version?: number
 }
 
 /**
- * An operation of a `multi`. `check` refuses the transaction if the node does not exist, or has
- * another version. The others are as the methods with their names.
+ * An operation of a `multi`. `check` makes the transaction fail if the node does not exist or has
+ * another version. The other operations work like the methods of the same name.
  */
 export type Op =
   | {
@@ -123,8 +158,8 @@ export type Op =
   | { readonly op: 'check'; readonly path: string; readonly version?: number }
 
 /**
- * The result of an operation of a `multi`, in the same place. As in ZooKeeper, `create` has a
- * `stat` only with the modes `container` and `…WithTtl`.
+ * The result of the `multi` operation with the same index. As in ZooKeeper, `create` has a `stat`
+ * only with the modes `container` and `…WithTtl`.
  */
 export type OpResult =
   | { readonly op: 'create'; readonly path: string; readonly stat: Stat | null }
@@ -135,8 +170,8 @@ export type OpResult =
 /** An operation of a `multiRead`. */
 export type ReadOp = { readonly op: 'getData' | 'getChildren'; readonly path: string }
 /**
- * The result of an operation of a `multiRead`, in the same place. An operation that fails, such as
- * a read of a missing node, does not affect the others.
+ * The result of the `multiRead` operation with the same index. An operation that fails, such as a
+ * read of a missing node, does not affect the others.
  */
 export type ReadOpResult =
   | { readonly op: 'getData'; readonly data: Uint8Array | null; readonly stat: Stat }
@@ -147,150 +182,234 @@ export type ReadOpResult =
  * The state of a session.
  *
  * - `connecting`: there is no session yet.
- * - `connected`: requests are answered.
- * - `suspended`: the connection is lost. The session may still live, at most until `deadline`.
- * - `lost`: the session is over. Its locks are lost, and the ensemble deletes its ephemeral nodes.
- * - `closed`: its owner has closed it.
+ * - `connected`: requests are being answered.
+ * - `suspended`: the connection is lost. The session may still be alive, at most until `deadline`.
+ * - `lost`: the session has ended. Its locks are lost, and the ensemble deletes its ephemeral
+ *   nodes.
+ * - `closed`: the application has closed the session.
  *
- * `lost` and `closed` are final for a session. A keeper asks for another session after `lost`, and
- * is `connecting` again, unless its credentials were refused or its replica has failed for good.
+ * `lost` and `closed` are final for a session. After `lost`, a keeper opens a new session and is
+ * `connecting` again, unless its credentials were refused or its replica has failed permanently.
  */
 export type ClientState = 'connecting' | 'connected' | 'suspended' | 'lost' | 'closed'
 
-/** A change of the state. A keeper fires it as the event `state`. */
+/** A change of the session's state. A keeper emits it as the event `state`. */
 export interface StateChange {
+  /** The new state. */
   readonly state: ClientState
-  /** Why the state has changed, as a text for logs. */
+  /** Why the state changed, as text for logs. */
   readonly reason: string
   /**
-   * While `suspended`: when the session is over, unless there is a connection before; else null. In
-   * milliseconds of `performance.now()`, plus the time in which the machine has slept.
+   * While `suspended`, the time at which the session expires unless it reconnects first. Null in
+   * other states. It is in milliseconds of `performance.now()`, plus the time that the machine has
+   * slept.
    */
   readonly deadline: number | null
 }
 
 /**
- * The methods that read and write the tree of znodes. Requests are answered in order, and all
- * writes are linearizable. The connected replica answers reads from its own tree: the result may be
- * a little old, but never older than what this session has seen before. After `sync`, reads show
- * every write that had resolved before it, on any page. ZooKeeper: the class ZooKeeper.
+ * The methods that read and write the tree of znodes, like the class `ZooKeeper` of ZooKeeper's
+ * Java client. Requests are answered in order, and all writes are linearizable. The connected
+ * replica answers reads from its own tree, so a result may be slightly stale, but it is never older
+ * than what this session has already seen. After `sync`, reads see every write that had resolved
+ * before it, on any page.
  *
- * **When the connection breaks**, calls are sent again over the next one. A replica of this library
- * knows a write that it has applied already, and answers as it did before. A ZooKeeper server does
- * not, so there a write that was sent rejects with `ConnectionLoss`, and its `outcome` is
- * `unknown`.
+ * **When the connection breaks**, calls are resent over the next connection. A Tabkeeper replica
+ * recognizes a write that it has already applied, and returns the original reply. A ZooKeeper
+ * server does not, so there a write that was sent rejects with `ConnectionLoss`, and its `outcome`
+ * is `unknown`.
  *
- * **While `suspended`** there is no connection, or this page's replica reaches no quorum. Calls
- * wait: they are done over the next connection, or reject with `SessionExpired` after a session
- * timeout at most, or with `Aborted` by their signal. But if the page runs a replica, `exists`,
- * `getData`, `getChildren`, `multiRead` and `getAllChildrenNumber` without a watch are answered at
- * once from its copy. That may be **stale**, because other replicas may have gone on, but it is
- * never older than what this session has read before. Such a read may overtake writes that wait,
- * and the event of a watch. If not everyone may read the node, the call waits.
+ * **While `suspended`**, there is no connection, or this page's replica cannot reach a quorum.
+ * Calls wait for the next connection. They reject with `SessionExpired` after at most a session
+ * timeout, or with `Aborted` if their signal aborts. But if the page runs a replica, `exists`,
+ * `getData`, `getChildren`, `multiRead` and `getAllChildrenNumber` without a watch are answered
+ * immediately from its copy. That copy may be **stale**, because other replicas may have moved on,
+ * but it is never older than what this session has already read. Such a read may overtake waiting
+ * writes and watch events. A read of a node that not everyone may read waits for the connection.
  *
- * **Errors.** Every method rejects with a KeeperError: with the codes that it names, and with
- * `ConnectionLoss`, `SessionExpired`, `Closed`, `Aborted`, `AuthFailed` (see `addAuth`),
- * `BadArguments` (which names the argument) or `TooLarge`.
+ * **Errors.** Every method rejects with a {@link KeeperError}. Besides the codes that a method
+ * lists, these are always possible: `ConnectionLoss`, `SessionExpired`, `Closed`, `Aborted`,
+ * `AuthFailed` (see `addAuth`), `BadArguments` (which names the argument) and `TooLarge`.
  */
 export interface ZnodeClient {
+  /** The current state of the session. */
   readonly state: ClientState
-  /** 0n until there is a session. */
+  /** The id of the current session, or `0n` until there is one. */
   readonly sessionId: SessionId
-  /** In milliseconds: as the ensemble has granted it; before that, as it was asked for. */
+  /**
+   * The session timeout in milliseconds: the value that the ensemble granted or, until then, the
+   * requested one.
+   */
   readonly sessionTimeout: number
-  /** The zxid of the last reply. Reads show all changes up to it. */
+  /** The zxid of the last reply. Reads see all changes up to it. */
   readonly lastZxid: Zxid
-  /** Calls `listener` at each change of `state`, until `signal` aborts. */
+  /** Calls `listener` on each change of `state`, until `signal` aborts. */
   onState(listener: (change: StateChange) => void, options?: { readonly signal?: AbortSignal }): void
 
   /**
-   * Creates a node, and resolves when it is on the disks of a majority. `path` in the result has
-   * the number of a sequential node. Rejects with NoNode (the message names the parent that is
-   * missing; see `parents`), NodeExists (see `ifMissing`), NoChildrenForEphemerals, NoAuth,
-   * InvalidACL or QuotaExceeded.
+   * Creates a node, and resolves when a quorum has it on disk. For a sequential node, `path` in the
+   * result includes the sequence number.
+   *
+   * @throws {@link KeeperError} `NoNode` if the parent is missing (see `parents`), `NodeExists` if
+   * the node exists (see `ifMissing`), `NoChildrenForEphemerals`, `NoAuth`, `InvalidACL` or
+   * `QuotaExceeded`.
+   *
+   * @example
+   * ```ts
+   * await keeper.create('/app/theme', 'dark', { parents: true })
+   * const { path } = await keeper.create('/app/tab-', null, { mode: 'ephemeralSequential' })
+   * console.log(path) // '/app/tab-' and ten digits
+   * ```
    */
   create(path: string, data?: Data, options?: CreateOptions): Promise<{ readonly path: string; readonly stat: Stat }>
-  /** Deletes a node. Rejects with NoNode, BadVersion, NotEmpty (it has children) or NoAuth. */
+  /**
+   * Deletes a node.
+   *
+   * @throws {@link KeeperError} `NoNode`, `BadVersion`, `NotEmpty` if the node has children, or
+   * `NoAuth`.
+   */
   delete(path: string, options?: VersionOptions): Promise<void>
-  /** The node's stat, or null if it does not exist. */
+  /** Resolves with the node's stat, or with null if the node does not exist. */
   exists(path: string, options?: ReadOptions): Promise<Stat | null>
-  /** The node's data; null if it has none. Rejects with NoNode or NoAuth. */
+  /**
+   * Resolves with the node's data and stat. `data` is null if the node has none.
+   *
+   * @throws {@link KeeperError} `NoNode` or `NoAuth`.
+   *
+   * @example
+   * ```ts
+   * await keeper.create('/greeting', 'hello')
+   * const { data, stat } = await keeper.getData('/greeting')
+   * if (data !== null) console.log(new TextDecoder().decode(data), stat.version) // hello 0
+   * ```
+   */
   getData(path: string, options?: ReadOptions): Promise<{ readonly data: Uint8Array | null; readonly stat: Stat }>
   /**
-   * Replaces the node's data, and resolves with its new stat. Rejects with NoNode, BadVersion,
-   * NoAuth or QuotaExceeded.
+   * Replaces the node's data, and resolves with its new stat.
+   *
+   * @throws {@link KeeperError} `NoNode`, `BadVersion`, `NoAuth` or `QuotaExceeded`.
+   *
+   * @example
+   * ```ts
+   * const { stat } = await keeper.create('/theme', 'light')
+   * // Rejects with BadVersion if another page has changed the node in between.
+   * await keeper.setData('/theme', 'dark', { version: stat.version })
+   * ```
    */
   setData(path: string, data: Data, options?: VersionOptions): Promise<Stat>
   /**
-   * The names of the node's children, without its path, sorted by UTF-16 code units. Rejects with
-   * NoNode, NoAuth, or ThrottledOp if the names have more than 8 MiB.
+   * Resolves with the names (not the paths) of the node's children, sorted by UTF-16 code units.
+   *
+   * @throws {@link KeeperError} `NoNode`, `NoAuth`, or `ThrottledOp` if the names exceed 8 MiB.
    */
   getChildren(
     path: string,
     options?: ReadOptions,
   ): Promise<{ readonly children: readonly string[]; readonly stat: Stat }>
-  /** The node's ACL. Rejects with NoNode or NoAuth. */
+  /**
+   * Resolves with the node's access control list and stat.
+   *
+   * @throws {@link KeeperError} `NoNode` or `NoAuth`.
+   */
   getAcl(path: string, options?: CallOptions): Promise<{ readonly acl: readonly Acl[]; readonly stat: Stat }>
   /**
-   * Replaces the node's ACL. `version` is compared with the stat's `aversion`. Rejects with NoNode,
-   * BadVersion, NoAuth or InvalidACL.
+   * Replaces the node's access control list, and resolves with its new stat. `version` is compared
+   * with the stat's `aversion`.
+   *
+   * @throws {@link KeeperError} `NoNode`, `BadVersion`, `NoAuth` or `InvalidACL`.
    */
   setAcl(path: string, acl: readonly Acl[], options?: VersionOptions): Promise<Stat>
   /**
-   * Applies all of these writes in one transaction, or none. If one is refused, the error's
-   * `results` has one code for each operation.
+   * Applies the operations atomically, in one transaction: all of them or none.
+   *
+   * @throws {@link KeeperError} with the code of the operation that failed. The error's `results`
+   * has one code for each operation.
+   *
+   * @example
+   * ```ts
+   * await keeper.create('/todo', 'write the report')
+   * await keeper.multi([
+   *   { op: 'delete', path: '/todo', version: 0 },
+   *   { op: 'create', path: '/done', data: 'write the report' },
+   * ])
+   * ```
    */
   multi(ops: readonly Op[], options?: CallOptions): Promise<readonly OpResult[]>
   /**
-   * Reads several nodes in the same state of the tree. Rejects with ThrottledOp if the answer has
-   * more than 8 MiB.
+   * Reads several nodes from one consistent state of the tree.
+   *
+   * @throws {@link KeeperError} `ThrottledOp` if the reply exceeds 8 MiB.
    */
   multiRead(ops: readonly ReadOp[], options?: CallOptions): Promise<readonly ReadOpResult[]>
   /**
-   * When this has resolved, reads of this session show every write that had resolved before the
-   * call, on any page. As in ZooKeeper, that is so for all nodes, whatever `path` is.
+   * Waits until the connected replica has caught up. Afterwards, reads of this session see every
+   * write that had resolved before the call, on any page. As in ZooKeeper, this holds for all
+   * nodes, whatever `path` is.
    */
   sync(path?: string, options?: CallOptions): Promise<void>
   /**
-   * Proves an identity that ACLs name, such as `digest` with `user:password`. Several identities of
-   * one scheme add up. If the server refuses it, the session ends, no other follows, and later
-   * calls reject with AuthFailed.
+   * Authenticates as an identity that ACLs can name, such as `digest` with `user:password`. A
+   * session can have several identities of one scheme.
+   *
+   * @throws {@link KeeperError} `AuthFailed` if the server refuses the credentials. The session
+   * then ends, no new one is opened, and later calls reject with the same code.
    */
   addAuth(scheme: string, auth: Uint8Array | string): Promise<void>
   /**
-   * Proves that this page has a private key (for ECDSA with P-256), without sending it. ACLs name
-   * the public key as `{ scheme: 'key', id: await keyId(publicKey) }`. The proof is valid for this
-   * session only, so a program that intercepts it cannot use it. Waits until there is a session.
+   * Authenticates with a private key (ECDSA with P-256), without sending the key. ACLs name the
+   * public key as `{ scheme: 'key', id: await keyId(publicKey) }`. The proof is valid for this
+   * session only, so a program that intercepts it cannot replay it. The call waits until there is a
+   * session.
    *
-   * Rejects with BadArguments, or with Unsupported outside of a secure context. If the server
-   * refuses the proof, that is as for `addAuth`.
+   * @throws {@link KeeperError} `BadArguments` for an unsuitable key pair, `Unsupported` outside of
+   * a secure context, or `AuthFailed` with the same consequences as in `addAuth`.
    */
   addKey(pair: KeyPair, options?: CallOptions): Promise<void>
-  /** The identities that this session has proved, and the client's address. */
+  /**
+   * Resolves with the identities that this session has authenticated as, and the client's address.
+   */
   whoAmI(options?: CallOptions): Promise<readonly { readonly scheme: string; readonly user: string }[]>
   /**
-   * The paths of this session's ephemeral nodes that begin with `prefix`, sorted; by default all.
+   * Resolves with the sorted paths of this session's ephemeral nodes that start with `prefix`.
+   * Without a prefix, all of them are listed.
    */
   getEphemerals(prefix?: string, options?: CallOptions): Promise<readonly string[]>
-  /** How many nodes are below this one, at any depth. Rejects with NoNode or NoAuth. */
+  /**
+   * Resolves with the number of the node's descendants, at any depth.
+   *
+   * @throws {@link KeeperError} `NoNode` or `NoAuth`.
+   */
   getAllChildrenNumber(path: string, options?: CallOptions): Promise<number>
   /**
-   * A persistent watch, as an async iterator: every change of the node at `path`, in the order of
-   * zxids. With `recursive` also those of all nodes below it, but no NodeChildrenChanged.
+   * Sets a persistent watch, and resolves with an async iterator once the watch is set. The
+   * iterator yields every change of the node at `path`, in zxid order. With `recursive` it also
+   * yields the changes of all descendants, but no `NodeChildrenChanged`.
    *
-   * Resolves when the watch is set; rejects with QuotaExceeded as one-shot watches do. The
-   * iteration ends by `break` or `signal`, and throws when the session is over. A keeper's goes on
-   * in its next session.
+   * End the iteration with `break` or `signal`. A keeper's watch carries over into its next
+   * session, and the iterator throws only when the session has ended and no other follows.
+   *
+   * @throws {@link KeeperError} `QuotaExceeded` if there are already hundreds of thousands of
+   * watches.
+   *
+   * @example
+   * ```ts
+   * const changes = await keeper.watch('/status')
+   * await keeper.create('/status', 'ready')
+   * for await (const change of changes) {
+   *   console.log(change.type, change.path) // NodeCreated /status
+   *   break
+   * }
+   * ```
    */
   watch(
     path: string,
     options?: { readonly recursive?: boolean; readonly signal?: AbortSignal },
   ): Promise<AsyncIterableIterator<WatchNotice>>
   /**
-   * Ends the session, and deletes its ephemeral nodes. Without a connection they may stay until the
-   * session times out. Idempotent.
+   * Ends the session and deletes its ephemeral nodes. Without a connection, they may remain until
+   * the session times out. Idempotent.
    */
   close(): Promise<void>
-  /** As `close`, for `await using`. */
+  /** Calls `close`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void>
 }

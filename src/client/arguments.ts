@@ -1,3 +1,5 @@
+// Validation of the arguments of public calls, and their conversion to the form used in requests.
+// The parameter `argument` is always the name that the error message shows.
 import { isBytes, utf8 } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -9,14 +11,14 @@ import type { Acl, CreateMode, Permission } from './api.ts'
 const TTL_END = 2 ** 40
 
 /**
- * Returns the error for a bad argument. `why` goes on from its name:
+ * Returns a BadArguments error. `why` continues the sentence that starts with the argument's name:
  * `throw refuse('path', 'must start with /')`.
  */
 export const refuse = (argument: string, why: string): KeeperError =>
   new KeeperError('BadArguments', `${argument} ${why}`, { path: argument })
 
 /**
- * Throws BadArguments unless it is a path by ZooKeeper's rule (PathUtils.validatePath), and no
+ * Throws BadArguments unless `path` is valid by ZooKeeper's rules (PathUtils.validatePath) and no
  * longer than `pathLengthMax`.
  */
 export function checkPath(path: unknown, argument = 'path'): asserts path is string {
@@ -60,14 +62,16 @@ export const isSequential = (mode: CreateMode): boolean =>
 export const hasTtl = (mode: CreateMode): boolean =>
   mode === 'persistentWithTtl' || mode === 'persistentSequentialWithTtl'
 
-/** The version for a request; −1, which means any version, for undefined. */
+/** Returns the version for a request. Undefined becomes −1, which matches any version. */
 export function checkVersion(version: unknown, argument = 'version'): number {
   if (version === undefined) return -1
   if (typeof version !== 'number' || version !== (version | 0)) throw refuse(argument, 'must be a 32-bit integer')
   return version
 }
 
-/** The TTL for a request, in milliseconds; 0 for modes without one. Throws BadArguments. */
+/**
+ * Returns the TTL for a request in milliseconds, or 0 for modes without one. Throws BadArguments.
+ */
 export function checkTtl(ttl: unknown, mode: CreateMode, argument = 'ttl'): number {
   if (!hasTtl(mode)) {
     if (ttl !== undefined) throw refuse(argument, `cannot be used with the mode ${mode}`)
@@ -80,8 +84,8 @@ export function checkTtl(ttl: unknown, mode: CreateMode, argument = 'ttl'): numb
 }
 
 /**
- * Options must be an object. Otherwise a version or a mode in their place, as ZooKeeper's own
- * clients take it, would have no effect and no error.
+ * Throws BadArguments unless the options are an object. ZooKeeper's own clients take a version or a
+ * mode in that position, which would otherwise be ignored silently.
  */
 export function checkObject<T extends object>(value: T, argument: string): T {
   if (typeof value !== 'object' || value === null) throw refuse(argument, 'must be an object')
@@ -89,8 +93,8 @@ export function checkObject<T extends object>(value: T, argument: string): T {
 }
 
 /**
- * The value of an option that is either on or off. Any falsy value is off, as if it were left out.
- * Throws BadArguments for other values than `true`: the text 'false', for example, would be on.
+ * Returns the value of a boolean option. Any falsy value means false. Truthy values other than
+ * `true` throw BadArguments, because the string 'false', for example, would enable the option.
  */
 export function checkFlag(value: unknown, argument: string): boolean {
   if (value === true || !value) return value === true
@@ -98,8 +102,8 @@ export function checkFlag(value: unknown, argument: string): boolean {
 }
 
 /**
- * Is it a number within these bounds, or the text of one? Texts come from input fields and from the
- * environment; timers and comparisons accept them.
+ * True if the value is a number or a numeric string within the bounds. Such strings come from input
+ * fields and environment variables, and timers and comparisons accept them.
  */
 export const isAmount = (value: unknown, min = 0, max: number = Number.POSITIVE_INFINITY): boolean =>
   (typeof value === 'number' || (typeof value === 'string' && value.trim() !== '')) &&
@@ -125,13 +129,13 @@ export function checkIceServerList(servers: unknown): void {
   throw refuse('iceServers', 'must be an array of { urls }, or a function that gives one')
 }
 
-/** Is it an AbortSignal, or left out? */
+/** True if the value is an AbortSignal or undefined. */
 export const isSignal = (signal: AbortSignal | undefined): boolean =>
   signal === undefined || typeof signal?.addEventListener === 'function'
 
 /**
- * The bytes of a node's data; null for none. Throws BadArguments, also for undefined: the caller
- * may have forgotten the argument.
+ * Returns a node's data as bytes, or null for no data. Throws BadArguments, also for undefined,
+ * because the caller may have forgotten the argument.
  */
 export function checkData(data: unknown, argument = 'data'): Uint8Array | null {
   if (data === null) return null
@@ -142,10 +146,10 @@ export function checkData(data: unknown, argument = 'data'): Uint8Array | null {
 
 const ALL_PERMISSIONS: readonly Permission[] = ['create', 'delete', 'read', 'write', 'admin']
 
-/** Everyone may do everything. */
+/** The default ACL: everyone has all permissions. */
 export const EVERYONE: readonly Acl[] = [{ scheme: 'world', id: 'anyone', permissions: ALL_PERMISSIONS }]
 
-/** The ACL for a request. Throws BadArguments. */
+/** Converts an ACL to its wire format. Throws BadArguments. */
 export function checkAcl(acl: unknown, argument = 'acl'): AclRecord[] {
   if (!Array.isArray(acl)) throw refuse(argument, 'must be an array')
   return acl.map((entry: Partial<Acl> | null, i) => {
@@ -167,7 +171,7 @@ export function checkAcl(acl: unknown, argument = 'acl'): AclRecord[] {
   })
 }
 
-/** The ACL that a reply has, as callers see it. */
+/** Converts an ACL from its wire format to the public one. */
 export const showAcl = (acl: readonly AclRecord[]): Acl[] =>
   acl.map(({ scheme, id, perms }) => ({
     scheme,

@@ -1,3 +1,5 @@
+// The options that the client's methods accept, for `checkOptions`. Each key is a valid option, and
+// its value lists wrong names that callers may try, for the "did you mean …?" warning.
 import type { CallOptions, CreateOptions, Op, ReadOptions, VersionOptions } from './api.ts'
 import { isSignal, refuse } from './arguments.ts'
 import { checkOptions, type WrongNames } from './known-options.ts'
@@ -25,7 +27,10 @@ export const OP_OPTIONS: { readonly [K in Op['op']]: OptionsOf<K> } = {
   check: CHANGE_OPTIONS,
 }
 
-/** The signal of a call that takes no other option. Throws BadArguments. */
+/**
+ * Checks the options of a call that takes only `signal`, and returns the signal. Throws
+ * BadArguments.
+ */
 export function signalOf(options: CallOptions): AbortSignal | undefined {
   const { signal } = checkOptions(options, CALL_OPTIONS)
   if (!isSignal(signal)) throw refuse('signal', 'must be an AbortSignal')

@@ -4,26 +4,26 @@ import { isPlainRead } from '../jute/plain-reads.ts'
 import { decodeResponse, type Request } from '../jute/protocol.ts'
 import type { ResponseKind, Responses } from '../jute/responses.ts'
 
-/** What the caller of a request decides. `T`: the result that the caller gets. */
+/** The parameters of one call: how its reply is interpreted. `T` is the result for the caller. */
 export interface AskTerms<K extends ResponseKind, T> {
-  /** The path that the caller gave, for errors. */
+  /** The path that the caller passed, for error messages. */
   readonly path?: string
   readonly signal?: AbortSignal | undefined
-  /** Is it a write, so that a lost reply leaves its outcome unknown? */
+  /** True for a write, whose outcome is unknown if the reply is lost. */
   readonly write?: boolean
   /**
-   * Is it lost with its connection, although it is a read? For a removal of watches that a caller
-   * asks for, because a server keeps watches by connection.
+   * Never resend this request, although it is not a write. Used when a caller removes watches,
+   * because a server's watches belong to one connection.
    */
   readonly once?: boolean
-  /** Makes the result from a response. May throw the KeeperError that the call rejects with. */
+  /** Converts the response to the result. If it throws a KeeperError, the call rejects with it. */
   readonly read: (response: Responses[K]) => T
   /**
-   * For requests where some errors are results: returns the result for an error number of the
-   * server, or throws.
+   * Handles an error number from the server, by returning a result or by throwing. For requests
+   * where some errors are normal results, such as NoNode for `exists`.
    */
   readonly refused?: (err: number) => T
-  /** Called once, when the call has ended in any way. */
+  /** Called once when the call has settled, successfully or not. */
   readonly settled?: () => void
 }
 
@@ -31,45 +31,46 @@ export interface AskTerms<K extends ResponseKind, T> {
 export interface PendingCall {
   /** The encoded request. The connection writes the xid into its first 4 bytes. */
   readonly packet: Uint8Array<ArrayBuffer>
-  /** Is it a write, so that a lost reply leaves its outcome unknown? */
+  /** True for a write, whose outcome is unknown if the reply is lost. */
   readonly write: boolean
-  /** For a write: how many bytes the server needs at most to remember its reply. Else 0. */
+  /** The most bytes that the server needs to cache the reply for a retry. 0 for a read. */
   readonly replyBytes: number
-  /** Can any replica answer it from its tree, without a session? */
+  /** True if any replica can answer the request from its tree, without a session. */
   readonly isPlainRead: boolean
   /**
-   * The caller has a result, or does not wait any more. If the request was not sent yet, it need
-   * not be.
+   * True once the call has settled or was aborted. A request that is still unsent can then be
+   * dropped.
    */
   readonly done: boolean
   /**
-   * Its number in the session, under which it is sent again (see RequestNumbers); 0 as long as it
-   * has none.
+   * The write's number in the session, which it keeps when it is resent (see RequestNumbers). 0
+   * until it has one.
    */
   number: number
-  /** Is it a write that was sent, so that it may have been applied? */
+  /** True for a write that was sent, and so may have been applied. */
   readonly uncertain: boolean
   /**
-   * May it be sent again over the next connection if its reply is lost? Reads and numbered writes
-   * may, but not without end: perhaps this request is what ends the connections.
+   * True if the request may be resent over the next connection after a lost reply. Reads and
+   * numbered writes may, but only a limited number of times, because this request may be what
+   * breaks the connections.
    */
   readonly repeatable: boolean
   /**
-   * Was this read lost with three connections, so that its last attempt comes next? Perhaps the
-   * server ended them because the answers were too large together. So only a few of these reads are
-   * sent at once.
+   * True for a read that was lost with three connections and has one attempt left. The server may
+   * have closed them because the replies together were too large, so only a few such reads are in
+   * flight at a time.
    */
   readonly suspect: boolean
-  /** Call this each time when the request is sent. */
+  /** Must be called each time the request is sent. */
   sent(): void
   /**
-   * Ends the call with this reply; `err` is one of ERROR_CODES. Throws a DecodeError for an
-   * unreadable one, which ends the connection, and does not end the call then.
+   * Settles the call with this reply; `err` is one of ERROR_CODES. If the reply is malformed, this
+   * throws a DecodeError, which closes the connection, and the call stays pending.
    */
   reply(err: number, body: Uint8Array): void
   /**
-   * Ends the call with an error, unless it has ended already. The `outcome` of a write that was
-   * sent is `unknown`.
+   * Rejects the call, unless it has already settled. For a write that was sent, the error's
+   * `outcome` is `unknown`.
    */
   fail(code: FailureCode, reason: string, cause?: unknown): void
 }
@@ -83,13 +84,13 @@ export type FailureCode =
   | 'TooManySessions'
   | 'UpdateNeeded'
 
-/** How often a read, and a numbered write, is sent at most. Other writes are sent only once. */
+/** How often a read and a numbered write are sent at most. Other writes are sent only once. */
 const READ_SENDS_MAX = 4
 const WRITE_SENDS_MAX = 64
 
 /**
- * A request, from the method that makes it to its reply. Hundreds may wait at a time, and what each
- * of them holds is the garbage collector's work. So a call has few objects of its own.
+ * One request, from the method call to its reply. Hundreds may be pending at a time, so a call
+ * allocates few objects, to spare the garbage collector.
  */
 export class Call<K extends ResponseKind, T> implements PendingCall {
   readonly promise: Promise<T>
@@ -106,7 +107,7 @@ export class Call<K extends ResponseKind, T> implements PendingCall {
   #done = false
   #sent = 0
 
-  /** `packet`: the encoded request. */
+  /** `packet` is the encoded request. */
   constructor(packet: Uint8Array<ArrayBuffer>, request: Request & { readonly kind: K }, terms: AskTerms<K, T>) {
     const { signal, write = false } = terms
     this.packet = packet
@@ -183,10 +184,10 @@ export class Call<K extends ResponseKind, T> implements PendingCall {
   }
 }
 
-/** The error for an error number of the server. */
+/** Converts an error number from the server to a KeeperError. */
 export const failure = (err: number, path: string | undefined): KeeperError =>
   new KeeperError(errorName(err), undefined, {
     path,
-    // The server answers so if a request is sent again after the ensemble has forgotten its reply.
+    // The server answers ConnectionLoss to a resent request whose cached reply it has dropped.
     outcome: err === ERROR_CODES.ConnectionLoss ? 'unknown' : 'not-applied',
   })

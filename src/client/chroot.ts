@@ -13,22 +13,22 @@ export class Chroot {
     this.#prefix = path === undefined || path === '/' ? '' : path
   }
 
-  /** The server's path for a path of the client. */
+  /** Converts a client path to the server's path. */
   absolute(path: string): string {
     if (this.#prefix === '') return path
     return path === '/' ? this.#prefix : this.#prefix + path
   }
 
   /**
-   * The client's path for a path of the server. A path outside of the chroot stays as it is: with
-   * the chroot `/app`, a sequential `create` of `/` makes `/app0000000001`.
+   * Converts a server path to the client's path. A path outside of the chroot is returned
+   * unchanged: with the chroot `/app`, a sequential `create` of `/` creates `/app0000000001`.
    */
   relative(path: string): string {
     if (path === this.#prefix) return '/'
     return this.#contains(path) ? path.slice(this.#prefix.length) : path
   }
 
-  /** The paths that are in the chroot, as paths of the client. */
+  /** Returns those server paths that are inside the chroot, converted to client paths. */
   within(paths: readonly string[]): string[] {
     return paths.filter((path) => this.#contains(path)).map((path) => this.relative(path))
   }

@@ -40,8 +40,9 @@ export type { ClientOptions } from './options.ts'
 const statOf = ({ stat }: { readonly stat: Stat }): Stat => stat
 
 /**
- * A client with one session. What its methods guarantee is in ZnodeClient. Its counterpart in
- * ZooKeeper is the class ZooKeeper.
+ * A ZooKeeper client with exactly one session, like ZooKeeper's class `ZooKeeper`. It validates
+ * arguments and builds requests; `Session` sends them, and `Watches` keeps the watches. The public
+ * methods are documented in ZnodeClient.
  */
 export class Client implements ZnodeClient {
   readonly #chroot: Chroot
@@ -53,7 +54,10 @@ export class Client implements ZnodeClient {
   readonly #keyAuth: KeyAuth | undefined
   #closing: Promise<void> | null = null
 
-  /** Returns at once; requests wait until there is a session. Throws BadArguments. */
+  /**
+   * Starts to connect and returns immediately; requests wait until there is a session. Throws
+   * BadArguments.
+   */
   static connect(connector: Connector, options: ClientOptions): Client {
     const client = new Client(connector, options)
     client.#session.start()
@@ -100,7 +104,7 @@ export class Client implements ZnodeClient {
   get sessionId(): SessionId {
     return this.#session.id
   }
-  /** With this and the id, another client can take the session over. */
+  /** With this password and the session id, another client can take over the session. */
   get sessionPassword(): Uint8Array {
     return this.#session.password.slice()
   }
@@ -110,15 +114,17 @@ export class Client implements ZnodeClient {
   get lastZxid(): Zxid {
     return this.#session.lastZxid
   }
-  /** Why the session is over, once it is. */
+  /** The error code that ended the session. Only meaningful once it has ended. */
   get endCode(): ErrorCode {
     return this.#session.endCode
   }
-  /** See `Session.overSince`. */
+  /**
+   * When the client's own deadline expired the session, by `clock`. −Infinity in all other cases.
+   */
   get overSince(): number {
     return this.#session.overSince
   }
-  /** May the session have, or have had, ephemeral nodes? */
+  /** True if the session has ever requested an ephemeral node. */
   get mayOwnNodes(): boolean {
     return this.#requests.mayOwnNodes
   }
@@ -127,7 +133,7 @@ export class Client implements ZnodeClient {
     this.#listeners.add(listener, signalOf(options))
   }
 
-  /** Resolves when the client is connected. Rejects if the session ends before, or with Aborted. */
+  /** Resolves when the client is connected. Rejects if the session ends first, or with Aborted. */
   connected(options: CallOptions = {}): Promise<void> {
     return this.#listeners.connected(this.state, signalOf(options))
   }
@@ -190,8 +196,8 @@ export class Client implements ZnodeClient {
   }
 
   /**
-   * Checks the arguments of a read that may set a watch. To be called: `register` at the reply, and
-   * `settled` when the read has ended in any way. See `Watches.arm`.
+   * Checks the arguments of a read that may set a watch. `at` is the server's path. The caller must
+   * call `register` on the reply, and `settled` when the read has settled. See `Watches.arm`.
    */
   #armRead(path: string, options: ReadOptions) {
     checkPath(path)
@@ -303,8 +309,8 @@ export class Client implements ZnodeClient {
   }
 
   /**
-   * The paths of this session's ephemeral nodes, sorted: those in the chroot that begin with
-   * `prefix`.
+   * Resolves with the sorted paths of this session's ephemeral nodes that are in the chroot and
+   * start with `prefix`.
    */
   async getEphemerals(prefix = '/', options: CallOptions = {}): Promise<readonly string[]> {
     checkPath(prefix, 'prefix')
@@ -326,15 +332,17 @@ export class Client implements ZnodeClient {
     return this.#watches.stream(path, options)
   }
 
-  /** Ends the watches that would go on in the next session, because there will be none. */
+  /**
+   * Ends the watches that would carry over into the next session. Call it when no session follows.
+   */
   endWatches(error: KeeperError): void {
     this.#watches.endAll(error)
   }
 
   /**
-   * Sets a persistent watch with a callback. It ends by `removeWatches` or with the session;
-   * `signal` only ends this call. A function that is registered several times is called once for
-   * each change.
+   * Sets a persistent watch with a callback. The watch ends with `removeWatches` or with the
+   * session; `signal` aborts only this call. A function that is registered several times is called
+   * once for each change.
    */
   addWatch(
     path: string,
@@ -344,10 +352,7 @@ export class Client implements ZnodeClient {
     return this.#watches.add(path, watch, options.mode ?? 'persistent', options.signal)
   }
 
-  /**
-   * Resolves with the kinds of watches that it has removed. Rejects with NoWatcher if there were
-   * none.
-   */
+  /** Removes watches, and resolves with their kinds. Rejects with NoWatcher if there were none. */
   removeWatches(path: string, options: RemoveWatchesOptions = {}): Promise<readonly RemovedKind[]> {
     return this.#watches.remove(path, options)
   }
@@ -366,8 +371,8 @@ export class Client implements ZnodeClient {
 
   #changed(change: StateChange): void {
     if (change.state === 'suspended') this.#watches.interrupted('lost', this.lastZxid)
-    // If the server resumes watches, the streams get their notice after the changes that they
-    // missed, by `resumed`.
+    // If the server can resume watches, the streams are notified later, by the `resumed` callback,
+    // after the changes that they missed.
     if (change.state === 'connected' && !this.#session.resumes) this.#watches.interrupted('resync', this.lastZxid)
     if (change.state === 'closed' || change.state === 'lost') {
       const end = new KeeperError(this.endCode, change.reason)

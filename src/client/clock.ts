@@ -1,6 +1,9 @@
-/** The time, from the clock of a page, of a worker or of a simulator, in milliseconds. */
+/** Time and timers in milliseconds, provided by a page, a worker or the simulator. */
 export interface Clock {
-  /** Never goes back. The time in which the machine sleeps counts where the platform shows it. */
+  /**
+   * Returns monotonic time. It includes the time that the machine sleeps, where the platform
+   * allows.
+   */
   now(): number
   /**
    * Runs `then` once, when at least `ms` milliseconds have passed. Returns a function that cancels
@@ -10,7 +13,7 @@ export interface Clock {
 }
 
 /**
- * A page's request to the worker that keeps time for it: send this id back after `ms` milliseconds.
+ * A page's request to the worker that runs its timers: send this id back after `ms` milliseconds.
  * `ms: null` cancels the request with the same id.
  */
 export interface TimerOrder {

@@ -19,49 +19,54 @@ import { Keepalive } from './keepalive.ts'
 import type { RequestNumbers } from './request-numbers.ts'
 
 /**
- * How many suspect reads (see `PendingCall.suspect`) may be unanswered at once. Even their longest
- * answers fit together into what a member queues for one client (`linkQueueBytesMax`).
+ * How many suspect reads (those on their last attempt, see `PendingCall.suspect`) may be in flight.
+ * Even their largest replies together fit into a replica's send queue for one client
+ * (`linkQueueBytesMax`).
  */
 const SUSPECTS_MAX = 7
 
 const isAboutSession = (err: number): boolean => err === ERROR_CODES.SessionMoved || err === ERROR_CODES.SessionExpired
 
-/** The length of a bare reply header, which refuses a client. Every connect response is longer. */
+/**
+ * The length of a bare reply header, with which a server refuses a client. Every connect response
+ * is longer.
+ */
 const REFUSAL_BYTES = 16
 
 export interface ConnectionEvents {
   established(response: ConnectResponse): void
-  /** The zxid of each reply to a call, before the call gets the reply. */
+  /** Reports the zxid of each reply, before the call receives that reply. */
   replied(zxid: number): void
   event(event: WatcherEvent, zxid: number): void
-  /** The server has reported all changes since the last connection, or (false) it cannot. */
+  /**
+   * The server has replayed all watch events since the last connection (true), or cannot (false).
+   */
   resumed(all: boolean): void
-  /** Answers to auth packets, in the order in which they were sent. */
+  /** Reports the replies to auth packets, in the order in which the packets were sent. */
   authenticated(err: number): void
-  /** The server has not answered within the time for the handshake. `lost` follows. */
+  /** The handshake has timed out. `lost` follows. */
   unanswered(): void
   /**
-   * The connection has ended; called once, as the last event. `repeatable`: the calls that may be
-   * sent again, in their order. All other unanswered calls were rejected before. `full`: see
-   * `FramePipe.onclose`.
+   * The connection has ended. This is the last event, and is called once. `repeatable` lists the
+   * calls that may be resent, in order; all other unanswered calls are already rejected. `full` is
+   * true if the server accepts no more clients.
    */
   lost(reason: string, repeatable: readonly PendingCall[], full: boolean): void
 }
 
 /**
- * One connection to a server: the handshake, then requests and their replies, in order. It ends
- * with its pipe.
+ * One connection to a server: the handshake, then pipelined requests and their replies, in order. A
+ * packet is one request or reply, and a frame is a batch of packets in one message of the pipe. The
+ * connection ends when its pipe closes.
  */
 export class Connection {
   readonly #pipe: FramePipe
   readonly #events: ConnectionEvents
   readonly #keepalive: Keepalive
-  /**
-   * Calls without a reply, in the order in which their replies come. Those before `#head` are done.
-   */
+  /** The calls that await a reply, in the order of sending. Those before `#head` are answered. */
   #inFlight: { readonly xid: number; readonly call: PendingCall }[] = []
   #head = 0
-  /** What the server needs to remember the replies of the calls in flight, in bytes. */
+  /** The bytes that the server needs to cache the replies of the calls in flight. */
   #replyBytes = 0
   /** The size of the requests in flight, in bytes. */
   #requestBytes = 0
@@ -71,14 +76,14 @@ export class Connection {
   #isEstablished = false
   #ended = false
   #nextXid = 1
-  /** Null until the server has shown that it knows this library's additions to the protocol. */
+  /** Null until the server has shown that it supports Tabkeeper's protocol extensions. */
   #numbers: RequestNumbers | null = null
-  /** The `repliesRead` that the server knows. */
+  /** The last value of `repliesRead` that was sent to the server. */
   #acknowledged = 0
 
   /**
-   * `pings`: keep the session alive by pings. `answerTimeout`: how long the handshake may take, in
-   * milliseconds.
+   * If `pings` is set, pings keep the session alive. `answerTimeout` is the timeout of the
+   * handshake, in milliseconds.
    */
   constructor(
     pipe: FramePipe,
@@ -111,14 +116,14 @@ export class Connection {
     this.flush()
   }
 
-  /** Numbers all writes from now on, so that the server remembers its replies to them. */
+  /** Numbers all writes from now on, so that the server caches their replies for retries. */
   startNumbering(numbers: RequestNumbers): void {
     this.#numbers = numbers
   }
 
   /**
-   * Must the call wait until others are answered? Together with them it may be more than a client
-   * should send at once, or its reply more than the server remembers or queues.
+   * Backpressure: true if the call must wait for earlier replies. That is so if the requests in
+   * flight would exceed the size limit, or their replies what the server caches or queues.
    */
   isFullFor(call: PendingCall): boolean {
     if (call.suspect && this.#inFlight.length - this.#head >= SUSPECTS_MAX) return true
@@ -143,7 +148,7 @@ export class Connection {
     this.#post(call.packet)
   }
 
-  /** Tells the server which replies have arrived, so that it may forget them. */
+  /** Tells the server which replies have arrived, so that it can drop them from its cache. */
   #acknowledge(): void {
     const repliesRead = this.#numbers?.repliesRead ?? 0
     if (repliesRead === this.#acknowledged) return
@@ -151,7 +156,9 @@ export class Connection {
     this.#post(encodeRequest(XIDS.acknowledge, { kind: 'acknowledge', repliesRead }))
   }
 
-  /** A numbered write that is sent again keeps its number. All other calls get the next xid. */
+  /**
+   * Returns the call's xid. A resent numbered write keeps its number; other calls get a new one.
+   */
   #takeXid(call: PendingCall): number {
     const numbers = this.#numbers
     if (numbers === null) {
@@ -164,12 +171,12 @@ export class Connection {
     return call.number
   }
 
-  /** Adds a packet that has an xid of its own: auth, setWatches. */
+  /** Adds a packet with a reserved xid, such as auth or setWatches. */
   addSpecial(packet: Uint8Array): void {
     this.#post(packet)
   }
 
-  /** Sends what was added, in one frame; in several if it is more than LIMITS.messageBytesMax. */
+  /** Sends the batched packets as one frame. (`#post` flushes early at LIMITS.messageBytesMax.) */
   flush(): void {
     if (this.#ended || this.#batch.length === 0) return
     this.#keepalive.sent()
@@ -214,7 +221,7 @@ export class Connection {
     }
   }
 
-  /** The server has answered with an error in place of the connect response. */
+  /** Handles an error reply that the server sent instead of the connect response. */
   #refused(packet: Uint8Array): void {
     const { err } = decodeReply(packet).header
     const full = err === ERROR_CODES.ThrottledOp
@@ -237,7 +244,7 @@ export class Connection {
         this.#events.authenticated(header.err)
         return
       case XIDS.setWatches:
-        // Other servers answer, too, but do not say whether they have reported all changes.
+        // ZooKeeper servers reply too, but their reply does not mean that all events were replayed.
         if (this.#numbers !== null) this.#events.resumed(header.err === 0)
         return
       case XIDS.ping:
@@ -253,8 +260,8 @@ export class Connection {
     if (next?.xid !== xid) throw new DecodeError(`reply ${xid} out of order, waiting for ${next?.xid}`)
     const { call } = next
     if (call.number > 0 && call.write && isAboutSession(err)) {
-      // The server has not handled the request now, but it may have been handled over an earlier
-      // connection. So this connection ends, and the next one sends the request again under its old
+      // The server did not handle the request this time, but an earlier connection may have
+      // delivered it. So close this connection; the next one resends the request with the same
       // number.
       this.end(`refused: ${errorName(err)}`)
       return

@@ -12,9 +12,9 @@ export interface Created {
 }
 
 /**
- * Creates a node and, with `parents`, the missing nodes above it. It uses one ordinary request for
- * each node, so that this works with any ZooKeeper server. It also succeeds if other clients create
- * or delete the same parents meanwhile.
+ * Creates a node and, with `parents`, its missing ancestors. It sends one ordinary request for each
+ * node, so it works with any ZooKeeper server. It also succeeds if other clients create or delete
+ * the same ancestors concurrently.
  */
 export async function createNode(
   requests: Requests,
@@ -53,7 +53,7 @@ export async function createNode(
   }
 }
 
-/** The option `ifMissing`. Throws BadArguments if it cannot be used with the mode. */
+/** Returns the option `ifMissing`. Throws BadArguments if it is combined with a sequential mode. */
 export function checkIfMissing(options: CreateOptions | null): boolean {
   const ifMissing = checkFlag(options?.ifMissing, 'ifMissing')
   if (ifMissing && /sequential/i.test(String(options?.mode)))
@@ -73,7 +73,7 @@ export async function createIfMissing(
     } catch (error) {
       if (!hasCode(error, 'NodeExists')) throw error
     }
-    // Null: another client has deleted the node meanwhile.
+    // The stat is null if another client has deleted the node in between. Then try again.
     const stat = await exists()
     if (stat !== null) return { path, stat }
   }

@@ -7,8 +7,8 @@ interface Entry {
   readonly scheme: string
   readonly packet: Uint8Array<ArrayBuffer>
   /**
-   * The scheme, with the public key or the credentials. A new entry replaces an answered one with
-   * the same identity.
+   * The scheme plus the public key or the credentials. A new entry replaces an already accepted one
+   * with the same identity.
    */
   readonly identity: string
   waiters: { readonly resolve: () => void; readonly reject: (error: KeeperError) => void }[]
@@ -17,20 +17,20 @@ interface Entry {
 /** The credentials of a client. They are sent over every new connection, before anything else. */
 export class Credentials {
   readonly #entries: Entry[]
-  /** Entries that were sent over the present connection and not answered yet, the oldest first. */
+  /** The entries that were sent over the current connection and await a reply, oldest first. */
   #unanswered: Entry[] = []
 
   /**
-   * `previous`: the credentials of a session that is over, which are used again. Proofs of keys are
-   * left out, because each is valid for one session.
+   * Reuses the credentials of `previous`, an ended session. Key proofs are left out, because each
+   * is valid for one session only.
    */
   constructor(previous?: Credentials) {
     this.#entries = previous === undefined ? [] : previous.#entries.filter(({ scheme }) => scheme !== 'key')
   }
 
   /**
-   * Adds credentials. If there is a connection, send `packet` now, and call `lastWasSent`.
-   * `answered` resolves when a server has accepted them.
+   * Adds credentials. If there is a connection, the caller must send `packet` and call
+   * `lastWasSent`. `answered` resolves when a server has accepted the credentials.
    */
   add(scheme: string, auth: Uint8Array): { readonly packet: Uint8Array; readonly answered: Promise<void> } {
     const packet = encodeRequest(XIDS.auth, { kind: 'auth', type: 0, scheme, auth })
@@ -50,28 +50,28 @@ export class Credentials {
   }
 
   /**
-   * To be called once for each new connection. Returns the packets to send, in this order. All
-   * count as unanswered from now on.
+   * Returns the auth packets to send, in order, and marks all of them as unanswered. Call it once
+   * for each new connection.
    */
   packets(): Uint8Array[] {
     this.#unanswered = [...this.#entries]
     return this.#entries.map((entry) => entry.packet)
   }
 
-  /** To be called when the packet that the last `add` has returned was sent. */
+  /** Records that the packet from the last `add` was sent. */
   lastWasSent(): void {
     const last = this.#entries.at(-1)
     if (last !== undefined) this.#unanswered.push(last)
   }
 
-  /** To be called when the server has accepted the oldest entry that is unanswered. */
+  /** Records that the server has accepted the oldest unanswered entry. */
   accepted(): void {
     const entry = this.#unanswered.shift()
     for (const waiter of entry?.waiters ?? []) waiter.resolve()
     if (entry !== undefined) entry.waiters = []
   }
 
-  /** The session is over: rejects all calls that wait for an answer. */
+  /** Rejects all calls that await a reply, because the session has ended. */
   end(error: KeeperError): void {
     for (const entry of this.#entries) {
       for (const waiter of entry.waiters) waiter.reject(error)

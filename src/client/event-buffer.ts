@@ -3,12 +3,12 @@ import { Opaque } from '../base/opaque.ts'
 type Result<T> = IteratorResult<T, undefined>
 
 /**
- * An iterator over events for one reader. Events that come faster than it reads them wait in a
- * buffer. If the buffer is full, `overflow` returns the events that replace all of its content, and
- * say that some are missing.
+ * An async iterator over pushed events, for one reader. Events wait in a bounded buffer until they
+ * are read. When the buffer is full, its whole content is replaced by the events that `overflow`
+ * returns, which tell the reader that it has missed some.
  */
 export class EventBuffer<T> extends Opaque implements AsyncIterableIterator<T, undefined> {
-  /** The oldest event first. Those before `#next` were read already. */
+  /** The buffered events, oldest first. Those before `#next` were already read. */
   #events: T[]
   #next = 0
   readonly #max: number
@@ -17,13 +17,14 @@ export class EventBuffer<T> extends Opaque implements AsyncIterableIterator<T, u
   /** Calls of `next` that wait for an event. */
   readonly #pendingReads: ((result: Result<T> | Promise<Result<T>>) => void)[] = []
   /**
-   * Null until the end. `error`: the next read rejects with it; if it is null, reads say `done`.
+   * Null until the iteration ends. Then the read after the last event rejects with `error`, or
+   * returns `done` if `error` is null.
    */
   #end: { readonly error: unknown } | null = null
 
   /**
-   * `first`: events that are in the buffer at the beginning, however many. `max`: how many more may
-   * wait. `released` is called once, when `end` or the reader has ended the iteration.
+   * `first` is the initial content of the buffer, and `max` is how many more events it can hold.
+   * `released` is called once, when `end` or the reader has ended the iteration.
    */
   constructor(first: readonly T[], max: number, overflow: (missed: T) => readonly T[], released: () => void) {
     super()

@@ -2,12 +2,13 @@ import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 import type { WatcherEvent } from '../jute/headers.ts'
 
 /**
- * Notes up to which change a client has received the events of its watches.
+ * Tracks up to which zxid a client has received its watch events, so that a new connection can
+ * resume them without gaps or duplicates.
  *
- * A reply shows that all events up to its zxid have arrived, since the server sends them before it.
- * An event shows less: its transaction may have more events, and the connection may end between
- * them. So the next connection repeats the events of that transaction, if its server can do that,
- * and `isNew` picks out those that the client does not have yet.
+ * A reply proves that all events up to its zxid have arrived, because the server sends them first.
+ * An event proves less: its transaction may have more events, and the connection may break between
+ * them. So the next connection replays all events of that transaction, if its server supports that,
+ * and `isNew` filters out the duplicates.
  */
 export class EventCursor {
   /** The zxid of the last reply: all events up to here have arrived. */
@@ -18,7 +19,7 @@ export class EventCursor {
   #partial: Zxid = ZXID_NONE
   /** How often each event of `#partial` has arrived. */
   readonly #seen = new Map<string, number>()
-  /** How often a new connection will still repeat each event of `#partial`. */
+  /** How many duplicates of each event of `#partial` the new connection will still replay. */
   readonly #repeated = new Map<string, number>()
 
   get lastZxid(): Zxid {
@@ -30,29 +31,28 @@ export class EventCursor {
     return Math.max(this.#partial, this.#complete) as Zxid
   }
 
-  /** The zxid after which the next connection must repeat the events. */
+  /** The zxid after which the next connection must replay the events. */
   get resumeFrom(): Zxid {
     return this.#partial > this.#complete ? ((this.#partial - 1) as Zxid) : this.#complete
   }
 
   replied(zxid: Zxid): void {
     this.#complete = zxid
-    // Only if there was an event, because to clear a map costs more than all the rest of a reply.
+    // Reset only if there was an event: clearing a map costs more than the rest of handling a
+    // reply.
     if (this.#partial !== ZXID_NONE && this.#partial <= zxid) this.#begin(ZXID_NONE)
   }
 
-  /** A new connection repeats the events after `resumeFrom`. */
+  /** Call this when a new connection is about to replay the events after `resumeFrom`. */
   resumed(): void {
     this.#repeated.clear()
     for (const [event, times] of this.#seen) this.#repeated.set(event, times)
   }
 
-  /**
-   * Notes an event. False: it is a repetition, and the client has it already.
-   */
+  /** Records an event. Returns false if it is a duplicate that the client has already received. */
   isNew({ type, path }: WatcherEvent, zxid: number): boolean {
-    // It has no zxid, so it cannot be compared and counts as new. It comes from ZooKeeper before
-    // 3.9, or from a replica that no longer knows all changes.
+    // An event without a zxid cannot be compared, so it counts as new. Such events come from
+    // ZooKeeper before 3.9, or from a replica that no longer has all changes.
     if (zxid <= this.#complete) return true
     if (zxid !== this.#partial) this.#begin(zxid as Zxid)
     const event = `${type} ${path}`

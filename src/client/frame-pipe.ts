@@ -4,12 +4,13 @@ import type { FramePipe } from '../base/frame-pipe.ts'
 export type { FramePipe } from '../base/frame-pipe.ts'
 
 /**
- * Opens a new connection. It is called again after each loss and each failure, except these:
+ * Opens a new connection to a server. The client calls it again after each lost connection and each
+ * rejection, except for these errors:
  *
- * - `TooManySessions`: the servers take no more clients. A client that never had a session ends
- *   then; for others it is called again.
- * - `SessionExpired`: there will never be a connection again. Every client ends then.
- * - A `SessionEndedError`: only the present session ends.
+ * - `TooManySessions`: the servers accept no more clients. A client that never had a session ends;
+ *   any other client retries.
+ * - `SessionExpired`: no connection will ever be possible again, so the client ends permanently.
+ * - A `SessionEndedError`: only the current session ends, and a new one may follow.
  */
 export type Connector = () => Promise<FramePipe>
 

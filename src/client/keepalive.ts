@@ -2,19 +2,19 @@ import type { Clock } from './clock.ts'
 
 interface KeepaliveTerms {
   /**
-   * Send pings, and expect answers. If not, the other end keeps the session alive, and only the
-   * handshake has a deadline.
+   * Whether to send pings and expect replies. If false, the other end keeps the session alive, and
+   * only the handshake has a timeout.
    */
   readonly pings: boolean
   readonly ping: () => void
-  /** Nothing has arrived for this number of milliseconds. */
+  /** Called when nothing has arrived for `ms` milliseconds. */
   readonly silent: (ms: number) => void
 }
 
 /**
- * Keeps the session of one connection alive, and notices silence. It sends a ping when nothing was
- * sent for a third of the session timeout, and calls `silent` when nothing has arrived for two
- * thirds. ZooKeeper: ClientCnxn.SendThread.
+ * Keeps the session of one connection alive, and detects a dead connection. It sends a ping when
+ * nothing was sent for a third of the session timeout, and calls `silent` when nothing has arrived
+ * for two thirds. ZooKeeper: ClientCnxn.SendThread.
  */
 export class Keepalive {
   readonly #clock: Clock
@@ -30,12 +30,15 @@ export class Keepalive {
     this.#sentAt = this.#receivedAt = clock.now()
   }
 
-  /** The handshake has begun. Calls `silent` after `ms` milliseconds, unless it ends before. */
+  /**
+   * Starts the handshake timeout: calls `silent` after `ms` milliseconds, unless `start` or `stop`
+   * comes first.
+   */
   expectAnswer(ms: number): void {
     this.#cancel = this.#clock.after(ms, () => this.#terms.silent(ms))
   }
 
-  /** The session has begun; `timeout` is its timeout in milliseconds. */
+  /** Starts pinging after the handshake. `timeout` is the session timeout in milliseconds. */
   start(timeout: number): void {
     this.stop()
     this.#timeout = timeout
@@ -62,8 +65,9 @@ export class Keepalive {
 
   #check(due: number): void {
     const now = this.#clock.now()
-    // If this timer fires much too late, the page was frozen, and answers that have arrived are not
-    // read yet. The server decides whether the session is over.
+    // A timer that fires far too late means that the page was frozen, and replies may be waiting
+    // unread. So do not count that time as silence; the server decides whether the session has
+    // expired.
     if (now - due > this.#timeout / 3) this.#receivedAt = now
     const silence = now - this.#receivedAt
     if (silence >= (this.#timeout * 2) / 3) {

@@ -5,8 +5,8 @@ import { keyChallenge } from '../base/key-proof.ts'
 import { refuse } from './arguments.ts'
 
 /**
- * A pair of keys for ECDSA with P-256. Make it with `extractable: false`, so that the private key
- * cannot leave the page.
+ * A key pair for ECDSA with P-256, as `addKey` takes it. Generate it with `extractable: false`, so
+ * that the private key cannot leave the page.
  */
 export type KeyPair = Pick<CryptoKeyPair, 'publicKey' | 'privateKey'>
 
@@ -18,9 +18,11 @@ const isP256 = (key: unknown, type: 'public' | 'private'): key is CryptoKey => {
 }
 
 /**
- * The id of a public key in ACLs with the scheme `key`: base64 of the SHA-256 of its raw form. The
- * key must be one for ECDSA with P-256. Rejects with BadArguments, or with Unsupported outside of a
- * secure context.
+ * Resolves with the id by which ACLs with the scheme `key` name a public key: the base64 of the
+ * SHA-256 hash of its raw form.
+ *
+ * @throws {@link KeeperError} `BadArguments` unless the key is an exportable public key for ECDSA
+ * with P-256, or `Unsupported` outside of a secure context.
  */
 export async function keyId(publicKey: CryptoKey): Promise<string> {
   if (!isP256(publicKey, 'public')) throw refuse('publicKey', 'must be a public key for ECDSA with P-256')
@@ -30,8 +32,8 @@ export async function keyId(publicKey: CryptoKey): Promise<string> {
 }
 
 /**
- * The content of an `auth` packet with the scheme `key`: the public key, and the signature that it
- * makes of the session's challenge.
+ * Returns the content of an `auth` packet with the scheme `key`: the public key, followed by the
+ * signature of the session's challenge.
  */
 export async function proveKey(pair: KeyPair, session: SessionId, password: Uint8Array): Promise<Uint8Array> {
   const signature = await subtle().sign(
@@ -49,7 +51,7 @@ function checkKeyPair(pair: KeyPair): void {
   if (!publicKey.extractable) throw refuse('pair', 'must have a public key that can be exported')
 }
 
-/** What a client needs to prove keys. `check` throws BadArguments. */
+/** The functions that a client needs for key authentication. `check` throws BadArguments. */
 export const KEY_AUTH = { check: checkKeyPair, prove: proveKey }
 export type KeyAuth = typeof KEY_AUTH
 

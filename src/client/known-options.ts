@@ -1,13 +1,13 @@
 import { checkObject } from './arguments.ts'
 
 /**
- * The options that a call knows. Each one has the wrong names that callers may try for it,
- * separated by spaces; the hint "did you mean …?" uses them. The type requires every key of `T`, so
- * that a new option cannot be forgotten here.
+ * A table of the options that a call accepts. The value of each option is a space-separated list of
+ * wrong names that callers may try, for the hint "did you mean …?". The type requires every key of
+ * `T`, so that a new option cannot be forgotten in the table.
  */
 export type WrongNames<T> = { readonly [K in keyof T]-?: string }
 
-/** The unknown keys that were reported already, by the table that lacks them. */
+/** The unknown keys that were already reported, for each table of options. */
 const warned = new WeakMap<object, Set<string>>()
 /**
  * How many unknown keys are reported for each table. A program may pass a larger object as options,
@@ -17,9 +17,9 @@ const WARNINGS_MAX = 20
 
 /**
  * Checks the options of a public call, and returns them. Throws BadArguments unless they are an
- * object. A key that the call does not know is reported once in the console, with the key that was
- * probably meant. It is not refused, because that would break programs that pass larger objects.
- * `path`: where the object is, if it is a part of other options.
+ * object. An unknown key causes one console warning, which suggests the option that was probably
+ * meant. It is not an error, because that would break programs that pass larger objects. `path`
+ * names the object if it is nested in other options.
  */
 export function checkOptions<T extends object>(options: T, known: WrongNames<T>, path = ''): T {
   checkObject(options, path || 'options')
@@ -40,33 +40,38 @@ function warnOfUnknown(known: Readonly<Record<string, string>>, key: string, at:
 }
 
 /**
- * Warns in the console about what is probably a mistake, but cannot be refused, because released
- * programs may do it.
+ * Warns in the console about a probable mistake that cannot be made an error, because existing
+ * programs may rely on it.
  */
 export function warn(message: string): void {
   // biome-ignore lint/style/noRestrictedGlobals: it is for the caller's author; nothing that is decided here depends on it
   console.warn(`tabkeeper: ${message}`)
 }
 
-/** At most 50, because the same is often found again and again. */
+/**
+ * The messages that `warnOnce` has printed, at most 50. The same mistake often occurs repeatedly.
+ */
 const given = new Set<string>()
 
-/** Warns in the console of this page or worker, unless it did so in the same words before. */
+/** Warns in the console, unless this page or worker has already printed the same message. */
 export function warnOnce(message: string): void {
   if (given.has(message) || given.size >= 50) return
   given.add(message)
   warn(message)
 }
 
-/** Warns of a name that looks like another one. Names are stored, so they cannot be normalized. */
+/**
+ * Warns about a name that has surrounding whitespace or is not Unicode-normalized, and so looks
+ * like a different name. Names are stored, so the library cannot normalize them itself.
+ */
 export function warnOfLookalike(argument: string, name: string): void {
   if (name.trim().normalize() !== name)
     warnOnce(`the ${argument} ${JSON.stringify(name)} looks like another one: trim and normalize it`)
 }
 
 /**
- * The option that was probably meant by an unknown key: the key differs by a few letters at most
- * from the option's name or from one of its wrong names. Null: there is none.
+ * Returns the option that an unknown key probably means, or null. The key must be within a few
+ * edits of the option's name or of one of its wrong names.
  */
 export function probablyMeant(key: string, known: Readonly<Record<string, string>>): string | null {
   const asked = plain(key)

@@ -45,7 +45,9 @@ class PipeEnd implements FramePipe {
     })
   }
 
-  /** In a microtask, so that frames that were sent before the close arrive before it. */
+  /**
+   * Closes this end in a microtask, so that frames that were sent before the close still arrive.
+   */
   end(reason: string): void {
     microtask(() => {
       if (this.#closed) return

@@ -1,5 +1,5 @@
 /**
- * Runs `act` in a microtask. The function is taken when the library loads: Jest's fake timers
- * replace the global one later, and what is given to that waits until the test moves the time.
+ * Runs `act` in a microtask. `queueMicrotask` is captured when the library loads, because Jest's
+ * fake timers replace the global later, and their version waits until the test advances the time.
  */
 export const microtask: (act: () => void) => void = queueMicrotask

@@ -5,15 +5,16 @@ import type { PendingCall } from './call.ts'
 import { microtask } from './microtask.ts'
 
 /**
- * Asks this page's replica for the replies to these requests, in their order and without a session.
- * Null in place of a reply: the request needs a session.
+ * Asks this page's replica to answer these requests without a session. Resolves with the replies in
+ * the same order, with null for a request that needs a session.
  */
 export type AskOffline = (packets: readonly Uint8Array[]) => Promise<readonly (Uint8Array | null)[]>
 
 /**
- * A replica that cannot serve clients, for example without a quorum, accepts no connection. It can
- * still answer plain reads from its tree: those that set no watch and need no session. Calls that
- * are made together go to the replica together.
+ * Answers reads from the page's own replica while the client has no connection. A replica that
+ * cannot serve clients, for example without a quorum, accepts no connection. It can still answer
+ * plain reads, which set no watch and need no session. Concurrent calls are sent to it as one
+ * batch.
  */
 export class OfflineReads {
   readonly #ask: AskOffline
@@ -21,12 +22,13 @@ export class OfflineReads {
   readonly #lastZxid: () => Zxid
   readonly #answered: () => void
   #calls: PendingCall[] = []
-  /** The zxid of the newest tree that has answered. */
+  /** The highest zxid of any offline reply so far. */
   #newestAnswer: Zxid = ZXID_NONE
 
   /**
-   * `isAway`: does the session still wait for a connection? `lastZxid`: the newest change that the
-   * session has seen. `answered` is called when some of the waiting calls may have a result.
+   * `isAway` returns true while the session is waiting for a connection. `lastZxid` returns the
+   * newest change that the session has seen. `answered` is called when some waiting calls may have
+   * settled.
    */
   constructor(ask: AskOffline, isAway: () => boolean, lastZxid: () => Zxid, answered: () => void) {
     this.#ask = ask
@@ -46,8 +48,7 @@ export class OfflineReads {
     this.#calls = []
     // If the replica cannot answer, the calls wait for the next connection.
     const replies = await this.#ask(calls.map(({ packet }) => packet)).catch(() => [])
-    // There is a connection again, which takes the calls; or the session is over, and they have
-    // failed.
+    // Either a new connection has taken over the calls, or the session has ended and rejected them.
     if (!this.#isAway()) return
     for (const [at, call] of calls.entries()) this.#reply(call, replies[at] ?? null)
     this.#answered()

@@ -1,4 +1,4 @@
-/** Counts for each path how many users it has, such as unanswered requests. */
+/** A reference count for each path, for example of its unanswered requests. */
 export class PathCounts {
   readonly #counts = new Map<string, number>()
 
@@ -10,7 +10,7 @@ export class PathCounts {
     return [...this.#counts.keys()]
   }
 
-  /** Adds a user of the path. Call the function that this returns once, when the user has ended. */
+  /** Increments the path's count. Returns a function that decrements it, to be called once. */
   add(path: string): () => void {
     this.#counts.set(path, (this.#counts.get(path) ?? 0) + 1)
     return () => {

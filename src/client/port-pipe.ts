@@ -13,10 +13,10 @@ export interface PipePort {
 const COPIED_MAX: number = 16 * 1024
 
 /**
- * A pipe over a MessagePort. Each frame is one ArrayBuffer; the message null says that the sender
- * has closed. Frames that arrive before `onframe` is set wait in the port. A port does not report
- * the death of the worker at its other end, so the page must close its own end then. A frame that
- * has a buffer of its own may be empty once it is sent.
+ * Creates a pipe over a MessagePort. Each frame is one ArrayBuffer, and the message null means that
+ * the sender has closed. Frames that arrive before `onframe` is set wait in the port. A port does
+ * not report the death of the worker at its other end, so the page must then close its own end.
+ * Sending may detach the frame's buffer, if the frame fills that buffer.
  */
 export function portPipe(port: PipePort): FramePipe {
   let onframe: ((frame: Uint8Array) => void) | null = null

@@ -3,28 +3,28 @@ import type { Clock } from './clock.ts'
 import { microtask } from './microtask.ts'
 
 /**
- * Pauses are random, so that clients that have lost their connections together do not all return at
- * once. The first one is at most this long, in milliseconds. The limit doubles after each failure,
- * up to LONGEST.
+ * The bounds of the backoff, in milliseconds. The first delay is at most FIRST, and that limit
+ * doubles after each failure, up to LONGEST. Delays are random, so that clients that were
+ * disconnected together do not all reconnect together.
  */
 const FIRST = 50
 const LONGEST = 2000
 
-/** Decides when a client connects again, and how long a server may take to answer. */
+/** Computes the reconnect backoff and the handshake timeout of a client. */
 export class ReconnectTimer {
   readonly #clock: Clock
   readonly #random: () => number
   readonly #eager: boolean
-  /** Attempts since a server has answered. */
+  /** The number of attempts since the last successful handshake. */
   #failures = 0
-  /** Servers that were reached and did not answer, since one did. */
+  /** The number of handshakes that have timed out since the last successful one. */
   #silent = 0
   #cancel: (() => void) | null = null
 
   /**
-   * `eager`: the first attempt after a success is made at once. That is for clients in the page or
-   * process of their replica: few others return at the same time, and a hidden page's timers fire
-   * only once a second.
+   * With `eager`, the first attempt after a success is made immediately. That is for clients in the
+   * same page or process as their replica: few others reconnect at the same time, and a hidden
+   * page's timers fire only once a second.
    */
   constructor(clock: Clock, random: () => number, eager: boolean) {
     this.#clock = clock
@@ -45,19 +45,19 @@ export class ReconnectTimer {
   }
 
   /**
-   * How long the next server may take to answer, in milliseconds: `first`, and half as long again
-   * for each server that has not answered, because the links may be slow. At most `longest`.
+   * Returns the timeout of the next handshake, in milliseconds. It starts at `first` and grows by
+   * half with each handshake that timed out, because the network may be slow, up to `longest`.
    */
   answerTimeout(first: number, longest: number): number {
     return Math.min(longest, first * 1.5 ** this.#silent)
   }
 
-  /** A server has not answered in this time. */
+  /** Records that a handshake has timed out. */
   unanswered(): void {
     this.#silent++
   }
 
-  /** A server has answered. */
+  /** Records a successful handshake, which resets the backoff. */
   succeeded(): void {
     this.#failures = 0
     this.#silent = 0

@@ -2,25 +2,26 @@ import { ADDITIONS_VERSION, type Offer } from '../jute/headers.ts'
 import { nextNumber } from '../jute/numbers.ts'
 
 /**
- * The xids of reads, from the first one down to the last. Those above have other meanings (XIDS).
+ * Reads get negative xids, counting down from READ_FIRST to READ_LAST. Higher xids belong to writes
+ * or are reserved (XIDS).
  */
 const READ_FIRST = -1000
 const READ_LAST = -0x7fffffff
 
 /**
- * Gives a session's writes their numbers (xids), which go on over all its connections. If the reply
- * to a write is lost, the write is sent again under its old number, and the ensemble answers as it
- * did before. ZooKeeper's servers cannot do that.
+ * Numbers a session's writes (their xids) across all its connections, which makes retries
+ * idempotent. If the reply to a write is lost, the write is resent with the same number, and the
+ * ensemble returns its cached reply. ZooKeeper servers do not support this.
  */
 export class RequestNumbers {
   /**
-   * A random name of these numbers. By it the ensemble distinguishes them from the numbers of
-   * another client that has had the session meanwhile.
+   * A random id of this numbering. It lets the ensemble distinguish these numbers from those of
+   * another client that has used the session in between.
    */
   readonly numberingId: number
   /**
-   * The zxid at which the ensemble began to remember these numbers. 0: not known yet. Undefined:
-   * the server does not say.
+   * The zxid at which the ensemble started to track this numbering. 0 if it is not known yet,
+   * undefined if the server does not report it.
    */
   since: number | undefined = 0
   #last = 0
@@ -30,32 +31,33 @@ export class RequestNumbers {
    */
   repliesRead = 0
 
-  /** `random`: 0 ≤ x < 1. */
+  /** `random` returns a number, 0 ≤ x < 1. */
   constructor(random: () => number) {
     this.numberingId = Math.floor(random() * 2 ** 48) || 1
   }
 
+  /** The field of the connect request that offers Tabkeeper's protocol extensions. */
   get offer(): Offer {
     const { numberingId, since } = this
     return { version: ADDITIONS_VERSION, numberingId, ...(since === undefined ? {} : { since }) }
   }
 
-  /** The next number for a write. */
+  /** Returns the next number for a write. */
   take(): number {
     this.#last = nextNumber(this.#last)
     return this.#last
   }
 
   /**
-   * The next xid for a read. Reads do not use up the numbers of writes: those begin again after
-   * 2^31, and after too many reads the ensemble would take the next write for an old one.
+   * Returns the next xid for a read. Reads do not consume write numbers: those wrap around after
+   * 2^31, so after too many reads the ensemble would mistake the next write for an old one.
    */
   takeForRead(): number {
     this.#lastRead = this.#lastRead === READ_LAST ? READ_FIRST : this.#lastRead - 1
     return this.#lastRead
   }
 
-  /** Begins anew, because the ensemble does not know these numbers. */
+  /** Restarts the numbering. Call it when the ensemble does not know the current one. */
   restart(): void {
     this.#last = 0
     this.repliesRead = 0

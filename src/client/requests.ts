@@ -14,10 +14,10 @@ function makesEphemeral(request: Request): boolean {
   return isCreate && (request.flags === CREATE_FLAGS.ephemeral || request.flags === CREATE_FLAGS.ephemeralSequential)
 }
 
-/** Turns typed requests into calls. */
+/** Encodes typed requests, wraps them in calls, and submits these to the session. */
 export class Requests {
   readonly #submit: (call: PendingCall) => void
-  /** Has one of the requests asked for an ephemeral node? */
+  /** True once any request has asked for an ephemeral node. */
   mayOwnNodes = false
 
   constructor(submit: (call: PendingCall) => void) {
@@ -25,8 +25,8 @@ export class Requests {
   }
 
   /**
-   * Sends the request, and resolves with what `terms.read` makes of its reply. Throws as `prepare`
-   * does.
+   * Sends the request, and resolves with the result of `terms.read` for its reply. Throws like
+   * `prepare`.
    */
   ask<K extends ResponseKind, T>(request: Request & { readonly kind: K }, terms: AskTerms<K, T>): Promise<T> {
     const call = this.prepare(request, terms)
@@ -35,7 +35,7 @@ export class Requests {
   }
 
   /**
-   * Makes the call without sending it. The connection writes the request's number into the packet.
+   * Creates the call without sending it. The connection later writes the xid into the packet.
    * Throws BadArguments for an invalid `signal`, and TooLarge.
    */
   prepare<K extends ResponseKind, T>(request: Request & { readonly kind: K }, terms: AskTerms<K, T>): Call<K, T> {

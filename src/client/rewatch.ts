@@ -4,8 +4,8 @@ import { encodeRequest } from '../jute/protocol.ts'
 import type { OneShotKind, WatchMode } from './watch-registry.ts'
 
 /**
- * The size of a packet with watches, in bytes. One packet with all watches may be larger than a
- * server accepts (ZOOKEEPER-706).
+ * The maximum size of one setWatches packet, in bytes. A single packet with all watches could be
+ * larger than a server accepts (ZOOKEEPER-706).
  */
 const BATCH_BYTES = 128 * 1024
 /** The longest UTF-8 form of one UTF-16 unit. */
@@ -15,8 +15,8 @@ type Kind = OneShotKind | WatchMode
 type Batch = Record<Kind, string[]>
 
 /**
- * The packets that set all watches again over a new connection, for a server that can also report
- * all changes after `since`.
+ * Returns the packets that restore all watches on a new connection, for a Tabkeeper replica, which
+ * also replays all changes after `since`.
  */
 export function resumePackets(paths: Readonly<Record<Kind, readonly string[]>>, since: Zxid): Uint8Array[] {
   const batches = batchesOf(paths)
@@ -35,9 +35,9 @@ export function resumePackets(paths: Readonly<Record<Kind, readonly string[]>>, 
 }
 
 /**
- * The packets that set all watches again over a new connection. A one-shot watch fires
- * at once if its node has changed after `lastZxid`. Servers before ZooKeeper 3.6 know only the
- * older request, which is enough unless a watch is persistent.
+ * Returns the packets that restore all watches on a new connection, in ZooKeeper's plain protocol.
+ * A one-shot watch fires immediately if its node has changed after `lastZxid`. Servers before
+ * ZooKeeper 3.6 lack `setWatches2`, so it is used only for packets with persistent watches.
  */
 export const rewatchPackets = (paths: Readonly<Record<Kind, readonly string[]>>, lastZxid: Zxid): Uint8Array[] =>
   batchesOf(paths).map((batch) => encodeBatch(batch, lastZxid))

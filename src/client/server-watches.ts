@@ -2,24 +2,24 @@ import { PathCounts } from './path-counts.ts'
 import type { WatchMode } from './watch-registry.ts'
 
 /**
- * The persistent watches that the server has for the streams of a client. All paths are the
- * server's.
+ * Tracks the persistent watches that the server holds for a client's streams (the iterators that
+ * `watch()` returns). All paths are server paths.
  *
- * Before ZooKeeper 3.9 a server keeps one watch of a client on each path, and a new one replaces
+ * Before ZooKeeper 3.9, a server keeps only one watch per client and path, and a new one replaces
  * the old one (ZOOKEEPER-4466). So while such a server has a watch for a stream, all later watches
- * of the same path share it: their requests set none, or set the same one again. It reports every
- * change that they wait for, with one exception. A recursive watch sends no NodeChildrenChanged, so
- * the client makes this event itself: see `isRecursive`.
+ * of that path share it: their requests set no watch, or set the same one again. The shared watch
+ * reports every change that they wait for, with one exception: a recursive watch sends no
+ * NodeChildrenChanged, so the client synthesizes that event (see `isRecursive`).
  */
 export class ServerWatches {
-  /** Does the server keep several watches of a client on one path? See Session.watchesCoexist. */
+  /** Returns true if the server can keep several watches per client and path. */
   coexist: () => boolean
   /**
    * The watches that the server has, by path. One that is both persistent and recursive counts as
    * recursive.
    */
   readonly #modes = new Map<string, WatchMode>()
-  /** Unanswered requests for such a watch, and those among them for a recursive one. */
+  /** Unanswered requests for a stream's watch: all of them, and the recursive ones. */
   readonly #requested = new PathCounts()
   readonly #requestedRecursive = new PathCounts()
   /** Unanswered requests that share a watch. */
@@ -29,23 +29,23 @@ export class ServerWatches {
     this.coexist = coexist
   }
 
-  /** Does the server have a watch for a stream at this path, or was one requested? */
+  /** True if the server has a stream's watch at this path, or one was requested. */
   has(path: string): boolean {
     return this.#modes.has(path) || this.#requested.has(path)
   }
 
-  /** Must a new watch of this path share that of a stream? */
+  /** True if a new watch of this path must share a stream's watch. */
   mustShare(path: string): boolean {
     return !this.coexist() && this.has(path)
   }
 
-  /** Is there a recursive watch at this path that others share? */
+  /** True if this path has a recursive watch that other watches must share. */
   isRecursive(path: string): boolean {
     if (this.coexist()) return false
     return this.#modes.get(path) === 'persistentRecursive' || this.#requestedRecursive.has(path)
   }
 
-  /** A request for a watch was made. Call the result when it has ended. */
+  /** Records a request for a watch. Call the returned function when the request has settled. */
   request(path: string, mode: WatchMode): () => void {
     const ended = this.#requested.add(path)
     const recursiveEnded = mode === 'persistentRecursive' ? this.#requestedRecursive.add(path) : null
@@ -55,24 +55,25 @@ export class ServerWatches {
     }
   }
 
-  /** A request that shares a watch was made. Call the result when it has ended. */
+  /** Records a request that shares a watch. Call the returned function when it has settled. */
   share(path: string): () => void {
     return this.#sharing.add(path)
   }
 
-  /** The server has set a watch. */
+  /** Records that the server has set a watch. */
   set(path: string, mode: WatchMode): void {
     if (this.#modes.get(path) !== 'persistentRecursive') this.#modes.set(path, mode)
   }
 
-  /** The watch is removed from the server. */
+  /** Records that the watch was removed from the server. */
   removed(path: string): void {
     this.#modes.delete(path)
   }
 
   /**
-   * A new connection sets the watches of these streams again. Returns the other paths that need a
-   * persistent watch: requests that shared one are sent again, and still set none themselves.
+   * Resets the state to these streams, whose watches a new connection restores. Returns the other
+   * paths that need a persistent watch, because requests that shared one are resent unchanged and
+   * set no watch themselves.
    */
   reconnected(streams: Iterable<readonly [path: string, mode: WatchMode]>): readonly string[] {
     this.#modes.clear()

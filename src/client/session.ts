@@ -17,33 +17,35 @@ import { RequestNumbers } from './request-numbers.ts'
 /** What a session needs from its client, and what it reports to it. */
 export interface SessionTerms {
   readonly clock: Clock
-  /** A random number, 0 ≤ x < 1. */
+  /** Returns a random number, 0 ≤ x < 1. */
   readonly random: () => number
-  /** The session timeout to ask for, in milliseconds. */
+  /** The session timeout to request, in milliseconds. */
   readonly timeout: number
-  /** See ClientOptions. */
+  /** True if the replica keeps the session alive itself, so that the client sends no pings. */
   readonly keptByHost: boolean
   /** The session of another client, to take over. */
   readonly resume: { readonly id: SessionId; readonly password: Uint8Array } | undefined
   /**
-   * The client's session before this one, which is over. This one takes over its credentials, and
-   * which changes it has seen.
+   * The preceding session, which has ended. The new one takes over its credentials and its position
+   * in the stream of watch events.
    */
   readonly previous: Session | undefined
-  /** Makes the proofs of the client's keys for a new session. */
+  /** Signs a new session's challenge with each of the client's keys. */
   readonly prove: (id: SessionId, password: Uint8Array) => Promise<readonly Uint8Array[]>
   /** A watch has fired. `zxid` is that of the change; 0 or −1 if the server does not send it. */
   readonly event: (event: WatcherEvent, zxid: number) => void
-  /** Use ZooKeeper's protocol without additions. */
+  /** Use ZooKeeper's protocol without Tabkeeper's extensions. */
   readonly plain: boolean
-  /** Answers plain reads while there is no connection. */
+  /** Answers reads that need no session and set no watch, while there is no connection. */
   readonly askOffline: AskOffline | undefined
   /**
-   * The packets that set all watches again over a new connection. With `resumes` the server also
-   * reports the changes after `since`.
+   * Returns the packets that restore all watches on a new connection. With `resumes`, the server
+   * also replays the changes after `since`.
    */
   readonly rewatch: (since: Zxid, resumes: boolean) => readonly Uint8Array[]
-  /** The server has reported all changes since the last connection, or (false) it cannot. */
+  /**
+   * The server has replayed all watch events since the last connection (true), or cannot (false).
+   */
   readonly resumed: (all: boolean) => void
   readonly changed: (change: StateChange) => void
 }
@@ -51,14 +53,15 @@ export interface SessionTerms {
 const OLDER_SERVER = 'the page or gateway that serves this client runs an older release: reload or update it'
 const NO_PASSWORD = new Uint8Array(16)
 /**
- * How many microtasks after a call its frame is sent. Callers whose replies have arrived together
- * make their next calls within this number of microtasks, so that all of these leave in one frame.
+ * The number of microtasks between a call and the sending of its frame. Callers whose replies
+ * arrived together make their next calls within that time, so all of these share one frame.
  */
 const GATHERING_MICROTASKS = 24
 
 /**
- * A session, over one connection after the other: its state, the requests that wait for a
- * connection, and its end.
+ * One ZooKeeper session across successive connections. It holds the session's state, queues calls
+ * while there is no connection, reconnects with backoff, and expires the session if that takes
+ * longer than the session timeout.
  */
 export class Session {
   readonly #connector: Connector
@@ -127,35 +130,35 @@ export class Session {
     return this.#cursor.lastZxid
   }
 
-  /** Does the server of the last connection report the changes that watches have missed? */
+  /** True if the server of the last connection can replay the events that watches have missed. */
   get resumes(): boolean {
     return this.#resumes
   }
 
   /**
-   * Does that server keep several watches of a client on one path? Before ZooKeeper 3.9 a new one
-   * replaces the old one.
+   * True if the server of the last connection is known to keep several watches per client and path.
+   * Before ZooKeeper 3.9, a new watch replaces the old one.
    */
   get watchesCoexist(): boolean {
     return this.#resumes
   }
 
-  /** Why the session is over, once it is. */
+  /** The error code that ended the session. Only meaningful once it has ended. */
   get endCode(): FailureCode {
     return this.#end?.code ?? 'Closed'
   }
 
   /**
-   * When the session ended, by `clock`. −Infinity if only the server knows: the client has heard it
-   * later.
+   * When the session expired, by `clock`. −Infinity if the time is unknown, because the client only
+   * learned of the end from the server afterwards.
    */
   get overSince(): number {
     return this.#overSince
   }
 
   /**
-   * Is there no connection, although the client had one before or this page has a replica? Then no
-   * call waits longer than a session timeout, and the replica answers plain reads.
+   * True while there is no connection, if the client had one before or this page has a replica.
+   * Calls then wait at most a session timeout, and the replica answers plain reads.
    */
   get #isAway(): boolean {
     const { previous, askOffline } = this.#terms
@@ -167,8 +170,7 @@ export class Session {
   }
 
   /**
-   * Sends the call as soon as there is a connection. Calls that are made together are sent
-   * together.
+   * Sends the call as soon as there is a connection. Concurrent calls are batched into one frame.
    */
   submit(call: PendingCall): void {
     if (this.#end !== null) call.fail(this.#end.code, this.#end.reason)
@@ -182,8 +184,8 @@ export class Session {
   }
 
   /**
-   * Ends the wait of a call for a new session, which may take long. (While the session is
-   * suspended, its deadline does that.)
+   * Rejects a call that has waited a whole session timeout for a new session. (While a session is
+   * suspended, its deadline limits the wait instead.)
    */
   #giveUp(call: PendingCall): void {
     if (this.#state !== 'connecting') return
@@ -193,7 +195,7 @@ export class Session {
 
   authenticate(scheme: string, auth: Uint8Array): Promise<void> {
     if (this.#end !== null) return Promise.reject(new KeeperError(this.#end.code, this.#end.reason))
-    // Earlier calls are sent first, because the new rights do not count for them.
+    // Send earlier calls first, because the new credentials must not apply to them.
     this.#fillFrame()
     const { packet, answered } = this.#credentials.add(scheme, auth)
     if (this.#connection !== null && this.#state === 'connected') {
@@ -205,8 +207,8 @@ export class Session {
   }
 
   /**
-   * Sends `closeCall`, a closeSession request, if there is a connection; waits for its answer, and
-   * ends the session.
+   * Ends the session. If there is a connection, it first sends `closeCall`, a closeSession request,
+   * and waits for the reply.
    */
   async close(closeCall: PendingCall, answered: Promise<unknown>, reason: string): Promise<void> {
     if (this.#end !== null || this.#closing) return
@@ -224,7 +226,9 @@ export class Session {
     this.finish('Closed', reason)
   }
 
-  /** Ends the session, and all calls that wait, with this error. Only the first error counts. */
+  /**
+   * Ends the session, and rejects all pending calls with this error. Later calls have no effect.
+   */
   finish(code: FailureCode, reason: string): void {
     if (this.#end !== null) return
     this.#end = { code, reason }
@@ -264,8 +268,8 @@ export class Session {
           if (this.#waiting.length > 0) this.#flushSoon()
         },
         event: (event, zxid) => {
-          // The server deletes the ephemeral nodes of a session that closes. To its watches that
-          // would look as if another client had deleted them.
+          // The server deletes the ephemeral nodes of a closing session. Drop those events, because
+          // to the session's own watches it would look as if another client had deleted the nodes.
           if (!this.#closing && this.#cursor.isNew(event, zxid)) this.#terms.event(event, zxid)
         },
         resumed: (all) => this.#terms.resumed(all),
@@ -298,9 +302,9 @@ export class Session {
   }
 
   /**
-   * The zxid of the last reply. A server that has less refuses the connection, until it has caught
-   * up. If the ensemble was created again, it never does; so a client that has waited for a session
-   * for longer than its timeout says that it has seen nothing.
+   * The zxid to send in the handshake, normally that of the last reply. A server that is behind it
+   * refuses the connection until it has caught up. If the ensemble was recreated, it never catches
+   * up, so a client that has waited longer than its timeout for a session sends zxid 0.
    */
   get #lastZxidSeen(): Zxid {
     const isLong = this.#terms.clock.now() - this.#startedAt > this.#timeout
@@ -308,8 +312,8 @@ export class Session {
   }
 
   /**
-   * Handles a server that cannot serve this client. A new client ends with `code`, and this returns
-   * true. A client that has a session, or has had one, tries again.
+   * Handles a server that cannot serve this client. A client that never had a session ends with
+   * `code`, and this returns true. Any other client should retry, and this returns false.
    */
   #endIfNew(reason: string, code: FailureCode = 'TooManySessions'): boolean {
     if (this.#id !== NO_SESSION || this.#terms.previous !== undefined) return false
@@ -357,8 +361,9 @@ export class Session {
   }
 
   /**
-   * The server does not know the numbers of this session's writes. So it cannot say whether those
-   * that were sent have been applied, and these calls fail. All others are sent as new ones.
+   * Restarts the numbering of writes, which the server does not know. It therefore cannot tell
+   * whether writes that were already sent have been applied, so those calls fail. All others are
+   * sent as new requests.
    */
   #restartNumbers(): void {
     this.#numbers.restart()
@@ -375,7 +380,7 @@ export class Session {
       for (const call of [...repeatable, ...this.#waiting]) call.fail(code, why)
       return
     }
-    // Calls that are sent again keep their order, before newer ones.
+    // Resent calls keep their order, ahead of newer calls.
     this.#waiting = [...repeatable, ...this.#waiting]
     if (this.#state === 'connected') {
       this.#state = 'suspended'
@@ -405,7 +410,7 @@ export class Session {
     })
   }
 
-  /** Adds the waiting calls to the connection's next frame, as many as it takes. */
+  /** Adds waiting calls to the connection's next frame, until the connection is full. */
   #fillFrame(): void {
     if (this.#connection === null || this.#state !== 'connected') return
     let sent = 0

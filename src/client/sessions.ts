@@ -12,14 +12,14 @@ const READS = /^(exists|get|multiRead|sync|whoAmI)/
 const WRITES = /^(create|delete|set|multi$)/
 
 /**
- * A client with one session after another. When a session has expired, a new Client asks for the
- * next one over the same connector, and takes the place of the previous one. Each Client has only
- * one session. So a caller that reads `client` once, and uses it for steps that belong together,
- * never spreads them over two sessions: its calls reject when the session is over.
+ * A client that renews its session. When a session expires, a new Client opens the next one over
+ * the same connector and replaces the previous Client. Each Client has only one session. So a
+ * caller that reads `client` once and uses it for related steps never spreads them over two
+ * sessions: its calls reject when that session ends.
  *
- * No session follows after `close`, after refused credentials, when the servers have no room for a
- * client that never had a session, or when the connector rejects with `SessionExpired`, because
- * what it connects to has ended for good.
+ * No new session is opened after `close`, after refused credentials, when the servers are full and
+ * the client never had a session, or when the connector rejects with `SessionExpired` because its
+ * target has ended permanently.
  */
 export class Sessions {
   readonly #connector: Connector
@@ -27,7 +27,10 @@ export class Sessions {
   readonly #listeners: StateListeners
   #client: Client
   #state: ClientState
-  /** No other session follows: the connector has ended for good, or the owner has closed this. */
+  /**
+   * True if no further session follows: the connector has failed permanently, or `close` was
+   * called.
+   */
   #isLast = false
 
   /** Throws BadArguments. */
@@ -47,20 +50,21 @@ export class Sessions {
   }
 
   /**
-   * The client of the present session, or of the one that is asked for: its calls wait. If no other
-   * session follows, that of the final one.
+   * The client of the current session. While that session is being opened, its calls wait. If no
+   * further session follows, this is the client of the last one.
    */
   get client(): Client {
     return this.#client
   }
 
   /**
-   * `client`, for calls that stand alone. A page that slept does not know that its session is over.
-   * Its first calls then wait for the next session, as those that it makes a moment later.
+   * Like `client`, but for independent calls, which may be retried in the next session. A page that
+   * wakes from sleep does not know yet that its session has expired. Its first calls then wait for
+   * the next session, just like those that it makes a moment later.
    *
-   * A write rejects all the same if the old session's server may have applied it. It also does if
-   * the page had ephemeral nodes. One of them may be a lock, which another page has by now, and the
-   * page has not heard yet that it must not write any more.
+   * A write still rejects if the old session's server may have applied it. It also rejects if the
+   * session had ephemeral nodes: one of them may be a lock that another page holds by now, and this
+   * page has not yet learned that it must stop writing.
    */
   readonly calls: ZnodeClient = new Proxy(Object.create(null) as Record<keyof ZnodeClient, unknown>, {
     get: (made, name: keyof ZnodeClient) => {
@@ -74,7 +78,7 @@ export class Sessions {
     },
   }) as ZnodeClient
 
-  /** Makes a call for `calls`, in the next session if need be. */
+  /** Runs a call of `calls`, and retries it in the next session where that is safe. */
   async #untilAnswered<T>(call: (client: Client) => Promise<T>, isWrite: boolean): Promise<T> {
     for (;;) {
       const client = this.#client
@@ -84,7 +88,7 @@ export class Sessions {
       } catch (error) {
         const isOver = client.state === 'lost' && hasCode(error, 'SessionExpired') && error.outcome !== 'unknown'
         if (!isOver || madeAt < client.overSince || (isWrite && client.mayOwnNodes)) throw error
-        // `#renew` is called before this goes on.
+        // Wait one microtask, so that `#renew` runs first.
         await new Promise<void>(microtask)
         if (this.#client === client) throw error
       }
@@ -96,8 +100,8 @@ export class Sessions {
   }
 
   /**
-   * Calls `listener` at each change of `state`, until `signal` aborts. `lost` is followed by
-   * `connecting` if another session is asked for.
+   * Calls `listener` on each change of `state`, until `signal` aborts. `lost` is followed by
+   * `connecting` if a new session is opened.
    */
   onState(listener: (change: StateChange) => void, options: { readonly signal?: AbortSignal } = {}): void {
     this.#listeners.add(listener, signalOf(options))
@@ -111,7 +115,7 @@ export class Sessions {
     return this.#listeners.connected(this.#state, options.signal)
   }
 
-  /** A persistent watch that goes on in the next sessions. See ZnodeClient. */
+  /** Sets a persistent watch that carries over into later sessions. See `ZnodeClient.watch`. */
   async watch(
     path: string,
     options: { readonly recursive?: boolean; readonly signal?: AbortSignal } = {},
@@ -120,7 +124,7 @@ export class Sessions {
     return this.#untilAnswered((client) => client.watch(path, lasting), false)
   }
 
-  /** Ends the session; no other follows. Idempotent. */
+  /** Ends the session without opening another one. Idempotent. */
   async close(reason?: string): Promise<void> {
     this.#isLast = true
     if (this.#state === 'lost') this.#end(new KeeperError('Closed', reason))
@@ -139,13 +143,14 @@ export class Sessions {
     this.#state = change.state
     if (isOver && !continues) this.#end(new KeeperError(client.endCode, change.reason))
     this.#listeners.notify(change)
-    // Not at once: a listener may close this object, for example to open another keeper.
+    // Renew in a microtask, because a listener may close this object, for example to open another
+    // keeper.
     if (continues) microtask(() => this.#renew())
   }
 
   #renew(): void {
     if (this.#isLast) return
-    // The session that was to be continued has ended.
+    // Drop the option `session`: the session that it names has ended.
     const { session: _, ...options } = this.#options
     this.#client = this.#begin({ ...options, previous: this.#client })
     this.#state = 'connecting'

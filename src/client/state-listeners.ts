@@ -51,7 +51,7 @@ export class StateListeners {
     }
   }
 
-  /** The client will not be connected again. Only the first reason counts. */
+  /** Rejects all current and future waits for a connection. Only the first error is kept. */
   end(error: KeeperError): void {
     this.#end ??= error
     for (const settle of [...this.#waiting]) settle(this.#end)
@@ -59,8 +59,8 @@ export class StateListeners {
 }
 
 /**
- * Turns what a listener of the application has thrown into an uncaught error, as DOM events do.
- * Returns at once, so that the caller goes on.
+ * Rethrows the error of an application's listener as an uncaught error, as DOM events do. It
+ * returns immediately, so the caller continues.
  */
 export const uncaught = (error: unknown): void =>
   microtask(() => {

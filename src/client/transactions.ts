@@ -18,8 +18,8 @@ import type { Chroot } from './chroot.ts'
 import { checkOptions } from './known-options.ts'
 
 /**
- * The request for a `create`. `kind` is its opcode, except for the modes that have one of their
- * own. `at` is its place in a `multi`, for errors. Throws BadArguments.
+ * Builds the request for a `create`. `kind` is its opcode, except for the modes that have their
+ * own. In a `multi`, `at` is the prefix for error messages, such as `ops[2].`. Throws BadArguments.
  */
 export function createOp<K extends 'create' | 'create2'>(
   path: string,
@@ -51,8 +51,8 @@ export function checkDeletePath(path: unknown): asserts path is string {
 }
 
 /**
- * The operations of a `multi` request. Throws BadArguments for what no server could read. An
- * operation on `/` is sent, and the server says in its result whether it is possible.
+ * Builds the operations of a `multi` request. Throws BadArguments for malformed operations. An
+ * operation on `/` is sent, and the server decides whether it is allowed.
  */
 export function multiOps(ops: readonly Op[], chroot: Chroot): MultiOp[] {
   if (!Array.isArray(ops)) throw refuse('ops', 'must be an array')
@@ -91,12 +91,12 @@ export function multiReadOps(ops: readonly ReadOp[], chroot: Chroot): MultiReadO
 }
 
 /**
- * The results of a `multi`. If it has failed, throws the error of the operation that was refused,
- * with the codes of all operations in `results`.
+ * Converts the results of a `multi` to their public form. If the transaction failed, throws the
+ * error of the failed operation, with the codes of all operations in `results`.
  */
 export function multiResults(results: readonly MultiResult[], paths: readonly string[], chroot: Chroot): OpResult[] {
   const codes = results.map((result) => (result.kind === 'error' ? result.err : 0))
-  // Those before the refused operation have 0, those after it RuntimeInconsistency.
+  // Operations before the failed one have the code 0, and those after it RuntimeInconsistency.
   const failed = codes.findIndex((err) => err !== 0 && err !== ERROR_CODES.RuntimeInconsistency)
   const at = failed === -1 ? codes.findIndex((err) => err !== 0) : failed
   if (at !== -1) {
@@ -109,7 +109,7 @@ export function multiResults(results: readonly MultiResult[], paths: readonly st
   return results.map((result) => showResult(result, chroot))
 }
 
-/** The result of one operation, as callers see it. */
+/** Converts the result of one operation to its public form. */
 function showResult(result: MultiResult, chroot: Chroot): OpResult {
   switch (result.kind) {
     case 'create':

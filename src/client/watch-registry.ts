@@ -2,7 +2,7 @@ import { parentOf } from '../base/paths.ts'
 import type { WatchEventType } from './api.ts'
 import { PathCounts } from './path-counts.ts'
 
-/** What a one-shot watch waits for. `exist`: the creation of a node that was missing. */
+/** The change that a one-shot watch waits for. `exist` waits for the creation of a missing node. */
 export type OneShotKind = 'data' | 'exist' | 'children'
 export type WatchMode = 'persistent' | 'persistentRecursive'
 /** The kinds of watches that `removeWatches` takes. */
@@ -12,8 +12,8 @@ export type RemovedKind = 'data' | 'children' | 'persistent'
 type Paths<L> = Map<string, Set<L>>
 
 /**
- * The watches of a client, by the server's path. `L` is a listener, known by its identity: it is
- * called once for each change, however many of its watches match. ZooKeeper: ZKWatchManager.
+ * The watches of a client, by server path. `L` is a listener, compared by identity: it is called
+ * once for each change, however many of its watches match. ZooKeeper: ZKWatchManager.
  */
 export class WatchRegistry<L extends object> {
   readonly #oneShot: Readonly<Record<OneShotKind, Paths<L>>> = {
@@ -25,11 +25,12 @@ export class WatchRegistry<L extends object> {
     persistent: new Map(),
     persistentRecursive: new Map(),
   }
-  /** Unanswered requests after which a listener will wait. */
+  /** The unanswered requests that will register a listener. */
   readonly #expected = new PathCounts()
 
   /**
-   * Notes a request that may set a watch at this path. Call the result when the request has ended.
+   * Records a request that may set a watch at this path. Call the returned function when the
+   * request has settled.
    */
   expect(path: string): () => void {
     return this.#expected.add(path)
@@ -43,12 +44,12 @@ export class WatchRegistry<L extends object> {
     add(this.#persistent[mode], path, listener)
   }
 
-  /** Is there a persistent watch at exactly this path? */
+  /** True if there is a persistent watch at exactly this path. */
   hasPersistent(path: string): boolean {
     return Object.values(this.#persistent).some((paths) => paths.has(path))
   }
 
-  /** Is there any watch at exactly this path, or a request that will set one? */
+  /** True if there is any watch at exactly this path, or a request that will set one. */
   isWatched(path: string): boolean {
     return (
       this.#expected.has(path) ||
@@ -56,7 +57,10 @@ export class WatchRegistry<L extends object> {
     )
   }
 
-  /** The listeners for a change, in no order. One-shot watches among them are removed. */
+  /**
+   * Returns the listeners for a change, in no particular order, and removes the one-shot watches
+   * among them.
+   */
   takeListeners(type: WatchEventType, path: string): Set<L> {
     const listeners = new Set<L>()
     const { data, exist, children } = this.#oneShot
@@ -72,7 +76,7 @@ export class WatchRegistry<L extends object> {
     return listeners
   }
 
-  /** Is there a watch of this type at the path? With `listener`: one of that listener? */
+  /** True if the path has a watch of this type. If `listener` is given, only its watches count. */
   has(path: string, type: WatchType, listener: L | undefined): boolean {
     return this.#tables(type).some(([, paths]) => {
       const at = paths.get(path)
@@ -80,7 +84,7 @@ export class WatchRegistry<L extends object> {
     })
   }
 
-  /** Removes watches, and returns the kinds that there were. */
+  /** Removes watches, and returns their kinds. */
   remove(path: string, type: WatchType, listener: L | undefined): RemovedKind[] {
     const kinds = new Set<RemovedKind>()
     for (const [kind, paths] of this.#tables(type)) {
@@ -92,7 +96,7 @@ export class WatchRegistry<L extends object> {
     return [...kinds]
   }
 
-  /** The paths of all watches, by kind: those to set again over a new connection. */
+  /** Returns the paths of all watches by kind, so that a new connection can restore them. */
   paths(): Readonly<Record<OneShotKind | WatchMode, readonly string[]>> {
     const { data, exist, children } = this.#oneShot
     const { persistent, persistentRecursive } = this.#persistent

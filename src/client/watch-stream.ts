@@ -4,16 +4,17 @@ import { EventBuffer } from './event-buffer.ts'
 import type { WatchMode } from './watch-registry.ts'
 
 /**
- * Notices that may wait for a slow reader. If there are more, it gets `lost` and `resync` instead.
+ * The most notices that are buffered for a slow reader. Beyond that, it gets `lost` and `resync`
+ * instead.
  */
 const NOTICES_MAX = 4096
 
-/** What `watch()` gives: the changes that a persistent watch reports. */
+/** The async iterator that `watch()` returns: the changes that a persistent watch reports. */
 export class WatchStream extends EventBuffer<WatchNotice> {
-  /** The client's path. */
+  /** The watched path, relative to the client's chroot. */
   readonly path: string
   readonly mode: WatchMode
-  /** Does the stream go on in the client's next session? */
+  /** True if the stream carries over into the client's next session. */
   readonly isLasting: boolean
 
   /** `released` is called once, when the stream has ended, by its reader or its client. */

@@ -34,8 +34,7 @@ export interface StreamOptions {
   readonly recursive?: boolean
   readonly signal?: AbortSignal
   /**
-   * The stream does not end with its session, but goes on with the client that takes this one's
-   * place.
+   * If true, the stream outlives its session and continues with the client that replaces this one.
    */
   readonly lasting?: boolean
 }
@@ -50,12 +49,12 @@ const TYPES = new Map<number, WatchEventType>(
 )
 
 /**
- * The watches of a client: their listeners and streams, and the requests that set and remove them.
- * The methods for callers (`add`, `stream`, `remove`) take the client's paths. Everything else has
- * the server's, which begin with the client's chroot.
+ * The watches of a client: their listeners, their streams (the iterators that `watch()` returns),
+ * and the requests that set and remove them. `add`, `stream` and `remove` take client paths.
+ * Everything else uses server paths, which include the client's chroot.
  */
 export class Watches {
-  /** The requests of the present session. */
+  /** Sends requests in the current session. */
   #requests: Requests
   readonly #chroot: Chroot
   readonly #onError: (error: unknown) => void
@@ -64,7 +63,7 @@ export class Watches {
   readonly #streams = new Set<WatchStream>()
   readonly #onServer: ServerWatches
 
-  /** `coexist`: see Session.watchesCoexist. */
+  /** `coexist` returns true if the server can keep several watches per client and path. */
   constructor(requests: Requests, chroot: Chroot, onError: (error: unknown) => void, coexist: () => boolean) {
     this.#requests = requests
     this.#chroot = chroot
@@ -72,9 +71,7 @@ export class Watches {
     this.#onServer = new ServerWatches(coexist)
   }
 
-  /**
-   * Goes on with the requests of the next session, whose first connection sets all watches again.
-   */
+  /** Switches to the next session, whose first connection restores all watches. */
   continueWith(requests: Requests, coexist: () => boolean): this {
     this.#requests = requests
     this.#onServer.coexist = coexist
@@ -82,9 +79,9 @@ export class Watches {
   }
 
   /**
-   * Prepares a read that sets a one-shot watch, unless `listener` is undefined. `watch` belongs
-   * into the read's request. Call `register` at its reply, because the watch counts only from then
-   * on, and `settled` when the read has ended in any way.
+   * Prepares a read that sets a one-shot watch, unless `listener` is undefined. The caller puts the
+   * flag `watch` into the request, calls `register` on the reply, because the watch is active only
+   * from then on, and calls `settled` when the read has settled.
    */
   arm(path: string, listener: WatchListener | undefined) {
     if (listener === undefined) return { watch: false, register: () => undefined, settled: () => undefined }
@@ -105,7 +102,7 @@ export class Watches {
     await this.#addPersistent(path, listener, mode, signal)
   }
 
-  /** Sets a persistent watch, and resolves with a stream of what it reports. */
+  /** Sets a persistent watch, and resolves with a stream of its events. */
   async stream(path: string, options: StreamOptions): Promise<WatchStream> {
     const { recursive = false, signal, lasting = false } = checkOptions(options, STREAM_OPTIONS)
     if (!isSignal(signal)) throw refuse('signal', 'must be an AbortSignal')
@@ -116,8 +113,9 @@ export class Watches {
       signal?.removeEventListener('abort', stop)
       this.#removeStream(stream)
     })
-    // The signal ends the caller's wait, but not this request: watches that are set meanwhile may
-    // share its watch. If the signal has aborted by then, the stream ends as soon as it is open.
+    // The signal ends the caller's wait, but not this request, because watches that are set
+    // meanwhile may share its watch. If the signal has aborted by then, the stream ends as soon as
+    // it is open.
     const opened = this.#addPersistent(path, stream, stream.mode).then(() => {
       if (signal?.aborted) stop()
       else signal?.addEventListener('abort', stop)
@@ -126,7 +124,7 @@ export class Watches {
     return stream
   }
 
-  /** Sets a persistent watch, and registers its listener at the reply. */
+  /** Sets a persistent watch, and registers its listener when the reply arrives. */
   #addPersistent(
     path: string,
     listener: WatchListener | WatchStream,
@@ -134,11 +132,12 @@ export class Watches {
     signal?: AbortSignal,
   ): Promise<void> {
     const at = this.#chroot.absolute(path)
-    // A server before ZooKeeper 3.9 keeps one mode for a path, so a recursive one must stay so.
+    // A server before ZooKeeper 3.9 keeps one mode per path, so a recursive watch must stay
+    // recursive.
     const modeOnServer = this.#onServer.isRecursive(at) ? 'persistentRecursive' : mode
     const isShared = modeOnServer !== mode
-    // Other watches share that of a stream. That of a callback they replace, as in ZooKeeper's own
-    // clients.
+    // On such a server, later watches share a stream's watch. They replace a callback's watch, as
+    // in ZooKeeper's own clients.
     const isForStreams = isShared || listener instanceof WatchStream
     const ended = this.#expect(at, isShared)
     const requestEnded = isForStreams ? this.#onServer.request(at, modeOnServer) : null
@@ -161,8 +160,9 @@ export class Watches {
   }
 
   /**
-   * Notes a request after which a listener will wait at this path. `isShared`: it sets no watch of
-   * its own, but shares that of a stream. Call the result when the request has ended.
+   * Records a request that will register a listener at this path. `isShared` means that it shares a
+   * stream's watch instead of setting its own. Call the returned function when the request has
+   * settled.
    */
   #expect(path: string, isShared: boolean): () => void {
     const ended = this.#registry.expect(path)
@@ -176,7 +176,7 @@ export class Watches {
 
   /**
    * Removes watches, and ends the streams of the path unless `type` or `watch` is given. Resolves
-   * with the kinds of watches that there were; rejects with NoWatcher if there were none.
+   * with the kinds of the removed watches, or rejects with NoWatcher if there were none.
    */
   async remove(path: string, options: RemoveWatchesOptions): Promise<readonly RemovedKind[]> {
     checkPath(path)
@@ -194,10 +194,11 @@ export class Watches {
       }
       return kinds
     }
-    // The server would take away a part of the persistent watch, so it is not asked.
+    // Remove locally only, because the server would also remove a part of the persistent watch.
     if (type !== 'any' && (this.#onServer.has(at) || this.#registry.hasPersistent(at))) return forget()
     try {
-      // Not ended by the signal: watches that the server has removed must be removed here, too.
+      // The signal does not abort this request: watches that the server removes must be removed
+      // here, too.
       const removed = this.#requests.ask(
         { kind: watch === undefined ? 'removeWatches' : 'checkWatches', path: at, type: WATCHER_TYPES[type] },
         {
@@ -217,13 +218,14 @@ export class Watches {
     }
   }
 
-  /** A watch has fired on the server. */
+  /** Dispatches a watch event from the server. */
   onEvent(event: WatcherEvent, zxid: number): void {
     const type = TYPES.get(event.type)
     if (type === undefined) return
     const change = Math.max(zxid, 0) as Zxid
     this.#notify(type, event.path, change, event.node)
-    // A recursive watch sends no NodeChildrenChanged. Listeners that share it may wait for that.
+    // A recursive watch sends no NodeChildrenChanged, so synthesize it for listeners that share the
+    // watch.
     if ((type !== 'NodeCreated' && type !== 'NodeDeleted') || event.path === '/') return
     const parent = parentOf(event.path)
     if (this.#onServer.isRecursive(parent)) this.#notify('NodeChildrenChanged', parent, change)
@@ -234,7 +236,8 @@ export class Watches {
     const withNode = node === undefined ? event : bring({ ...event }, node)
     for (const listener of this.#registry.takeListeners(type, path)) {
       try {
-        // A slow reader of a stream may keep thousands of events, so others get no znodes.
+        // A stream gets the piggybacked znode only for direct children of its path, because a slow
+        // reader may buffer thousands of events.
         if (!(listener instanceof WatchStream)) listener(withNode)
         else listener.push(listener.path === parentOf(event.path) ? withNode : event)
       } catch (error) {
@@ -245,8 +248,8 @@ export class Watches {
   }
 
   /**
-   * The packets that set all watches again over a new connection. With `resumes` the server also
-   * reports the changes after `since`.
+   * Returns the packets that restore all watches on a new connection. With `resumes`, the server
+   * also replays the changes after `since`.
    */
   rewatch(since: Zxid, resumes: boolean): readonly Uint8Array[] {
     const streams = [...this.#streams].map(({ path, mode }) => [this.#chroot.absolute(path), mode] as const)
@@ -256,27 +259,27 @@ export class Watches {
     return resumes ? resumePackets(paths, since) : rewatchPackets(paths, since)
   }
 
-  /** Gives all streams this notice about the connection. */
+  /** Pushes a notice about the connection to all streams. */
   interrupted(type: 'lost' | 'resumed' | 'resync', lastZxid: Zxid): void {
     for (const stream of this.#streams) stream.interrupted(type, lastZxid)
   }
 
   /**
-   * The session is over. One-shot watches and lasting streams go on by `continueWith`, or end by
-   * `endAll`.
+   * Ends the watches that do not outlive the session. One-shot watches and `lasting` streams
+   * remain, until `continueWith` carries them over or `endAll` ends them.
    */
   end(error: KeeperError): void {
     this.#endStreams((stream) => !stream.isLasting, error)
     this.#registry.keepPersistent((listener) => listener instanceof WatchStream && listener.isLasting)
   }
 
-  /** Ends all streams, because there will be no other session. */
+  /** Ends all streams, because no further session follows. */
   endAll(error: KeeperError): void {
     this.#endStreams(() => true, error)
     this.#registry.keepPersistent(() => false)
   }
 
-  /** Ends streams whose watch the server does not have any more. */
+  /** Ends the matching streams, whose watches the server no longer has. */
   #endStreams(isOver: (stream: WatchStream) => boolean, error: KeeperError | null): void {
     for (const stream of [...this.#streams].filter(isOver)) {
       this.#streams.delete(stream)
@@ -293,8 +296,8 @@ export class Watches {
   }
 
   /**
-   * Removes the watch of streams from the server, once no listener waits at the path any more. If
-   * one does, the watch stays: the server could only remove it together with that of the listener.
+   * Removes a stream's watch from the server once the path has no listeners left. While it has any,
+   * the watch stays, because the server could only remove it together with theirs.
    */
   #removeIfUnused(path: string): void {
     if (!this.#onServer.has(path) || this.#registry.isWatched(path)) return

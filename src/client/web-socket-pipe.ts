@@ -3,7 +3,9 @@ import { LIMITS } from '../base/limits.ts'
 import { splitPackets } from '../jute/packets.ts'
 import type { Connector, FramePipe } from './frame-pipe.ts'
 
-/** The part of a WebSocket that is used here: of the platform's, or of one from a Node package. */
+/**
+ * The part of a WebSocket that is used here. The platform's class and those of Node packages fit.
+ */
 export interface PipeSocket {
   binaryType: string
   onopen: ((event: never) => void) | null
@@ -16,15 +18,16 @@ export interface PipeSocket {
 
 const LENGTH_BYTES = 4
 /**
- * The proxy closes a connection with this if the client's address has too many already. Code 1013
- * means: try again later.
+ * The close code and reason with which the proxy refuses a client whose address has too many
+ * connections. Code 1013 means "try again later".
  */
 export const NO_PLACE = { code: 1013, reason: 'too many connections' } as const
 
 /**
- * Connects to a ZooKeeper ensemble through a WebSocket proxy (`tabkeeper proxy`). A frame is one
- * binary message, or several if it is larger than a packet may be. `open` makes the socket:
- * `(url) => new WebSocket(url)`. Rejects if the socket cannot be opened; the client tries again.
+ * Returns a connector to a ZooKeeper ensemble behind a WebSocket proxy (`tabkeeper proxy`). A frame
+ * is one binary message, or several if it exceeds the maximum packet size. `open` creates the
+ * socket: `(url) => new WebSocket(url)`. The connector rejects if the socket cannot be opened, and
+ * the client then retries.
  */
 export const webSocketPipe =
   (url: string, open: (url: string) => PipeSocket): Connector =>
@@ -38,7 +41,7 @@ export const webSocketPipe =
       socket.onopen = () => resolve(pipeOver(socket))
     })
 
-/** A pipe over a socket that is open. */
+/** Wraps an open socket in a pipe. */
 function pipeOver(socket: PipeSocket): FramePipe {
   let over = false
   const end = (reason: string, full = false): void => {
@@ -68,10 +71,7 @@ function pipeOver(socket: PipeSocket): FramePipe {
   return pipe
 }
 
-/**
- * Cuts a large frame between its packets into several, because a proxy limits the size of a
- * message.
- */
+/** Splits a large frame at packet boundaries, because the proxy limits the size of a message. */
 function* parts(frame: Uint8Array<ArrayBuffer>): Generator<Uint8Array<ArrayBuffer>> {
   let from = 0
   let at = 0
