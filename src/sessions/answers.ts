@@ -19,8 +19,8 @@ export const nothing = <
 ): Answer => ({ kind, response: {} }) as Answer
 
 /**
- * `zxid`: of the state that the answer shows. Instead of an answer of more than
- * LIMITS.messageBytesMax the client gets the error ThrottledOp, because it accepts no larger
+ * Encodes a reply packet. `zxid` identifies the state that the answer reflects. An answer above
+ * LIMITS.messageBytesMax is replaced by the error ThrottledOp, because the client accepts no larger
  * packet.
  */
 export const encodeAnswer = (xid: number, zxid: Zxid, answer: Answer): Uint8Array<ArrayBuffer> =>
@@ -36,7 +36,7 @@ const WRITES: ReadonlySet<Request['kind']> = new Set([
   ...(['multi', 'closeSession'] as const),
 ])
 
-/** Does the leader make a txn of the request? */
+/** True if the request goes to the leader and becomes a txn. */
 export const isWrite = ({ kind }: Request): boolean => WRITES.has(kind)
 
 /** What the answer to a write depends on: its kind or, for a `multi`, those of its operations. */
@@ -45,11 +45,11 @@ export type AskedWrite = Request['kind'] | readonly MultiOp['kind'][]
 export const askedBy = (request: Request): AskedWrite =>
   request.kind === 'multi' ? request.ops.map(({ kind }) => kind) : request.kind
 
-/** The answer to a write, made from what its txn did. */
+/** Builds the answer to a write from the result of applying its txn. */
 export function writeAnswer(asked: AskedWrite, applied: Reply): Answer {
   if (typeof asked !== 'string') {
-    // Refused as a whole, for example because the session has ended: an error of the packet. If an
-    // operation failed, the packet has no error, and the results say which one it was.
+    // If the multi was rejected as a whole, for example because the session has ended, the error is
+    // in the packet's header. If one operation failed, it is in that operation's result.
     if (applied.error !== 0 && applied.outcomes.length === 0) return { kind: 'error', code: applied.error }
     return { kind: 'multi', response: { results: applied.outcomes.map((each, at) => result(asked[at], each)) } }
   }

@@ -2,9 +2,9 @@ import { equalBytes, fromUtf8, utf8 } from '../base/bytes.ts'
 import { digestId, type Identity } from '../tree/acl.ts'
 
 /**
- * The identities that an `auth` packet proves; null: it proves none. Keys are checked elsewhere
- * (see key-proofs.ts). `address`: the client's; empty if it has none. `superDigest`: `user:hash` of
- * the user who passes every ACL check. ZooKeeper: AuthenticationProvider,
+ * Returns the identities that an `auth` packet proves, or null if it proves none. The scheme `key`
+ * is handled in key-proofs.ts. `address` is the client's IP address, or empty. `superDigest` is the
+ * `user:hash` of the user who passes every ACL check. ZooKeeper: AuthenticationProvider,
  * DigestAuthenticationProvider.
  */
 export function provenIdentities(

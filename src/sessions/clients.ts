@@ -48,14 +48,15 @@ const NO_SUCH_SESSION = encodeConnectResponse({
 const TOO_MANY_SESSIONS = encodeError({ xid: 0, zxid: 0, err: ERROR_CODES.ThrottledOp })
 
 /**
- * Watch events bring no znode of more bytes, and none if those of one transaction have more. The
- * client then reads it.
+ * A watch event may carry a znode's content, to save the client a read. It does not if the znode,
+ * or the output already queued for that connection, exceeds this many bytes.
  */
 const BROUGHT_BYTES_MAX = 512 * 1024
 
 /**
- * The connections of this replica's clients. Takes their frames, and answers the requests of each
- * connection in order. ZooKeeper: ServerCnxn, CommitProcessor.
+ * Manages the connections of this replica's clients: decodes their frames, and answers the requests
+ * of each connection in order. A write goes to the leader tagged with the connection's `origin`, by
+ * which the resulting txn is matched to the connection. ZooKeeper: ServerCnxn, CommitProcessor.
  */
 export class Clients {
   readonly watches = new WatchIndex()
@@ -67,8 +68,8 @@ export class Clients {
   readonly #syncs = new Map<number, ServerEnd>()
   readonly #keyProofs = new KeyProofs()
   /**
-   * Sessions that clients outside this process opened through this replica, until they end. They
-   * count even if their clients have left.
+   * The live sessions that clients outside this process have opened through this replica. They
+   * count towards the limit even if their clients have disconnected.
    */
   readonly #outsideSessions = new Set<SessionId>()
   #hasReportedOlder = false
@@ -111,7 +112,7 @@ export class Clients {
     for (const { phase, session } of this.#localConnections) if (phase === 'open') yield session
   }
 
-  /** What the client of this session has proved; undefined: it is not connected here. */
+  /** Returns the identities that this session's client has proved, if it is connected here. */
   identitiesOf(session: SessionId): readonly Identity[] | undefined {
     return this.#bySession.get(session)?.identities
   }
@@ -160,7 +161,7 @@ export class Clients {
     if (connection.phase === 'open' && this.#connections.has(id)) this.#onActivity(connection.session, now)
   }
 
-  /** Runs `read`, and closes the connection if it meets bytes that cannot be decoded. */
+  /** Runs `read`, and closes the connection if that throws a DecodeError. */
   #closeIfMalformed(connection: ServerEnd, read: () => void): void {
     try {
       read()
@@ -180,8 +181,8 @@ export class Clients {
   }
 
   /**
-   * An entry was applied. Sends its watch events first, then the reply to its request, then the
-   * replies that have waited for that one.
+   * Handles an applied entry. Sends its watch events first, then the reply to its request, then the
+   * replies that were queued behind that one.
    */
   applied(zxid: Zxid, txn: Txn | null, applied: Applied): void {
     this.#recent.add(zxid, applied.changes)
@@ -213,8 +214,8 @@ export class Clients {
   }
 
   /**
-   * What the client would read after this event, so that it need not: the znode that has changed,
-   * or the one that belongs to a new znode.
+   * Returns the content to attach to a watch event, to save the client a read: the changed znode
+   * or, for a new znode, a related one such as the task of a lease.
    */
   #nodeToBring(watcher: ServerEnd, { type, path }: ZnodeChange): BroughtNode | undefined {
     if (watcher.additions === 0 || this.#out.bytesFor(watcher.id) > BROUGHT_BYTES_MAX) return undefined
@@ -237,7 +238,7 @@ export class Clients {
     const ids = newSessionIds(entropy())
     const session = isNew ? ids.session : asked.sessionId
     const password = isNew ? ids.password : asked.passwd.slice()
-    // Counted from now on, because the client may be gone before its session exists.
+    // Count it now, because the client may disconnect before its session exists.
     if (isNew && !connection.isLocal) this.#outsideSessions.add(session)
     connection.phase = 'joining'
     connection.session = session
@@ -319,8 +320,9 @@ export class Clients {
   }
 
   /**
-   * If a client closes its session and there are requests to make before, sends these. They also
-   * close the session: the client's answer is the end of its connection.
+   * On a `closeSession`, sends the session's cleanup requests (`ServerOptions.lastRequests`) and
+   * returns true, if there are any. They end with closing the session, so the client gets no reply
+   * and sees its connection close instead.
    */
   #sendLastRequests({ session, overTcp }: ServerEnd, { kind }: Request): boolean {
     const requests = kind === 'closeSession' && !overTcp ? this.#closingRequests(session) : []
@@ -338,7 +340,7 @@ export class Clients {
     this.#out.order({ kind: 'checkKey', connection: id, proof })
   }
 
-  /** `proved` null: the proof failed. */
+  /** Replies to an `auth` request, and closes the connection if it failed (`proved` is null). */
   #answerAuth(connection: ServerEnd, xid: number, proved: readonly Identity[] | null): void {
     const known = proved !== null && connection.identify(proved)
     this.#reply(connection, xid, known ? nothing('auth') : failed('AuthFailed'))
@@ -442,11 +444,11 @@ interface NewSessionIds {
    */
   readonly session: SessionId
   readonly password: Uint8Array
-  /** Below 2^48, and never 0. */
+  /** Identifies the connection in txns. Below 2^48, and never 0. */
   readonly origin: number
 }
 
-/** Makes a session's id and password, and a connection's name, from 32 random bytes. */
+/** Derives a session's id and password, and a connection's origin, from 32 random bytes. */
 function newSessionIds(entropy: Uint8Array): NewSessionIds {
   assert(entropy.length >= 32, '32 random bytes are needed')
   const view = new DataView(entropy.buffer, entropy.byteOffset, 32)

@@ -2,17 +2,17 @@ import { EMPTY, textOrEmpty, utf8 } from '../base/bytes.ts'
 import type { Znode } from '../tree/znode.ts'
 
 /**
- * The text that replicas keep in /zookeeper/config: a line for each voter and, while the voters are
- * being changed, for each former one; then the version. The digests of all replicas cover it, so it
- * must be the same in every build.
+ * Matches the text that replicas store in /zookeeper/config: a line for each voter and, during a
+ * reconfiguration, for each former one; then the version. The tree's digest covers this text, so it
+ * must be the same in every release.
  */
 const KEPT = /^(?:(?:server|old)\.\d+=tab:participant\n)+version=([0-9a-f]+):([0-9a-f]+)$/
 const VOTER = /^server\.\d+=/gm
 
 /**
- * Takes the place of a voter's address, because no TCP client can dial a page. ZooKeeper's parser
- * wants a host and two different ports. A host in digits spares the client a DNS query. No client
- * address follows, so that Curator keeps the servers that it was given.
+ * A placeholder for a voter's address, because no TCP client can connect to a page. ZooKeeper's
+ * parser requires a host and two different ports. A numeric host saves the client a DNS query. No
+ * client address follows, so that Curator keeps the servers that it was given.
  */
 const NOWHERE = '0.0.0.0:1:2:participant'
 

@@ -13,8 +13,8 @@ export type Pending =
   /** The connect request. It is answered when its createSession or moveSession is applied. */
   | { readonly kind: 'join'; readonly password: Uint8Array }
   /**
-   * It has only what the answer needs: with hundreds of requests and their frames, the garbage
-   * collector would take a good part of the time.
+   * A write that was sent to the leader. Only what the reply needs is kept: retaining hundreds of
+   * requests and their frames would cause significant garbage collection time.
    */
   | { readonly kind: 'write'; readonly xid: number; readonly asked: AskedWrite }
   /** A write that was not sent to the leader yet, because a sync before it is not confirmed yet. */
@@ -23,26 +23,26 @@ export type Pending =
       readonly xid: number
       readonly request: Request
       readonly packet: Uint8Array
-      /** Those that the client had proved when it sent the write. */
+      /** The identities that the client had proved when it sent the write. */
       readonly identities: readonly Identity[]
     }
   | { readonly kind: 'read'; readonly xid: number; readonly request: Request }
   | { readonly kind: 'sync'; readonly xid: number; readonly path: string; readonly tag: number }
 
 /**
- * The greatest number of key proofs on one connection. `identitiesBytesMax` has no room for as many
- * keys anyway.
+ * The maximum number of key proofs on one connection. That many keys would exceed
+ * `identitiesBytesMax` anyway.
  */
 const PROOFS_MAX = 100
 
 type Resuming = SimpleRequest<'resumeWatches'>
 /**
- * How many bytes of memory a waiting `resumeWatches` packet counts as, and each path in it in
- * addition to its characters.
+ * The estimated memory overhead in bytes of a buffered `resumeWatches` packet, and of each path in
+ * it.
  */
 const RESUMING_BYTES = 256
 const PATH_BYTES = 32
-/** How many bytes of memory a packet counts as, in addition to its own. */
+/** The estimated memory overhead in bytes of a buffered packet. */
 const PACKET_BYTES = 256
 
 /**
@@ -53,35 +53,36 @@ export class ServerEnd {
   readonly id: ConnectionId
   readonly address: string
   /**
-   * The client runs in the page or the process of this replica, and stops when the replica stops.
-   * See `Clients.localSessions`. Others are pages that came over a link, and clients over TCP.
+   * True if the client runs in this replica's page or process, and so stops with the replica. False
+   * for pages that connect over a link, and for TCP clients.
    */
   readonly isLocal: boolean
   readonly overTcp: boolean
-  /** See `ConnectionInfo`. */
+  /** True if this gateway runs alone, so TCP clients see an empty /zookeeper/config. */
   readonly standalone: boolean
   /** `new`: there was no connect request yet; `joining`: its session is being created or moved. */
   phase: 'new' | 'joining' | 'open' = 'new'
   session: SessionId = NO_SESSION
   /**
-   * Identifies the client object's numbering of requests, which goes on over its next connections.
-   * 0: the client did not negotiate that, and the numbers mean nothing beyond this connection.
+   * Identifies the client's sequence of request numbers, which continues across reconnects so that
+   * resent writes can be recognized. 0 if the client did not negotiate that; its numbers are then
+   * valid for this connection only.
    */
   numberingId = 0
-  /** The version of the additions to ZooKeeper's protocol that were negotiated; 0: none. */
+  /** The negotiated version of Tabkeeper's extensions to ZooKeeper's protocol, or 0 for none. */
   additions = 0
   /**
-   * The zxid at which this numbering began, as far as the client knows; undefined: the client does
-   * not say.
+   * The zxid at which the client believes that its sequence of request numbers began. Undefined if
+   * it did not send one.
    */
   numberedSince: number | undefined
   /** The client has read the replies up to this request number. */
   repliesRead = 0
-  /** A whole `resumeWatches` was handled. Another one does not get the missed changes again. */
+  /** True once a complete `resumeWatches` was handled. A second one gets no replay of changes. */
   hasResumed = false
   /**
-   * The connection's name in requests and txns. Random, so that no connection of another replica
-   * has the same.
+   * Identifies this connection in requests and txns. It is random, so that it differs from the
+   * connections of other replicas.
    */
   origin = 0
   identities: readonly Identity[]
@@ -110,14 +111,14 @@ export class ServerEnd {
   }
 
   /**
-   * Counts one more proof of a key. False: there were too many. A check takes milliseconds of this
-   * replica's time.
+   * Counts an attempt to prove a key. Returns false if there were too many, since each check costs
+   * this replica milliseconds.
    */
   mayProveKey(): boolean {
     return this.phase === 'open' && this.#proofs++ < PROOFS_MAX
   }
 
-  /** Adds identities. False: they would be too many. */
+  /** Adds identities. Returns false, and adds none, if they would exceed the size limit. */
   identify(more: readonly Identity[]): boolean {
     const isNew = ({ scheme, id }: Identity): boolean =>
       !this.identities.some((own) => own.scheme === scheme && own.id === id)
@@ -128,16 +129,16 @@ export class ServerEnd {
   }
 
   /**
-   * Do all watches of this connection on one path count, as since ZooKeeper 3.9? Otherwise the last
-   * one replaces the others (ZOOKEEPER-4466).
+   * True if this connection may have several kinds of watch on one path, as in ZooKeeper 3.9.
+   * Otherwise the last one replaces the others (ZOOKEEPER-4466).
    */
   get watchesCoexist(): boolean {
     return this.additions >= 2
   }
 
   /**
-   * Keeps a packet that arrived before the session exists, because not every client waits for the
-   * connect response. False: the packets have too many bytes.
+   * Buffers a packet that arrived before the session exists, because not every client waits for the
+   * connect response. Returns false if the buffer exceeds its limit.
    */
   keepEarly(packet: Uint8Array): boolean {
     this.#earlyBytes += PACKET_BYTES + packet.length
@@ -159,18 +160,21 @@ export class ServerEnd {
   }
 
   /**
-   * The reply to the client's offer. `since`: the zxid at which its numbering of requests began;
-   * `now`: that of the txn by which it joined.
+   * Returns the reply to the client's offer of protocol extensions, including whether its request
+   * numbers continue from an earlier connection. `since` is the zxid at which its numbering began;
+   * `now` is the zxid of the txn that attached the session to this connection.
    */
   grantFor(since: Zxid, now: Zxid): Grant {
     const { additions: version, numberedSince } = this
     if (numberedSince === undefined) return { version, continued: since !== now }
-    // The numbers may have begun anew without the client's knowledge. Its older ones then mean
-    // nothing.
+    // The numbering may have restarted without the client's knowledge, which invalidates its older
+    // request numbers.
     return { version, continued: since !== now && since === numberedSince, since }
   }
 
-  /** Keeps a packet of `resumeWatches`. False: it asks for more than a connection may watch. */
+  /**
+   * Buffers a `resumeWatches` packet. Returns false if the connection's watch limit is exceeded.
+   */
   addResumeRequest(request: Resuming): boolean {
     this.#resuming.push(request)
     this.#resumingBytes += RESUMING_BYTES
@@ -188,14 +192,14 @@ export class ServerEnd {
     return requests
   }
 
-  /** Has every request been answered? Then a read can be answered at once. */
+  /** True if every request has been answered, so that a new read can be answered immediately. */
   get idle(): boolean {
     return this.#head === this.#pending.length
   }
 
   /**
-   * Must a new write wait? While a sync before it is not confirmed, it must: the write could be
-   * applied first, and its reply would then overtake that of the sync.
+   * True if a new write must wait, because an earlier sync is not confirmed yet. The write could
+   * otherwise be applied first, and its reply would overtake that of the sync.
    */
   get holdsWrites(): boolean {
     return this.#firstUnsynced < this.#pending.length
@@ -206,7 +210,7 @@ export class ServerEnd {
     this.#pending.push(pending)
   }
 
-  /** A sync is confirmed. Returns the writes that may be sent now. */
+  /** Marks a sync as confirmed, and returns the held writes that may now be sent. */
   synced(tag: number): Extract<Pending, { kind: 'held' }>[] {
     this.#confirmed.add(tag)
     const free: Extract<Pending, { kind: 'held' }>[] = []
@@ -220,10 +224,7 @@ export class ServerEnd {
     return free
   }
 
-  /**
-   * Takes the first request out of the queue if it waits for a txn. Undefined: it does not, or
-   * there is none.
-   */
+  /** Dequeues and returns the oldest request if it is waiting for a txn. */
   takeAwaited(): Extract<Pending, { kind: 'join' | 'write' }> | undefined {
     const head = this.#pending[this.#head]
     if (head?.kind !== 'join' && head?.kind !== 'write') return undefined
@@ -231,7 +232,7 @@ export class ServerEnd {
     return head
   }
 
-  /** Takes the first request out of the queue if it can be answered now. */
+  /** Dequeues and returns the oldest request if it can be answered now. */
   takeReady(): Extract<Pending, { kind: 'read' | 'sync' }> | undefined {
     const head = this.#pending[this.#head]
     if (head?.kind !== 'read' && !(head?.kind === 'sync' && this.#confirmed.delete(head.tag))) return undefined

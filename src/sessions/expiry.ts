@@ -4,8 +4,8 @@ import type { SessionId } from '../base/ids.ts'
 const BUCKET_MS = 250
 
 /**
- * Knows when each session ends if its client stays silent. The leader keeps it. Sessions are in
- * buckets of time, so that a touch costs O(1). ZooKeeper: ExpiryQueue.
+ * Tracks, in the leader, when each session expires if its client stays silent. Sessions are grouped
+ * into time buckets, so that a touch costs O(1). ZooKeeper: ExpiryQueue.
  */
 export class SessionExpiry {
   readonly #buckets = new Map<number, Set<SessionId>>()
@@ -18,8 +18,7 @@ export class SessionExpiry {
   }
 
   /**
-   * The client was active, so its session lives for a full timeout from `now`. Also adds new
-   * sessions.
+   * Restarts a session's timeout from `now`, because its client was active. Also adds new sessions.
    */
   touch(session: SessionId, timeout: number, now: number): void {
     const bucket = Math.max(this.#next, Math.ceil((now + timeout) / BUCKET_MS))
@@ -45,7 +44,7 @@ export class SessionExpiry {
     if (sessions?.size === 0) this.#buckets.delete(bucket)
   }
 
-  /** Removes the sessions whose time is over, and returns them. */
+  /** Removes and returns the sessions that have expired. */
   due(now: number): SessionId[] {
     const out: SessionId[] = []
     for (; this.#next * BUCKET_MS <= now; this.#next++) {

@@ -2,7 +2,10 @@ import type { SessionId } from '../base/ids.ts'
 import { keyChallenge, PUBLIC_KEY_LENGTH, SIGNATURE_LENGTH } from '../base/key-proof.ts'
 import type { ConnectionId } from './orders.ts'
 
-/** A signature that the host checks, by ECDSA (P-256) over SHA-256. */
+/**
+ * A client's proof that it holds a private key, for the ACL scheme `key`: an ECDSA signature
+ * (P-256, SHA-256) over a challenge derived from its session. The host verifies it asynchronously.
+ */
 export interface KeyProof {
   /** 65 bytes, in WebCrypto's format `raw`. */
   readonly publicKey: Uint8Array<ArrayBuffer>
@@ -10,7 +13,7 @@ export interface KeyProof {
   readonly message: Uint8Array<ArrayBuffer>
 }
 
-/** Reads the proof in an `auth` packet. Null: it cannot hold one, or the session has ended. */
+/** Parses the proof in an `auth` packet. Null if its length is wrong or the session has ended. */
 export function keyProofOf(
   auth: Uint8Array | null,
   session: { readonly id: SessionId; readonly password: Uint8Array } | undefined,
@@ -25,8 +28,8 @@ export function keyProofOf(
 }
 
 /**
- * Connections whose key the host is checking. Their packets wait until then, because they may need
- * the rights of the key, and because replies keep the order of the requests.
+ * Tracks the connections whose proof is being verified. Their packets are buffered meanwhile,
+ * because they may need the key's permissions, and because replies must keep the request order.
  */
 export class KeyProofs {
   readonly #waiting = new Map<ConnectionId, { readonly xid: number; readonly packets: Uint8Array[] }>()
@@ -36,16 +39,16 @@ export class KeyProofs {
   }
 
   /**
-   * Keeps the packet if a key of this connection is being checked. False: none is, and the packet
-   * can be handled now.
+   * Buffers the packet and returns true if a proof of this connection is being verified. Otherwise
+   * returns false, and the packet can be handled now.
    */
   keepDuringCheck(connection: ConnectionId, packet: Uint8Array): boolean {
     return this.#waiting.get(connection)?.packets.push(packet) !== undefined
   }
 
   /**
-   * The check or the connection has ended. Returns the number of the request that brought the
-   * proof, and the packets that have arrived since. Undefined: no key was being checked.
+   * Stops buffering, because the verification or the connection has ended. Returns the xid of the
+   * `auth` request and the buffered packets, or undefined if no proof was being verified.
    */
   end(connection: ConnectionId): { readonly xid: number; readonly packets: readonly Uint8Array[] } | undefined {
     const waiting = this.#waiting.get(connection)

@@ -10,21 +10,22 @@ export interface ZnodeContent {
 }
 
 /**
- * Returns packets as the session's client would send them. `ephemerals`: the paths of its ephemeral
- * znodes.
+ * A hook that builds the cleanup requests of a session that is ending, for example to release its
+ * tasks. Returns packets as the session's client would send them. `ephemerals` are the paths of the
+ * session's ephemeral znodes.
  */
 export type LastRequests = (
   ephemerals: Iterable<string>,
   read: (path: string) => ZnodeContent | null,
 ) => readonly Uint8Array[]
 
-/** No connection has this origin, so there are no replies. */
+/** An origin (connection tag) that no connection has, so these requests get no replies. */
 const NO_ORIGIN = 0
 
 /**
- * Requests in the name of a session whose client is gone, or closes it. The first one moves the
- * session to no connection, so that late requests of the client are refused. Empty if there is no
- * such session, or nothing to request.
+ * Returns the cleanup requests to send to the leader on behalf of a session whose client is gone or
+ * is closing it. The first one detaches the session from its connection, so that late requests from
+ * the client are rejected. Empty if there is no such session, or nothing to clean up.
  */
 export function lastRequests(state: State, session: SessionId, requestsOf: LastRequests): Uint8Array<ArrayBuffer>[] {
   const known = state.sessions.get(session)

@@ -16,22 +16,22 @@ import { SessionExpiry } from './expiry.ts'
 import { PreparedChanges } from './prepared-changes.ts'
 
 /**
- * What a replica does for its ensemble while it leads: it turns requests into txns, and ends the
- * sessions of silent clients.
+ * The leader's part of the ZooKeeper server: it turns requests into txns, and expires the sessions
+ * of silent clients.
  */
 export class Leader {
   readonly #state: State
   readonly #preparer: Preparer
   readonly #expiry: SessionExpiry
   /**
-   * The log in memory forgets txns in the order in which they are made. So they can share buffers,
-   * which costs less than one for each txn.
+   * The in-memory log evicts txns in the order of their creation, so they can share large buffers.
+   * That is cheaper than one allocation per txn.
    */
   readonly #txns = new Slab()
-  /** Txns are encoded here, because new memory costs more than filling it. */
+  /** A reused buffer for encoding txns, since allocating costs more than filling. */
   readonly #scratch = new Uint8Array(16 * 1024)
   #prepared: PreparedChanges | null = null
-  /** The time of the last `touch` or `ticked`, for `applied`, which is not told the time. */
+  /** The time of the last `touch` or `ticked`. It is used by `applied`, which has no clock. */
   #now: number
   #reapedAt: number
 
@@ -55,7 +55,7 @@ export class Leader {
     return this.#txns.copy(encodeTxn(txn, this.#scratch))
   }
 
-  /** See `ReplicaServer.followPrepared`. */
+  /** Starts collecting the changes that are prepared below this path, for `takePrepared`. */
   followPrepared(below: string): void {
     this.#prepared = new PreparedChanges(below)
   }
@@ -64,7 +64,7 @@ export class Leader {
     return this.#prepared?.take() ?? []
   }
 
-  /** The client was active. A session that is already being ended stays so. */
+  /** Restarts the session's timeout, unless the session has already expired. */
   touch(session: SessionId, now: number): void {
     this.#now = now
     const known = this.#expiry.has(session) ? this.#state.sessions.get(session) : undefined
@@ -79,8 +79,8 @@ export class Leader {
   }
 
   /**
-   * Requests that end the sessions whose time is over and, every TIMES.reap milliseconds, those of
-   * `reap`.
+   * Returns the requests that end expired sessions and, every TIMES.reap milliseconds, the requests
+   * of `reap`.
    */
   ticked(now: number, wall: number): Uint8Array<ArrayBuffer>[] {
     this.#now = now
@@ -91,9 +91,9 @@ export class Leader {
   }
 
   /**
-   * Requests that delete znodes that are not needed any more: containers that have lost all their
-   * children, and TTL nodes without children that were not changed for longer than their ttl.
-   * `wall`: milliseconds since 1970. ZooKeeper: ContainerManager.
+   * Returns the requests that delete containers that have lost all their children, and childless
+   * TTL nodes that were not modified within their TTL. `wall` is in milliseconds since 1970.
+   * ZooKeeper: ContainerManager.
    */
   reap(wall: number): Uint8Array<ArrayBuffer>[] {
     const requests: Uint8Array<ArrayBuffer>[] = []
@@ -109,8 +109,8 @@ export class Leader {
 }
 
 /**
- * Does this txn show that the session's client is alive? An error txn does too, unless it says that
- * the session has ended, or that the request came over a connection that the session has left.
+ * True if this txn shows that the session's client is alive. An error txn does too, unless the
+ * error is that the session has expired or has moved to another connection.
  */
 const showsActivity = (body: Txn['body']): boolean =>
   body.kind !== 'error' || (body.code !== ERROR_CODES.SessionExpired && body.code !== ERROR_CODES.SessionMoved)
@@ -121,7 +121,7 @@ export function encodeTouched(sessions: ReadonlySet<SessionId>): Uint8Array<Arra
   return new Writer(4 + 8 * sessions.size).vector([...sessions], (to, session) => to.bigLong(session)).finish()
 }
 
-/** Returns none if the bytes cannot be decoded. */
+/** Decodes the output of `encodeTouched`. Returns an empty list if the bytes are malformed. */
 export function decodeTouched(bytes: Uint8Array): readonly SessionId[] {
   if (bytes.length === 0) return []
   try {

@@ -12,10 +12,10 @@ const ANONYMOUS = new ServerEnd(0, { from: 'page', address: '' })
 const NO_WATCHES = new WatchIndex()
 
 /**
- * Answers one plain read of a client without a session, from the state as it is. Null if the
- * request needs a session: it is no plain read (see `isPlainRead`), or its answer has an error
- * other than NoNode, mostly because the ACL does not let every client read the znode. Throws
- * DecodeError. ZooKeeper: ReadOnlyRequestProcessor.
+ * Answers a read for a client without a session, from the local state. Returns null if the request
+ * needs a session: it is not a plain read (see `isPlainRead`), or it fails with an error other than
+ * NoNode, usually because the ACL does not let everyone read the znode. Throws DecodeError for a
+ * malformed packet. ZooKeeper: ReadOnlyRequestProcessor.
  */
 export function answerOffline(state: State, packet: Uint8Array): Uint8Array<ArrayBuffer> | null {
   const { xid, request } = decodeRequest(packet)

@@ -5,7 +5,7 @@ import type { Zxid } from '../base/zxid.ts'
 import type { KeyProof } from './key-proofs.ts'
 
 /**
- * One connection of a client to this replica. The host numbers them, and never uses a number again.
+ * Identifies a client's connection to this replica. The host assigns the ids and never reuses one.
  */
 export type ConnectionId = number
 
@@ -16,27 +16,30 @@ export interface AppliedNode {
   readonly children: Iterable<string>
 }
 
-/** A command of the server to its host, which carries them out in order. */
+/**
+ * A command from the ZooKeeper server logic to its *host*, the module `replica`, which does all I/O
+ * and carries out the commands in order.
+ */
 export type ServerOrder =
   /**
-   * Send this to a client: length-prefixed packets, several joined into one frame. The host may
-   * join the frames of one turn.
+   * Send this frame of length-prefixed packets to a client. The host may merge the frames of one
+   * event-loop turn.
    */
   | { readonly kind: 'reply'; readonly connection: ConnectionId; readonly frame: Uint8Array<ArrayBuffer> }
   | { readonly kind: 'closeConnection'; readonly connection: ConnectionId; readonly reason: string }
   /**
-   * Check whether a client holds a key, and answer by `keyChecked`. The host does this because
-   * browsers verify signatures only asynchronously.
+   * Verify a client's signature, then call `keyChecked`. The host does this because browsers verify
+   * signatures only asynchronously.
    */
   | { readonly kind: 'checkKey'; readonly connection: ConnectionId; readonly proof: KeyProof }
   /**
-   * Pass writes on to the leader, whose `prepare` gets the requests of one replica in this order.
-   * Zab does not read the bytes.
+   * Forward these writes to the leader, which prepares one replica's requests in this order. The
+   * bytes are opaque to Zab.
    */
   | { readonly kind: 'requested'; readonly requests: Uint8Array[] }
   /**
-   * Answer by `synced(tag)` once this replica has delivered everything that was committed when the
-   * leader got this question.
+   * Call `synced(tag)` once this replica has delivered everything that was committed when the
+   * leader received this request.
    */
   | { readonly kind: 'sync'; readonly tag: number }
   /** Report that a client of an older release was refused. */
@@ -52,20 +55,20 @@ export interface ConnectionInfo {
   /** The client's address, for the ACL scheme `ip`; empty if it has none. */
   readonly address: string
   /**
-   * This gateway was started without an ensemble's name, and runs alone. Its clients over TCP find
-   * /zookeeper/config empty, as with a ZooKeeper server that runs alone.
+   * True if this gateway was started without an ensemble name, and runs alone. Its TCP clients see
+   * an empty /zookeeper/config, as with a standalone ZooKeeper server.
    */
   readonly standalone?: boolean
 }
 
 /**
- * What a replica does for its clients, on top of the znode tree. It is pure and synchronous: it
- * takes facts and returns orders. One object holds the tree, the sessions, the watches and, while
- * this replica leads, the requests that are proposed and not yet applied.
+ * The ZooKeeper server that a replica runs for its clients. It is pure and synchronous: its methods
+ * take events and return commands (*orders*). One object holds the tree, the sessions, the watches
+ * and, while this replica leads, the requests that are proposed and not yet applied.
  *
- * The host calls it between two orders of Zab's core. It never calls the host, except for
- * `entropy`. `now` is the monotonic clock, `wall` the wall clock, both in milliseconds. Only a
- * server of the simulator leaves out the optional methods.
+ * The host calls it between two commands of the Zab state machine. It never calls the host, except
+ * for `entropy`. `now` is the monotonic clock and `wall` the wall clock, both in milliseconds. Only
+ * the simulator's implementation omits the optional methods.
  */
 export interface ReplicaServer {
   /** The zxid of the last applied entry. */
@@ -85,16 +88,16 @@ export interface ReplicaServer {
   connectionOpened(connection: ConnectionId, info: ConnectionInfo): readonly ServerOrder[]
   connectionClosed(connection: ConnectionId): readonly ServerOrder[]
   /**
-   * Bytes from a client: one or more packets. At the first one that cannot be decoded the
-   * connection is closed; the packets before it are carried out. If the frame does not consist of
-   * whole packets, none is. `entropy` returns 32 random bytes, for the id and the password of a new
-   * session.
+   * Handles a frame of one or more packets from a client. The first malformed packet closes the
+   * connection; the packets before it are still handled. If the frame does not consist of whole
+   * packets, none is handled. `entropy` returns 32 random bytes, for a new session's id and
+   * password.
    */
   received(connection: ConnectionId, frame: Uint8Array, now: number, entropy: () => Uint8Array): readonly ServerOrder[]
   synced(tag: number): readonly ServerOrder[]
   /**
-   * The answer to `checkKey`. `key`: the key's id in ACLs; null: the signature is not the key's,
-   * and the connection is closed.
+   * Reports the result of `checkKey`. `key` is the key's id in ACLs, or null if the signature is
+   * invalid, which closes the connection.
    */
   keyChecked?(connection: ConnectionId, key: string | null): readonly ServerOrder[]
   /**
@@ -109,32 +112,32 @@ export interface ReplicaServer {
    */
   touched(): Uint8Array
   /**
-   * Can the replica handle requests from now on? If it cannot, all connections are closed, and
-   * their clients connect again.
+   * Sets whether the replica can handle requests. If it cannot, all connections are closed, and
+   * their clients reconnect.
    */
   serving(yes: boolean): readonly ServerOrder[]
   /** Asks the leader to close a session, for example because its page is gone for certain. */
   endSession(session: SessionId): readonly ServerOrder[]
   /**
-   * The page of this session did not crash but said goodbye. `endSession` then first makes the
-   * requests of `ServerOptions.lastRequests` in the session's name, for example to give back its
-   * tasks.
+   * Records that this session's page shut down gracefully. `endSession` then first sends the
+   * cleanup requests of `ServerOptions.lastRequests` on the session's behalf, for example to
+   * release its tasks.
    */
   saidGoodbye?(session: SessionId): void
   /**
-   * May the session, whose client is connected here, read and write a node? Also true if there is
-   * no such node.
+   * True if the session, whose client is connected here, may read and write this node. Also true if
+   * the node does not exist.
    */
   mayUse?(session: SessionId, path: string): boolean
 
   // ── the replicated state ──
-  /** An applied node, to read only; null if there is none. */
+  /** Returns a read-only view of an applied node, or null if it does not exist. */
   nodeAt?(path: string): AppliedNode | null
   /**
    * Applies one committed txn. Returns watch events and replies in the order in which clients must
-   * see them. Never fails: a txn that cannot be decoded has no effect, on any replica. `continues`:
-   * the next call is `apply` or `applyConfig`, too, and may return the orders of both, so that
-   * hundreds of replies are joined at once.
+   * see them. Never fails: a txn that cannot be decoded has no effect, on any replica. Set
+   * `continues` if the next call is also `apply` or `applyConfig`. The orders may then be deferred
+   * to that call, so that hundreds of replies are batched.
    */
   apply(zxid: Zxid, txn: Uint8Array, continues?: boolean): readonly ServerOrder[]
   /**
@@ -169,13 +172,13 @@ export interface ReplicaServer {
    */
   prepare(zxid: Zxid, request: Uint8Array, now: number, wall: number): Uint8Array
   /**
-   * From now on `takePrepared` returns what is prepared below this path, and below no other. Only
-   * while leading; when the lead ends, this ends.
+   * Starts collecting the changes that are prepared below this path, for `takePrepared`. Replaces
+   * any earlier path. It works only while leading, and ends with the leadership.
    */
   followPrepared?(below: string): void
   /** The changes that were prepared since the last call, in order. */
   takePrepared?(): readonly PreparedChange[]
-  /** Sessions that are active, as this replica or a learner reports (see `touched`). */
+  /** Restarts the timeouts of these sessions, as encoded by `touched` here or in a learner. */
   touch(sessions: Uint8Array, now: number): void
   /**
    * Returns requests: to end expired sessions and, every TIMES.reap milliseconds, to delete
@@ -183,21 +186,35 @@ export interface ReplicaServer {
    */
   ticked(now: number, wall: number): readonly ServerOrder[]
 
-  /** For `inspect()`. */
+  /** Returns statistics for `inspect()`. */
   status(): ServerStatus
 }
 
+/** Statistics about a replica's tree, sessions and clients. */
 export interface ServerStatus {
+  /** The number of znodes in the tree. */
   readonly znodes: number
+  /** The approximate size of the tree, in bytes. */
   readonly dataBytes: number
+  /** All sessions of the ensemble. */
   readonly sessions: readonly {
+    /** The session's id. */
     readonly id: SessionId
+    /** The session's timeout, in milliseconds. */
     readonly timeout: number
+    /** The number of ephemeral nodes that the session owns. */
     readonly ephemerals: number
+    /** True if the session's client is connected to this replica. */
     readonly here: boolean
   }[]
+  /** The number of client connections to this replica. */
   readonly connections: number
+  /** The number of watches at this replica, counted once per connection and path. */
   readonly watches: number
+  /**
+   * A 64-bit hash of the tree, in hexadecimal. Replicas at the same `applied` have the same one.
+   */
   readonly digest: string
+  /** The zxid of the last applied log entry. */
   readonly applied: Zxid
 }

@@ -4,7 +4,8 @@ import type { ConnectionId, ServerOrder } from './orders.ts'
 export const NOTHING: readonly ServerOrder[] = Object.freeze([])
 
 /**
- * Gathers the orders of one call to the server. All packets to one connection leave as one frame.
+ * Collects the commands (*orders*) that one call to the ZooKeeper server logic returns to its host.
+ * All packets for one connection are joined into one frame.
  */
 export class Outbox {
   #orders: ServerOrder[] = []
@@ -16,7 +17,7 @@ export class Outbox {
     else batch.add(packet)
   }
 
-  /** How many bytes were gathered for this connection since the last `take`. */
+  /** Returns how many bytes were queued for this connection since the last `take`. */
   bytesFor(connection: ConnectionId): number {
     return this.#batches.get(connection)?.length ?? 0
   }
@@ -25,14 +26,14 @@ export class Outbox {
     this.#orders.push(order)
   }
 
-  /** Requests without another order between them become one order. */
+  /** Queues a request for the leader. Consecutive requests become one order. */
   request(bytes: Uint8Array): void {
     const last = this.#orders.at(-1)
     if (last?.kind === 'requested') last.requests.push(bytes)
     else this.#orders.push({ kind: 'requested', requests: [bytes] })
   }
 
-  /** Closes a connection, after everything that was gathered for it. */
+  /** Closes a connection, after sending everything that is queued for it. */
   close(connection: ConnectionId, reason: string): void {
     this.#reply(connection)
     this.#orders.push({ kind: 'closeConnection', connection, reason })
@@ -44,7 +45,7 @@ export class Outbox {
     if (batch !== undefined) this.#orders.push({ kind: 'reply', connection, frame: batch.take() })
   }
 
-  /** Drops what was gathered for a connection that is gone. */
+  /** Drops the packets queued for a connection that is gone. */
   forget(connection: ConnectionId): void {
     this.#batches.delete(connection)
   }

@@ -3,13 +3,14 @@ import type { Zxid } from '../base/zxid.ts'
 import type { TreeTxn, Txn } from '../jute/txns.ts'
 
 /**
- * Gathers the changes that a leader prepares below one path, for a listener in the same process.
+ * Collects the changes below one path as the leader prepares them, before they are committed, for a
+ * listener in the same process.
  */
 export class PreparedChanges {
   readonly #below: string
   #changes: PreparedChange[] = []
 
-  /** `below`: a path. Changes of that znode itself do not count. */
+  /** Collects changes to the descendants of the path `below`, but not to that znode itself. */
   constructor(below: string) {
     this.#below = `${below}/`
   }

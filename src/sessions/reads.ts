@@ -79,11 +79,11 @@ export function answerRead(state: State, watches: WatchIndex, connection: Server
       return watches[act](id, request.path, modes) ? nothing('removeWatches') : failed('NoWatcher')
     }
     case 'sasl':
-      // Without a token the client reports AuthFailed once, as with a ZooKeeper server without
-      // SASL.
+      // A reply without a token makes the client report AuthFailed once, as with a ZooKeeper server
+      // without SASL.
       return { kind: 'sasl', response: { token: null } }
     case 'reconfig':
-      // The autopilot and `keeper.reconfig` decide which replicas vote. A ZooKeeper server with its
+      // Voters are chosen automatically or by `keeper.reconfig`. A ZooKeeper server with its
       // default settings refuses this request too.
       return failed('ReconfigDisabled')
     default:
@@ -95,7 +95,7 @@ export function answerRead(state: State, watches: WatchIndex, connection: Server
 const nodeFor = (connection: ServerEnd, node: Znode | undefined): Znode | undefined =>
   node?.path === CONFIG_PATH && connection.overTcp ? configForZooKeeper(node, connection.standalone) : node
 
-/** The znode if the client of this connection may read it; else why not. */
+/** Returns the znode if this connection's client may read it, otherwise the error's name. */
 export const readableBy = (connection: ServerEnd, node: Znode | undefined): ReturnType<typeof readable> =>
   readable(nodeFor(connection, node), connection.identities)
 

@@ -3,21 +3,21 @@ import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 import { type Acls, aclBytes, OPEN_ACL } from '../tree/acl.ts'
 import type { ZnodeChange } from '../tree/apply.ts'
 
-/** A change that is remembered. */
+/** A change to a znode, with the zxid of the txn that made it. */
 interface RecentChange extends ZnodeChange {
   readonly zxid: Zxid
 }
 
-/** How many bytes of memory a change counts as, in addition to its path. */
+/** The estimated memory overhead of one change in bytes, not counting its path. */
 const CHANGE_BYTES = 128
 
 /**
- * The newest changes as they were applied, each with the ACL that its znode had then. They reach
- * back as far as memory allows, and at most to the replica's snapshot, which does not say what led
- * to it.
+ * A bounded history of applied changes, used to replay the watch events that a reconnecting client
+ * has missed. Each change has the ACL that its znode had at the time. The history reaches back at
+ * most to the snapshot from which the replica's state was restored.
  *
- * Every write adds some and drops as many. So each field has an array of its own: tens of thousands
- * of objects that live for seconds would be the garbage collector's main work.
+ * Every write adds some changes and evicts as many. So the fields are stored in parallel arrays:
+ * tens of thousands of objects that live for seconds would dominate garbage collection.
  */
 export class RecentChanges {
   readonly #max: number
@@ -25,13 +25,10 @@ export class RecentChanges {
   #types: ZnodeChange['type'][] = []
   #paths: string[] = []
   #acls: Acls[] = []
-  /** The index of the oldest change. Those before it leave the arrays later, many at once. */
+  /** The index of the oldest change. Earlier slots are removed from the arrays later, in bulk. */
   #first = 0
   #bytes = 0
-  /**
-   * The ACLs that the changes hold: how many changes hold each, and how many bytes it has. A shared
-   * ACL counts once.
-   */
+  /** The reference count and size in bytes of each ACL in use, so that a shared ACL counts once. */
   readonly #lists = new Map<Acls, { changes: number; readonly bytes: number }>()
   /** All changes after this zxid are here. */
   #base: Zxid = ZXID_NONE
@@ -41,7 +38,7 @@ export class RecentChanges {
     this.#max = max
   }
 
-  /** The state was replaced by that of `zxid`. */
+  /** Clears the history, because the state was replaced by a snapshot at `zxid`. */
   restart(zxid: Zxid): void {
     while (this.#count > 0) this.#dropOldest()
     this.#base = zxid
@@ -68,12 +65,12 @@ export class RecentChanges {
     return this.#zxids.length - this.#first
   }
 
-  /** Are all changes after `zxid` here? */
+  /** True if all changes after `zxid` are still available. */
   reaches(zxid: Zxid): boolean {
     return zxid >= this.#base
   }
 
-  /** The changes after `zxid`, in order. Only if `reaches(zxid)`. */
+  /** Yields the changes after `zxid`, in order. Requires `reaches(zxid)`. */
   *after(zxid: Zxid): Generator<RecentChange> {
     let low = this.#first
     let high = this.#zxids.length
@@ -107,7 +104,7 @@ export class RecentChanges {
 
   #hold(path: string, acl: Acls): void {
     this.#bytes += CHANGE_BYTES + path.length
-    // Almost every znode has this one, and it needs no memory of its own.
+    // Almost every znode shares this ACL, so it takes no extra memory.
     if (acl === OPEN_ACL) return
     const list = this.#lists.get(acl)
     if (list !== undefined) {

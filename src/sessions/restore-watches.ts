@@ -10,7 +10,7 @@ import type { ServerEnd } from './connection.ts'
 import type { RecentChanges } from './recent.ts'
 import { WATCH, type WatchIndex } from './watches.ts'
 
-/** A change that a client missed while it was away. */
+/** A change that a client missed while it was disconnected. */
 interface MissedChange {
   readonly type: ZnodeChange['type']
   readonly path: string
@@ -25,9 +25,9 @@ interface Restored {
 }
 
 /**
- * Sets the watches of a client that has reconnected, in the way that its request demands. `more`:
- * further packets of the request are to come; `full`: the client has more watches than a connection
- * may have.
+ * Restores the watches of a client that has reconnected, and returns the events that it missed.
+ * Returns `more` if further packets of the request are expected, and `full` if the client exceeds
+ * the watch limit of a connection.
  */
 export function restoreWatches(
   state: State,
@@ -49,9 +49,9 @@ export function restoreWatches(
 
 /**
  * Sets watches as ZooKeeper does. `relativeZxid` is the last zxid that the client saw. A one-shot
- * watch fires at once if its znode has changed since, and is set otherwise. If the client may not
- * read the changed znode, the watch is dropped without an event. Persistent watches are set, but do
- * not report what happened meanwhile. ZooKeeper: DataTree.setWatches.
+ * watch fires immediately if its znode has changed since, and is set otherwise. If the client may
+ * not read the changed znode, the watch is dropped without an event. Persistent watches are set,
+ * but do not report what happened meanwhile. ZooKeeper: DataTree.setWatches.
  */
 function setWatches(state: State, watches: WatchIndex, connection: ServerEnd, request: WatchesRequest): MissedChange[] {
   const { identities } = connection
@@ -85,21 +85,21 @@ function setWatches(state: State, watches: WatchIndex, connection: ServerEnd, re
 }
 
 /**
- * Sets all watches of a client that negotiated this addition to ZooKeeper, and returns the changes
- * that they would have reported if the client had not been away: each once, and in order. If these
- * are not known any more, or this connection has asked before, sets the watches as `setWatches`
- * does, and answers with an error.
+ * Handles Tabkeeper's protocol extension `resumeWatches`. Sets all watches, and returns the changes
+ * that they would have reported had the client stayed connected, each once and in order. If that
+ * history is no longer available, or this connection has asked before, falls back to `setWatches`
+ * and answers with an error.
  */
 function resumeWatches(state: State, watches: WatchIndex, recent: RecentChanges, connection: ServerEnd): Restored {
   const { id, identities, hasResumed } = connection
   const requests = connection.takeResuming()
   let since = Number.POSITIVE_INFINITY as Zxid
   for (const { relativeZxid } of requests) if (relativeZxid < since) since = relativeZxid as Zxid
-  // Only once for each connection, because it takes milliseconds to go through all changes.
+  // Replay only once per connection, because scanning all changes takes milliseconds.
   if (hasResumed || !recent.reaches(since)) {
     const missed = requests.flatMap((request) => setWatches(state, watches, connection, request))
-    // These events come in no order, and a zxid would say that the client has seen everything
-    // before it.
+    // These events are unordered, so omit their zxids. A zxid would imply that the client has seen
+    // everything before it.
     return { missed: missed.map((one) => ({ ...one, zxid: ZXID_NONE })), answer: failed('DataInconsistency') }
   }
   for (const request of requests) {

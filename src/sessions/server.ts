@@ -28,20 +28,21 @@ export interface ServerOptions extends Partial<PrepareOptions> {
    */
   readonly changesKept?: number
   /**
-   * The requests to make in the name of a session before it ends, if its page said goodbye or its
-   * client closes it (but not over TCP). Default: none.
+   * Builds cleanup requests to send on a session's behalf before it ends. Used if its page shut
+   * down gracefully, or a non-TCP client closes it. Default: none.
    */
   readonly lastRequests?: LastRequests
   /**
-   * The path of the znode that a client reads when it learns that this one was created, such as the
-   * task of a lease. The event brings it along. Default: none.
+   * Given the path of a new znode, returns the path of the znode that a watching client will read
+   * next, such as the task of a lease. The watch event then includes that znode. Default: none.
    */
   readonly nodeToBringWith?: (path: string) => string | null
 }
 
 /**
- * The sessions, watches and replies inside a replica, and its copy of the replicated state. See
- * ReplicaServer.
+ * The ZooKeeper server inside a replica: its copy of the replicated state, and its clients'
+ * sessions, watches and replies. It does no I/O, but returns commands (*orders*) to its host. The
+ * methods are documented in {@link ReplicaServer}.
  */
 export class Server implements ReplicaServer {
   readonly #out = new Outbox()
@@ -49,12 +50,12 @@ export class Server implements ReplicaServer {
   readonly #options: PrepareOptions
   readonly #recent: RecentChanges
   #state: State = State.fresh()
-  /** States that were decoded from snapshots and are not in force yet. */
+  /** States that were decoded from snapshots, until `restore` installs them. */
   readonly #decoded = new WeakMap<readonly Uint8Array[], State>()
   #leader: Leader | null = null
   #touched = new Set<SessionId>()
   readonly #lastRequests: LastRequests
-  /** Sessions whose pages said goodbye, and which have not ended yet. */
+  /** Sessions whose pages shut down gracefully, and which have not ended yet. */
   readonly #saidGoodbye = new Set<SessionId>()
 
   constructor(options: ServerOptions = {}) {
@@ -159,8 +160,8 @@ export class Server implements ReplicaServer {
   }
 
   /**
-   * The last requests of a session, followed by the one that ends it. Empty if there are no last
-   * requests.
+   * Returns a session's cleanup requests, followed by the request that ends it. Empty if there is
+   * nothing to clean up.
    */
   #closingRequests(session: SessionId): readonly Uint8Array[] {
     const first = lastRequests(this.#state, session, this.#lastRequests)
@@ -193,7 +194,7 @@ export class Server implements ReplicaServer {
 
   restore(zxid: Zxid, chunks: readonly Uint8Array[]): void {
     assert(this.#clients.size === 0, 'a snapshot comes while connections are open')
-    // No chunks: the log is empty, or begins with the founding of the ensemble.
+    // No chunks means no snapshot: the log is empty, or starts at the ensemble's creation.
     this.#state = chunks.length === 0 ? State.fresh() : (this.#decoded.get(chunks) ?? State.restored(zxid, chunks))
     this.#recent.restart(zxid)
     this.#leader = null
@@ -230,8 +231,8 @@ export class Server implements ReplicaServer {
   }
 
   /**
-   * Requests that delete containers and TTL nodes that are not needed any more. `wall`:
-   * milliseconds since 1970. Only while leading.
+   * Requests the deletion of emptied containers and expired TTL nodes. Does nothing unless this
+   * replica leads. `wall` is in milliseconds since 1970.
    */
   reap(wall: number): readonly ServerOrder[] {
     return requests(this.#leader?.reap(wall))

@@ -21,8 +21,8 @@ export const TABLE = {
 } as const
 
 /**
- * For each kind of change: the modes of watches on its path that report it, and those that it uses
- * up.
+ * For each kind of change: the watch modes on its path that report it (`seenBy`), and the one-shot
+ * modes that it consumes (`uses`).
  */
 const TRIGGERS: { readonly [T in ZnodeChange['type']]: { readonly seenBy: number; readonly uses: number } } = {
   NodeCreated: { seenBy: TABLE.data, uses: WATCH.data },
@@ -37,7 +37,7 @@ const WATCH_BYTES = 256
 interface Watched {
   readonly paths: Set<string>
   bytes: number
-  /** A watch was refused for lack of room. */
+  /** True if a watch was refused because the connection had reached its limit. */
   full: boolean
 }
 
@@ -53,8 +53,8 @@ export class WatchIndex {
   readonly #byPath = new Map<string, Map<ConnectionId, number>>()
   readonly #byConnection = new Map<ConnectionId, Watched>()
   /**
-   * The lengths of the paths of recursive watches, which tell where to look for one. A path counts
-   * once for each watch.
+   * The path lengths of all recursive watches, counted once per watch. They limit which ancestors
+   * of a changed path must be looked up.
    */
   readonly #recursive = new PathLengths()
   #size = 0
@@ -64,7 +64,7 @@ export class WatchIndex {
     return this.#size
   }
 
-  /** False: the connection has as many watches as it may have. */
+  /** Adds a watch. Returns false if the connection has reached its limit. */
   add({ id, watchesCoexist }: Watcher, path: string, modes: number): boolean {
     let kept = this.#modes(id, path)
     const watched = this.#byConnection.get(id)
@@ -77,7 +77,7 @@ export class WatchIndex {
     return true
   }
 
-  /** Was a watch of this connection refused for lack of room? */
+  /** True if a watch of this connection was refused because of the limit. */
   isFull(connection: ConnectionId): boolean {
     return this.#byConnection.get(connection)?.full ?? false
   }
@@ -86,7 +86,7 @@ export class WatchIndex {
     return (this.#modes(connection, path) & modes) !== 0
   }
 
-  /** False: there was no such watch. */
+  /** Removes a watch. Returns false if there was none. */
   remove(connection: ConnectionId, path: string, modes: number): boolean {
     const before = this.#modes(connection, path)
     if ((before & modes) === 0) return false
@@ -100,10 +100,10 @@ export class WatchIndex {
   }
 
   /**
-   * Returns the connections to which this change must be reported if they may read the znode, each
-   * once. Uses up their one-shot watches in any case. True: the client will most probably read next
-   * what the event is about, because it has used a one-shot watch, or because a znode was created
-   * whose parent it watches recursively.
+   * Returns the connections that watch this change, and consumes their one-shot watches. The caller
+   * must still check that they may read the znode. The map's value is true if the client will
+   * probably read the znode next: it used a one-shot watch, or the znode is new and the client
+   * watches its parent recursively.
    */
   fire({ type, path }: ZnodeChange): ReadonlyMap<ConnectionId, boolean> {
     const nearest = this.#recursive.above(path)
@@ -127,8 +127,8 @@ export class WatchIndex {
   }
 
   /**
-   * As `fire`, for a single connection: must this change be reported to it? Uses up its one-shot
-   * watches.
+   * Like `fire`, for a single connection: returns true if it watches this change, and consumes its
+   * one-shot watches.
    */
   fireFor(connection: ConnectionId, { type, path }: ZnodeChange): boolean {
     const { seenBy, uses } = TRIGGERS[type]

@@ -1,6 +1,6 @@
 /**
- * Eight tables of 256 numbers. The first gives the remainder of one byte, and each further one that
- * of a byte with one more zero after it, so that eight bytes take one step ("slicing by 8").
+ * Eight lookup tables of 256 entries, for processing eight bytes per step ("slicing by 8"). Table k
+ * holds the CRC remainder of a byte followed by k zero bytes.
  */
 const TABLES = new Int32Array(8 * 256)
 const of = (table: number, byte: number): number => TABLES[(table << 8) | (byte & 0xff)] as number
@@ -11,8 +11,8 @@ for (let n = 0; n < TABLES.length; n++) {
 }
 
 /**
- * CRC-32 (IEEE 802.3), as an unsigned number. The records of the log and of the journal carry it,
- * and the chunks of snapshots.
+ * Returns the CRC-32 (IEEE 802.3) as an unsigned number. It protects log records, journal records
+ * and snapshot chunks.
  */
 export function checksum(bytes: Uint8Array): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)

@@ -1,3 +1,6 @@
+// Inspects the replica logs stored in this browser, so that claim.ts can decide which one a new tab
+// opens. An *identity* is an ensemble id plus a replica id, and has one database. A log is *free*
+// if no other worker holds its lock. An ensemble is *unused* if no application has written to it.
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
@@ -10,32 +13,32 @@ import { type ReadOptions, readLog, readTail, recordEntries } from './recover.ts
 import type { Database } from './schema.ts'
 import type { DemandReadable, Recovered } from './txn-log.ts'
 
-/** Soon after an application has opened a new ensemble, it writes something. */
+/** How many records to check for a write first. An application writes early in a new ensemble. */
 const FIRST_RECORDS = 8
 
-/** An identity of this browser. `lock` is null if another worker holds it. */
+/** An identity stored in this browser. `lock` is null if another worker holds it. */
 export interface LocalIdentity {
   readonly identity: Identity
   readonly lock: HeldLock | null
 }
 
 /**
- * A log that may be taken up. Only its identity is certain, because the claim reads the log again.
+ * A free log that could be opened. The summary is only for choosing: the claim reads the log again.
  */
 export interface IdentityCandidate {
   readonly local: LocalIdentity
   readonly currentEpoch: number
   readonly last: Zxid
   readonly incarnation: number
-  /** What this log knows to be committed; more may be. */
+  /** The highest zxid that this log knows to be committed. Later entries may be committed too. */
   readonly committed: Zxid
   /** The newest configuration record in the log. */
   readonly config: Entry | null
-  /** Does its replica vote, by the newest configuration in the free logs of its ensemble? */
+  /** True if its replica is a voter in the newest configuration among its ensemble's free logs. */
   readonly voter: boolean
-  /** The log says from which ensemble its own was forked. No other log of this browser says it. */
+  /** True if the log records which ensemble it was forked from. No other log here records that. */
   readonly forked: boolean
-  /** The log is the whole of an ensemble in which nothing was written. */
+  /** True if this log is the entire history of an ensemble to which nothing was written. */
   readonly unused: boolean
   release(): void
 }
@@ -48,7 +51,7 @@ export interface UnreadableLog {
 
 export interface Survey {
   readonly candidates: readonly IdentityCandidate[]
-  /** Databases without an identity: the workers that made them crashed, or could not write it. */
+  /** Databases without an identity record: their creators crashed, or could not write it. */
   readonly unfinished: readonly Pick<IdentityCandidate, 'local' | 'release'>[]
   /** Logs that could not be read. They are left as they are. */
   readonly failures: readonly UnreadableLog[]
@@ -57,10 +60,9 @@ export interface Survey {
 type SurveyOptions = Pick<ClaimOptions, 'votersOf' | 'demandReadable' | 'isUnused' | 'journals' | 'onRead'>
 
 /**
- * Reads the logs whose locks this worker holds, without their snapshots. The best candidate comes
- * first: voters of the newest configuration that these logs of their ensemble know, then the log
- * with the newest entries. A log that cannot be read (damaged, or of a later schema or format) is
- * left as it is, and its lock is released.
+ * Reads the logs whose locks this worker holds, without their snapshots. Returns the candidates
+ * best first: voters before other replicas, then the log with the newest entries. A log that cannot
+ * be read (damaged, or of a newer schema or format) is left untouched, and its lock is released.
  */
 export async function surveyFree(
   local: readonly LocalIdentity[],
@@ -101,8 +103,9 @@ export async function surveyFree(
 }
 
 /**
- * Reads a log and closes its database. Null: it has no identity. Rejects if the log cannot be read,
- * with `UpdateNeeded` if this build does not know its format.
+ * Reads a log, including its journal, and closes its database. Returns null if the database has no
+ * identity. Rejects if the log cannot be read, with `UpdateNeeded` if this version does not know
+ * its format.
  */
 export async function readAndClose(
   db: Database,
@@ -120,9 +123,9 @@ export async function readAndClose(
 }
 
 /**
- * For an empty log of `ensemble`: does another tab of this browser run the ensemble, and was
- * nothing written in it yet? That tab may be frozen, so its log is read instead of asking it. A log
- * that cannot be read may hold something.
+ * Returns true if another tab of this browser runs `ensemble`, and nothing has been written to it
+ * yet. Called when this tab's own log is empty. The other tab may be frozen, so this reads its log
+ * instead of asking it. An unreadable log counts as used.
  */
 export async function joinsUnused(
   ensemble: EnsembleId,
@@ -131,7 +134,7 @@ export async function joinsUnused(
   open: (identity: Identity) => Promise<Database>,
 ): Promise<boolean> {
   if (isUnused === undefined) return false
-  /** The founder, and whether these entries, from the first one on, leave its ensemble unused. */
+  /** Returns the ensemble's creator, and whether these first entries contain no write. */
   const judge = (entries: readonly Entry[]) => {
     const config = entries.findLast(({ kind }) => kind === 'config')
     if (config === undefined) return null
@@ -145,17 +148,17 @@ export async function joinsUnused(
       .catch(() => undefined)
     if (log === undefined) return false
     const found = judge(log?.entries ?? [])
-    // The founder's log decides. Another log may lack the founder's last entries; but if it holds a
-    // write, the ensemble is not unused.
+    // Only the creator's log can prove that the ensemble is unused, because another log may lack
+    // its last entries. But a write in any log proves that it is used.
     if (found !== null && (!found.unused || found.founder === identity.replica)) return found.unused
   }
   return false
 }
 
 /**
- * Returns undefined, and reads little, if the log has a snapshot, which that of an unused ensemble
- * has not; if it has a journal, which may hold its newest writes; or if one of its first records
- * holds a write.
+ * Reads a log, unless a quick check suggests that it has been written to. Returns undefined if it
+ * has a snapshot (an unused ensemble has none), a journal (which may hold its newest writes), or a
+ * write in one of its first records.
  */
 async function readUnlessUsed(
   db: Database,
@@ -195,9 +198,9 @@ export const byNewestEntries = (a: IdentityCandidate, b: IdentityCandidate): num
   b.currentEpoch - a.currentEpoch || b.last - a.last
 
 /**
- * Chooses one of several ensembles with the same name: one that runs in this browser, or else the
- * one whose log has the newest entries. Ensembles in `excluded` do not count, nor do those of which
- * no log here is in use or can be read. Null: there is none.
+ * Chooses among ensembles with the same name: one that is running in this browser, or else the one
+ * whose log has the newest entries. Ignores ensembles in `excluded`, and those with neither a
+ * running replica nor a readable log. Returns null if there is none.
  */
 export function chooseEnsemble(
   local: readonly LocalIdentity[],

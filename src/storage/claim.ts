@@ -1,3 +1,7 @@
+// Decides which log a new tab opens, and takes exclusive ownership of it (a *claim*). An *identity*
+// is an ensemble id plus a replica id; it has one IndexedDB database, guarded by a Web Lock. A tab
+// reuses a *free* identity, which no worker holds, or creates one. A *fork* is a new ensemble that
+// starts with another one's data.
 import { toHex } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
@@ -28,8 +32,8 @@ export interface ClaimOptions extends JournalOptions {
   /** The ensemble's name. */
   readonly name: string
   /**
-   * `auto`: found an ensemble if this browser knows none of this name. `always`: found one even if
-   * it knows some. `never`: only join one. Does not matter if `ensemble` is given.
+   * `auto`: create an ensemble if this browser knows none of this name. `always`: create one even
+   * if it does. `never`: only join one. Ignored if `ensemble` is given.
    */
   readonly create: 'auto' | 'always' | 'never'
   /** The first log records of a new ensemble, with the zxids 0:1 (config) and 0:2 (format). */
@@ -37,32 +41,36 @@ export interface ClaimOptions extends JournalOptions {
   /** The voters that a `config` entry names. */
   votersOf(config: Entry): readonly ReplicaId[]
   /**
-   * Throws `UpdateNeeded` if this build does not know the log's format. Such a log is left as it
-   * is.
+   * Throws `UpdateNeeded` if this version does not know the log's format. Such a log is left
+   * untouched.
    */
   readonly demandReadable: DemandReadable
   /**
-   * The ensemble to join: the one that an invitation names, whose members have answered, or that
-   * the page had before. If this browser does not know it, it is joined with an empty log.
+   * The ensemble to join: the one that an invitation names, whose members have responded, or that
+   * the page used before. If this browser does not know it, it is joined with an empty log.
    */
   readonly ensemble?: EnsembleId
   /**
-   * This browser held a log of `ensemble` a moment ago. If it has none now, the site's data was
-   * deleted, and the page is not to begin with an empty log: rejects with `NoNode`.
+   * True if this browser held a log of `ensemble` a moment ago. If it has none now, the site's data
+   * was deleted, and the claim rejects with `NoNode` instead of starting with an empty log.
    */
   readonly known?: boolean
-  /** Found a new ensemble with what this browser holds of `ensemble`, whose log stays as it is. */
+  /** Forks this browser's data of `ensemble` into a new ensemble. The parent's entries are kept. */
   readonly fork?: MakeFirstLog
-  /** With `fork`: `ensemble` is the id of the fork, which is made only once. See StartOptions. */
+  /**
+   * With `fork`: forks `parent` into the given id `ensemble`, unless that fork already exists here.
+   * With `ignoresRunning`, a free log of the parent is used even while other tabs run the parent.
+   */
   readonly move?: { readonly parent: EnsembleId; readonly ignoresRunning: boolean } | undefined
   /**
-   * The tag of the page's secret: see `secretTag`. Null: the page has no secret, and members may be
-   * in other browsers. Left out: all members are in this browser, and could read its data anyway.
+   * A hash of the page's secret (see `secretTag`). Null: the page has no secret, and members may be
+   * in other browsers. Omitted: all members are in this browser and could read its data anyway, so
+   * nothing is checked.
    */
   readonly secretTag?: string | null
   /**
-   * Is this log the whole of an ensemble in which nothing was written? If such a log is free, its
-   * ensemble does not keep a page with another secret from founding one.
+   * Returns true if this log is the entire history of an ensemble to which nothing was written. If
+   * such a log is free, its ensemble does not prevent a page with another secret from creating one.
    */
   isUnused?(log: Recovered): boolean
   /** The failure domain; by default the random id of this browser profile. */
@@ -74,7 +82,7 @@ export interface ClaimOptions extends JournalOptions {
   onWaiting?(): void
   /** Called after `onWaiting`, when the other page is done. */
   onTurn?(): void
-  /** Called again and again while logs are read, with the number of bytes since the last call. */
+  /** Called repeatedly while logs are read, with the number of bytes since the last call. */
   onRead?(bytes: number): void
   readonly signal?: AbortSignal
   readonly locks?: Locks
@@ -84,11 +92,11 @@ export interface ClaimOptions extends JournalOptions {
 export interface Claim {
   readonly log: TxnLog
   readonly recovered: Recovered
-  /** Was the ensemble founded by this claim? False for a fork. */
+  /** True if this claim created the ensemble. False for a fork. */
   readonly founded: boolean
   /**
-   * The log is empty, and another tab of this browser runs the ensemble, in which nothing was
-   * written yet.
+   * True if the log is empty, and another tab of this browser runs the ensemble, to which nothing
+   * has been written yet.
    */
   readonly joinsUnused: boolean
   readonly browser: string
@@ -101,16 +109,16 @@ export interface Claim {
 }
 
 /**
- * Takes up an identity of this browser that no worker holds, or makes one, or founds the ensemble.
- * The calling worker holds the identity's lock until it releases or discards the claim, or dies.
+ * Claims a free identity of this browser, or creates one, or creates the ensemble. The calling
+ * worker holds the identity's lock until it releases or discards the claim, or dies.
  *
- * When this resolves, the claim is on the disk: the identity has a higher incarnation, and no
- * earlier holder can write its log any more (see `openIndexedDbLog`). Only then may the replica say
- * hello to others.
+ * When this resolves, the claim is durable: the identity has a higher incarnation (a number that
+ * grows with each claim), and no earlier owner can write its log any more (see `openIndexedDbLog`).
+ * Only then may the replica connect to others.
  *
- * Rejects with `Unsupported`, `StorageFailed`, `UpdateNeeded`, `NoNode` (`create` is `never`, and
- * this browser knows no such ensemble; or `known` is not true any more), `WrongSecret` (this
- * browser holds it under another secret) or `Aborted`; with `fork`, also as `chooseParent` throws.
+ * Rejects with `Unsupported`, `StorageFailed`, `UpdateNeeded`, `NoNode` (`create` is `never` and
+ * this browser knows no such ensemble, or the `known` log was deleted), `WrongSecret` (this browser
+ * holds it under another secret) or `Aborted`. With `fork`, also with the errors of `chooseParent`.
  */
 export async function claimReplica(options: ClaimOptions): Promise<Claim> {
   try {
@@ -136,9 +144,9 @@ async function claimOne(options: ClaimOptions): Promise<Claim> {
 }
 
 /**
- * Takes up this one identity, to run the vote of a dead tab. Null: this browser has no database of
- * it, or another worker holds it. Rejects if the log cannot be read or opened, with `UpdateNeeded`
- * if it is of a later build.
+ * Claims this specific identity, to run the replica of a dead tab for its vote. Returns null if
+ * this browser has no database for it, or another worker holds it. Rejects if the log cannot be
+ * read or opened, with `UpdateNeeded` if a newer version wrote it.
  */
 export async function claimIdentity(
   options: Pick<ClaimOptions, 'name' | 'locks' | 'databases' | 'demandReadable' | keyof JournalOptions>,
@@ -195,13 +203,15 @@ async function claimInTurn(options: ClaimOptions, locks: Locks, databases: IDBFa
 }
 
 /**
- * Opens a log of an ensemble that exists. Null: the page is to found one. Decides in this order:
- * does the page demand a new ensemble; which one is it otherwise (that which the page names, or the
- * best that this browser holds); does the page's secret open it; if there is none, may the page
- * found one?
+ * Opens a log of an existing ensemble. Returns null if the page should create a new one. Decides in
+ * this order:
+ * 1. Whether the page demands a new ensemble.
+ * 2. Which ensemble to open: the one that the page names, or the best one in this browser.
+ * 3. Whether the page's secret matches it.
+ * 4. If there is none, whether the page may create one.
  *
- * `local` has the locks of all identities that no other worker holds. They are released here,
- * except that of the log that is opened.
+ * `local` holds the locks of all free identities. They are released here, except for the lock of
+ * the log that is opened.
  */
 async function openKnown(
   local: readonly LocalIdentity[],
@@ -216,7 +226,7 @@ async function openKnown(
   const nameOf = (identity: Identity): string => databaseName(options.name, identity)
   const readIdentity = (identity: Identity) => identityIn(databases, nameOf(identity))
   const survey = await surveyFree(local, options, (identity) => openDatabase(databases, nameOf(identity)))
-  // A database that cannot be deleted does not keep the ensemble from being opened.
+  // Ignore failures: a leftover database must not prevent opening the ensemble.
   for (const { local: one, release } of survey.unfinished) {
     await deleteLog(databases, options, one.identity).catch(() => undefined)
     release()
@@ -235,8 +245,8 @@ async function openKnown(
     options.ensemble ??
     chooseEnsemble(local, free, new Set([...withOtherSecret, ...(await forkedHere(finished, readIdentity))]))
   if (ensemble !== null && !withOtherSecret.has(ensemble)) {
-    // A new log of a known ensemble gets the tag that its other logs have, because this page's
-    // secret may be mistyped, or missing.
+    // A new log of a known ensemble inherits the tag of its other logs, because this page's secret
+    // may be mistyped or missing.
     const tag = tags.get(ensemble)
     const terms = tag === undefined ? options : { ...options, secretTag: tag }
     const runs = local.some(({ identity, lock }) => identity.ensemble === ensemble && lock === null)
@@ -252,7 +262,7 @@ async function openKnown(
       `This browser holds "${options.name}" under another secret. Open it with that secret, or found another ensemble of this name with create: 'always'.`,
     )
   }
-  // A log that cannot be read may be of the ensemble that the page wants, so none is founded.
+  // An unreadable log may belong to the ensemble that the page wants, so do not create a new one.
   if (survey.failures.length > 0) throw survey.failures[0]?.error
   if (options.create !== 'never') return null
   throw new KeeperError('NoNode', `this browser knows no ensemble ${options.name}, and create is 'never'`)
@@ -269,7 +279,7 @@ const ensemblesOf = (local: readonly LocalIdentity[]): ReadonlySet<EnsembleId> =
   new Set(local.map(({ identity }) => identity.ensemble))
 
 /**
- * Every identity of this ensemble name in this browser, with its lock if no other worker holds it.
+ * Returns every identity of this ensemble name in this browser, and takes the locks that are free.
  */
 async function localIdentities(options: ClaimOptions, locks: Locks, databases: IDBFactory): Promise<LocalIdentity[]> {
   // The query makes browsers drop pages in their back/forward cache, which hold locks.
@@ -283,21 +293,21 @@ async function localIdentities(options: ClaimOptions, locks: Locks, databases: I
 }
 
 /**
- * The ensembles of which this browser holds forks. Reads nothing if it holds only one ensemble of
- * this name.
+ * Returns the ensembles of which this browser holds forks. Reads nothing if it holds only one
+ * ensemble of this name.
  */
 async function forkedHere(local: readonly LocalIdentity[], read: ReadIdentity): Promise<Set<EnsembleId>> {
   const forked = new Set<EnsembleId>()
   if (ensemblesOf(local).size < 2) return forked
   for (const { identity } of local) {
-    // A database that cannot be read tells nothing.
+    // Skip a database that cannot be read.
     const record = await read(identity).catch(() => undefined)
     if (record?.forkedFrom !== undefined) forked.add(record.forkedFrom.ensemble)
   }
   return forked
 }
 
-/** The ensembles that are opened by another secret than this page's. */
+/** Returns the ensembles that require a different secret than this page's. */
 function ensemblesWithOtherSecret(
   tags: ReadonlyMap<EnsembleId, string | null>,
   { secretTag }: ClaimOptions,
@@ -307,8 +317,8 @@ function ensemblesWithOtherSecret(
 }
 
 /**
- * Does the ensemble hold anything? A page that mistyped its secret, or that reached no other
- * member, founds one in which nothing is ever written.
+ * True if the ensemble holds any data. A page that mistyped its secret, or reached no other member,
+ * may have created an ensemble to which nothing is ever written.
  */
 function holdsAnything(
   ensemble: EnsembleId,
@@ -321,9 +331,10 @@ function holdsAnything(
 }
 
 /**
- * Opens the best free log of this ensemble whose snapshot can be read, or an empty one for a new
- * replica. Deletes the logs that are not needed any more, and releases all other candidates.
- * `mayJoin`: the ensemble has other members, so that an empty log does if none can be read.
+ * Opens the best free log of this ensemble whose snapshot can be read, or else an empty log for a
+ * new replica. Deletes obsolete logs, and releases all other candidates. `mayJoin` means that the
+ * ensemble has other members, so an empty log is acceptable even if the existing ones are
+ * unreadable.
  */
 async function takeUp(
   ensemble: EnsembleId,
@@ -358,7 +369,7 @@ async function takeUp(
 }
 
 /**
- * Founds a new ensemble that begins with what this browser holds of `ensemble`. Releases all
+ * Creates a new ensemble that starts with this browser's data of `ensemble`. Releases all
  * candidates.
  */
 async function fork(

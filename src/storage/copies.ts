@@ -1,7 +1,7 @@
 /**
- * Copies of trees that a replica has set aside, because its ensemble went on without some of what
- * they hold. They are in a database of their own beside the replica's, which no build takes for
- * that of a replica, so nothing deletes them but the user.
+ * Stores backup copies of a replica's tree. A replica makes one before it discards its log ("sets
+ * it aside") because the ensemble has continued with a conflicting history. The copies are in a
+ * separate database, which no version mistakes for a replica's, so only the user can delete them.
  */
 import { wrap } from 'idb'
 import { owned } from '../base/bytes.ts'
@@ -15,8 +15,8 @@ const SUFFIX = '/aside'
 
 export interface StoredCopy {
   /**
-   * Names one copy for ever. The key alone would not: the numbers begin again once the last copy
-   * was removed.
+   * Identifies the copy permanently. The database key alone would not, because keys restart once
+   * the last copy is removed.
    */
   readonly id: string
   /** When it was set aside, in milliseconds since 1970. */
@@ -46,9 +46,7 @@ function open(databases: IDBFactory, name: string): Promise<IDBDatabase> {
   return done(request)
 }
 
-/**
- * Stores a copy beside the replica's database of this name. It is on the disk when this resolves.
- */
+/** Stores a copy next to the replica database named `replica`. It is durable when this resolves. */
 export async function keepCopy(
   databases: IDBFactory,
   replica: string,
@@ -67,7 +65,7 @@ export async function keepCopy(
   }
 }
 
-/** The databases with copies of this ensemble. */
+/** Returns the names of the databases that hold copies of this ensemble. */
 async function databasesOf(databases: IDBFactory, name: string, ensemble: EnsembleId): Promise<string[]> {
   const names = (await databases.databases()).flatMap((one) => one.name ?? [])
   return names.filter(
@@ -93,7 +91,7 @@ export async function storedCopies(databases: IDBFactory, name: string, ensemble
 
 const databaseOf = (id: string): string => id.slice(id.indexOf('@') + 1)
 
-/** `act` gets the copy, or undefined if it was removed, and its key. */
+/** Calls `act` with the store, the copy's key, and the copy (undefined if it was removed). */
 async function withCopy<T>(
   databases: IDBFactory,
   id: string,
@@ -111,7 +109,7 @@ async function withCopy<T>(
   }
 }
 
-/** Null: there is no such copy any more. Rejects with `StorageFailed` if it is damaged. */
+/** Returns the copy, or null if it was removed. Rejects with `StorageFailed` if it is damaged. */
 export async function readCopy(databases: IDBFactory, id: string): Promise<CopiedTree | null> {
   const record = await withCopy(databases, id, 'readonly', (_store, _key, copy) => copy)
   if (record === undefined) return null

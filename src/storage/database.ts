@@ -5,17 +5,17 @@ import { identityOf } from './names.ts'
 import { CLAIMS_PER_SCHEMA, type Database, SCHEMA_VERSION } from './schema.ts'
 
 /**
- * How long another connection may block an opening or a deletion, in milliseconds. It does if it
+ * How long to wait, in milliseconds, when an open or delete request is blocked by a connection that
  * ignores `versionchange`.
  */
 const BLOCKED_MS = 5000
-/** How long the browser may take to give any answer, in milliseconds. */
+/** How long to wait for any response from the browser, in milliseconds. */
 const SILENT_MS = 30_000
 
 export const storageFailed = (message: string, cause?: unknown): KeeperError =>
   cause instanceof KeeperError ? cause : new KeeperError('StorageFailed', message, { cause })
 
-/** Has the browser refused this page its storage, or its locks, which it treats as storage? */
+/** True if the browser denies this page storage, or Web Locks, which it treats as storage. */
 export const isForbidden = (error: unknown): boolean =>
   (error as Partial<DOMException> | null)?.name === 'SecurityError' ||
   (error instanceof KeeperError && isForbidden(error.cause))
@@ -29,7 +29,7 @@ export const storageForbidden = (cause: unknown): KeeperError =>
 
 /**
  * Resolves with the request's result. Rejects with StorageFailed if the request fails, or is
- * blocked or unanswered for too long. `late` gets a result that comes after that.
+ * blocked or unanswered for too long. `late` receives a result that arrives after such a timeout.
  */
 function settled<T>(request: IDBOpenDBRequest, name: string, late: (value: T) => void): Promise<T> {
   return new Promise<T>((resolve, reject) => {
@@ -63,9 +63,9 @@ function settled<T>(request: IDBOpenDBRequest, name: string, late: (value: T) =>
 }
 
 /**
- * Opens a replica's database, and makes it if there is none. When another connection asks for a new
- * version, this one closes at once. Rejects with `StorageFailed`, or with `UpdateNeeded` if the
- * database has a later schema.
+ * Opens a replica's database, and creates it if necessary. The connection closes as soon as another
+ * one requests a new version. Rejects with `StorageFailed`, or with `UpdateNeeded` if the database
+ * has a newer schema.
  */
 export async function openDatabase(databases: IDBFactory, name: string): Promise<Database> {
   const request = databases.open(name)
@@ -83,9 +83,9 @@ export async function openDatabase(databases: IDBFactory, name: string): Promise
 }
 
 /**
- * Opens `db` again, under its next version. Connections of different versions cannot be open at the
- * same time. So once this resolves, the worker that held the database before has closed it, its
- * running transactions have ended, and it never writes again: a write need not check which worker
+ * Fences off the previous owner by reopening `db` under its next version. Connections of different
+ * versions cannot be open at the same time. So once this resolves, the previous owner has closed
+ * the database, its transactions have ended, and it never writes again; writes need not check who
  * owns the log. Rejects with `StorageFailed` if another connection does not close.
  */
 export async function claimDatabase(databases: IDBFactory, db: Database): Promise<Database> {
@@ -104,15 +104,15 @@ export async function deleteDatabase(databases: IDBFactory, name: string): Promi
   await settled<unknown>(databases.deleteDatabase(name), name, () => {})
 }
 
-/** Databases, and a promise that resolves when the browser has closed one that was opened here. */
+/** An IDBFactory, and a promise that resolves when the browser closes a connection made with it. */
 export interface WatchedDatabases {
   readonly databases: IDBFactory
   readonly closed: Promise<void>
 }
 
 /**
- * Tells when the browser itself closes a connection. It does that when it deletes the site's data.
- * Safari also does it to pages in the background, and then the data is still there.
+ * Wraps an IDBFactory to detect when the browser itself closes a connection. It does that when it
+ * deletes the site's data. Safari also does it to background pages, without deleting anything.
  */
 export function watchClosing(databases: IDBFactory): WatchedDatabases {
   let tell = (): void => {}
@@ -134,8 +134,8 @@ export function watchClosing(databases: IDBFactory): WatchedDatabases {
 }
 
 /**
- * The random id of this browser profile, made once. All replicas of the profile are one failure
- * domain.
+ * Returns the random id of this browser profile, generated on first use. All replicas of the
+ * profile are one failure domain.
  */
 export async function browserId(databases: IDBFactory, name: string): Promise<string> {
   const request = databases.open(name, 1)

@@ -10,27 +10,27 @@ import type { Identity } from './names.ts'
 import { type Database, EMPTY_STATE } from './schema.ts'
 import type { Ancestry, Recovered } from './txn-log.ts'
 
-/** The first log of an ensemble that is forked from another one. */
+/** The initial log of a *fork*: a new ensemble that starts with the data of a parent ensemble. */
 export interface FirstLog {
   /** Higher than every epoch in the parent's log. */
   readonly epoch: number
-  /** The last entry of the parent that it has. */
+  /** The zxid of the parent's last entry that the fork includes. */
   readonly from: Zxid
-  /** The snapshot's zxid, which is of that epoch. */
+  /** The snapshot's zxid, which is in `epoch`. */
   readonly base: Zxid
-  /** The configuration record that says who votes, at or below `base`. */
+  /** The configuration record that lists the voters, at or below `base`. */
   readonly config: Entry
   readonly snapshot: Iterable<Uint8Array>
 }
 
-/** Makes the first log from everything that a replica of the parent holds. */
+/** Builds the fork's initial log from everything that a replica of the parent holds. */
 export type MakeFirstLog = (parent: Recovered, child: Identity) => FirstLog
 
 /**
- * Chooses the log that a fork begins from: the one of `ensemble` in this browser with the newest
- * entries. Throws `NoNode` if there is none, or if they are empty. A log that may hold more forbids
- * the fork: throws `StillRunning` if another worker of this browser holds one, and `UpdateNeeded`
- * if one is of a later build. A damaged log does not forbid it.
+ * Chooses the log that a fork starts from: the log of `ensemble` in this browser with the newest
+ * entries. Throws `NoNode` if there is none, or all are empty. Refuses if another log might hold
+ * more: throws `StillRunning` if another worker holds one, and `UpdateNeeded` if a newer version
+ * wrote one. Damaged logs are ignored.
  */
 export function chooseParent(
   ensemble: EnsembleId,

@@ -5,11 +5,11 @@ import type { StoredChange } from './txn-log.ts'
 
 export interface Write {
   /**
-   * Changes of neighbouring writes are planned together. A function is called when its turn comes,
-   * and returns the steps itself.
+   * The changes to write. Those of adjacent writes are planned together. A function is instead
+   * called when the write is planned, and returns the storage steps itself.
    */
   readonly changes: readonly StoredChange[] | (() => Step[])
-  /** See `TxnLog.write`. */
+  /** True if the write need not be fsynced (see `TxnLog.write`). */
   readonly relaxed: boolean
   readonly committed: Zxid
 }
@@ -20,9 +20,9 @@ interface PendingWrite extends Write {
 }
 
 /**
- * Makes the writes of a log durable in groups: everything that is written in one turn, or while
- * `commit` runs, shares the next call of `commit`. That call begins only when the one before has
- * ended, so that a crash keeps a prefix of the writes. After a failure nothing is written any more.
+ * Group commit: all writes that are issued synchronously, or while `commit` is running, share the
+ * next call of `commit`. That call starts only after the previous one has ended, so a crash
+ * preserves a prefix of the writes. After a failure nothing more is written.
  */
 export class GroupCommit {
   readonly #commit: (writes: readonly Write[]) => Promise<void>
@@ -31,13 +31,13 @@ export class GroupCommit {
   #running: Promise<void> | null = null
   #failure: KeeperError | null = null
 
-  /** `commit` makes all these writes durable, or none. `asFailure` says why it has failed. */
+  /** `commit` makes all given writes durable, or none. `asFailure` converts its errors. */
   constructor(commit: (writes: readonly Write[]) => Promise<void>, asFailure: (error: unknown) => KeeperError) {
     this.#commit = commit
     this.#asFailure = asFailure
   }
 
-  /** Why nothing is written any more; null as long as the log can be written. */
+  /** The error that has stopped all writing, or null while the log is writable. */
   get failure(): KeeperError | null {
     return this.#failure
   }
@@ -75,7 +75,7 @@ export class GroupCommit {
       } catch (error) {
         const failure = this.#asFailure(error)
         this.fail(failure)
-        // A change that does not fit the log is the caller's mistake, and no failure of the disk.
+        // An AssertionError is the caller's bug, not a disk failure, so pass it on unchanged.
         const reason = error instanceof Error && error.name === 'AssertionError' ? error : failure
         for (const { reject } of writes) reject(reason)
       }

@@ -3,16 +3,20 @@ const SINCE = Date.UTC(2025, 0, 1)
 /** The incarnation of an identity that no worker has opened yet. */
 export const UNOPENED = 1
 
-/** Leaves room for a million further claims within 31 bits, in which LevelDB logs store it. */
+/** Leaves room for a million further claims within the 31 bits that a LevelDB log stores. */
 const SECONDS_MAX = 2 ** 31 - 2 ** 20
 
-/** When a claim was made, at the latest, if the clock was right. In milliseconds since 1970. */
+/**
+ * Returns the latest time at which this incarnation can have been claimed, if the clock was
+ * correct, in milliseconds since 1970.
+ */
 export const claimedAt = (incarnation: number): number => SINCE + incarnation * 1000
 
 /**
- * The incarnation of a new claim. It is higher than the one before. It also follows the clock, so
- * that it is higher than those that a store has forgotten which was restored from a backup: other
- * replicas remember them, and refuse links of a lower one. `wall`: milliseconds since 1970.
+ * Returns the *incarnation* for a new claim: a number that grows each time a worker opens a
+ * replica's log. Peers remember it, and refuse links with a lower one. It also follows the clock
+ * (seconds since 2025), so that it still grows after the store was restored from a backup. `wall`
+ * is in milliseconds since 1970.
  */
 export function nextIncarnation(before: number, wall: number): number {
   const seconds = Math.floor((wall - SINCE) / 1000)

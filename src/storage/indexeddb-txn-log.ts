@@ -32,9 +32,9 @@ export interface OpenedLog {
 export interface OpenOptions extends JournalOptions, Pick<ReadOptions, 'onRead'> {}
 
 export interface JournalOptions {
-  /** Default: files in the origin's private file system. */
+  /** Where the write-ahead journal is stored. Default: the origin private file system (OPFS). */
   readonly journals?: JournalFiles
-  /** May a log that holds this record have a journal? Default: `recordAllowsJournal`. */
+  /** Returns true if a log with this record may use a journal. Default: `recordAllowsJournal`. */
   allowsJournal?(entry: Entry): boolean
 }
 
@@ -44,13 +44,16 @@ const after = (ms: number, act: () => void): (() => void) => {
 }
 
 /**
- * Claims the log, whose lock the caller holds: from now on no other worker writes it. Null: the
- * database has no identity.
+ * Opens the log and fences off earlier owners. The caller must hold its lock. Returns null if the
+ * database has no identity record.
  *
- * When this resolves, these are on the disk, in this order: the higher incarnation; the removal of
- * a torn last record, together with the replica's demotion (see `Recovered.demoted`); what the
- * journal held, now in IndexedDB. So neither the first hello nor the first vote says anything that
- * a crash could take back.
+ * When this resolves, the following are durable, in this order:
+ * 1. The higher incarnation, a number that grows with each opening.
+ * 2. The removal of a torn last record, together with the replica's demotion to non-voting.
+ * 3. The entries from the write-ahead journal, now in IndexedDB.
+ *
+ * So neither the replica's first handshake nor its first vote reports anything that a crash could
+ * undo.
  */
 export async function openIndexedDbLog(
   databases: IDBFactory,
@@ -92,7 +95,7 @@ async function openClaimed(
   }
 }
 
-/** The identity in this database, whether a worker holds it or not. */
+/** Reads the identity record of this database, whether a worker holds its lock or not. */
 export async function identityIn(databases: IDBFactory, name: string): Promise<IdentityRecord | undefined> {
   const db = await openDatabase(databases, name)
   try {
@@ -113,11 +116,11 @@ const readIdentity = async (db: Database) => {
 }
 
 /**
- * Writes the log with group commit: everything that is written in one turn, or while a transaction
- * runs, shares the next transaction. A transaction starts only after the one before has completed,
- * so that a crash keeps a prefix of the writes. It issues all its requests at once and then
- * commits. It reads nothing, unless the log is cut within a record. An append is usually one record
- * in one store.
+ * Writes the log with group commit: all writes that are issued synchronously, or while a
+ * transaction runs, share the next transaction. A transaction starts only after the previous one
+ * has completed, so that a crash preserves a prefix of the writes. It issues all its requests
+ * together and then commits. It reads nothing, unless the log is truncated within a record. An
+ * append is usually one record in one store.
  */
 class IndexedDbTxnLog implements TxnLog {
   onlost: ((why: KeeperError) => void) | null = null
@@ -167,13 +170,14 @@ class IndexedDbTxnLog implements TxnLog {
     this.#db.close()
   }
 
-  /** Makes all these writes in one transaction. */
+  /** Performs all these writes in one transaction. */
   async #commit(writes: readonly Write[]): Promise<void> {
     const layout = this.#layout
     const before = layout.state.committed
     for (const { committed } of writes) layout.noteCommitted(committed)
     const steps = layout.planAll(writes)
-    // Log records also store what was committed. If none is written, the state record must.
+    // Each log record carries the committed zxid. If none is written, the state record must carry
+    // it.
     const writesState = layout.takeStateChanged() || (steps.length === 0 && layout.state.committed > before)
     if (steps.length === 0 && !writesState) return
     const stores = new Set<Store>(steps.map(storeOf))
@@ -183,7 +187,7 @@ class IndexedDbTxnLog implements TxnLog {
     try {
       this.#issue(steps, 0, tx, () => {
         if (writesState) tx.objectStore('state').put(layout.state, 'state')
-        // Otherwise the browser commits only after the answer to the last request.
+        // Commit explicitly. Otherwise the browser commits only after the last request's response.
         tx.commit()
       })
     } catch (error) {
@@ -196,8 +200,8 @@ class IndexedDbTxnLog implements TxnLog {
   }
 
   /**
-   * Issues the requests in order: all at once, unless a record must be read first. If a request
-   * fails, the transaction is aborted, even after `commit`.
+   * Issues the requests in order, without waiting unless a record must be read first, and then
+   * calls `issued`. If a request fails, the transaction is aborted, even after `commit`.
    */
   #issue(steps: readonly Step[], from: number, tx: IDBTransaction, issued: () => void): void {
     const { committed } = this.#layout.state
@@ -290,7 +294,7 @@ const storeOf = (step: Step): Store => (step.kind === 'sweep' || step.kind === '
 const completed = (tx: IDBTransaction): Promise<void> =>
   new Promise((resolve, reject) => {
     tx.oncomplete = () => resolve()
-    // Without an error, `shorten` has aborted it.
+    // An abort without an error comes from `shorten`, which found a damaged record.
     tx.onabort = () => reject(tx.error ?? storageFailed('a record is garbled'))
   })
 
@@ -301,7 +305,7 @@ function putRecord(store: IDBObjectStore, entries: readonly Entry[], committed: 
   free(record.bytes)
 }
 
-/** Writes the record that starts at `key` again, without the entries after `zxid`. */
+/** Rewrites the record that starts at `key`, without the entries after `zxid`. */
 function shorten(store: IDBObjectStore, key: Zxid, zxid: Zxid, committed: Zxid, issued: () => void): void {
   const request: IDBRequest<LogRecord | undefined> = store.get(key)
   request.onsuccess = () => {

@@ -2,7 +2,8 @@ import { storageFailed } from './database.ts'
 import type { Identity } from './names.ts'
 
 /**
- * The part of FileSystemSyncAccessHandle that is used here. Each call has ended when it returns.
+ * The part of FileSystemSyncAccessHandle that the write-ahead journal uses. All calls are
+ * synchronous.
  */
 export interface JournalFile {
   /** Returns how many bytes were written. */
@@ -13,11 +14,11 @@ export interface JournalFile {
   close(): void
 }
 
-/** The journals of this browser, one for each identity. The caller holds the identity's lock. */
+/** The journal files of this browser, one per replica. The caller must hold the replica's lock. */
 export interface JournalFiles {
   /**
-   * Opens the journal. If it is new, that takes a minute (see NAMED_AFTER_MS). Rejects if the
-   * browser has no such files, and while a worker that is ending still has it open.
+   * Opens the journal. For a new file that takes a minute (see NAMED_AFTER_MS). Rejects if the
+   * browser does not support such files, or a terminating worker still has the file open.
    */
   open(identity: Identity): Promise<JournalFile>
   /** The whole file; null if there is none. Rejects with `StorageFailed` if it cannot be read. */
@@ -25,10 +26,7 @@ export interface JournalFiles {
   remove(identity: Identity): Promise<void>
 }
 
-/**
- * How often a file is tried that cannot be read, and the pause between two attempts in
- * milliseconds.
- */
+/** How many times a read is attempted, and the pause between two attempts in milliseconds. */
 const ATTEMPTS = 5
 const PAUSE_MS = 100
 /**
@@ -54,11 +52,10 @@ async function contentOf(name: string): Promise<Uint8Array> {
 const nameOf = ({ ensemble, replica }: Identity): string => `tabkeeper-${ensemble}-${replica}`
 
 /**
- * Chromium may write the name of a new file to the disk half a minute after its content. A power
- * cut would then take a journal that holds acknowledged writes. So a new file gets one byte, and is
- * used only after this number of milliseconds. A file that was used never becomes shorter than
- * USED_BYTES, so that the next worker sees by its size that it need not wait. No record is that
- * short.
+ * Chromium may persist a new file's name half a minute after its content. A power cut in between
+ * would lose a journal with acknowledged writes. So a new file gets one byte, and is used only
+ * after this many milliseconds. A file that has been used is never truncated below USED_BYTES, so
+ * its size shows the next worker that it need not wait. No record is that short.
  */
 const NAMED_AFTER_MS = 60_000
 const USED_BYTES = 2
@@ -67,7 +64,7 @@ const root = async (): Promise<FileSystemDirectoryHandle> => navigator.storage.g
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
-/** Keeps the journals in the origin's private file system. */
+/** Stores the journals in the origin private file system. */
 export const OPFS: JournalFiles = {
   async open(identity) {
     const file = await (await root()).getFileHandle(nameOf(identity), { create: true })
@@ -77,11 +74,10 @@ export const OPFS: JournalFiles = {
       handle.write(new Uint8Array(1))
       handle.close()
     }
-    // No longer than NAMED_AFTER_MS, even if the clock was set back.
+    // Wait no longer than NAMED_AFTER_MS, even if the clock was set back.
     if (size <= 1) await pause(NAMED_AFTER_MS - (size === 0 ? 0 : Math.max(0, Date.now() - lastModified)))
     const handle = await file.createSyncAccessHandle()
-    // In earlier browsers `flush` returns a promise, and nothing is on the disk yet when it
-    // returns.
+    // In older browsers `flush` is asynchronous and returns a promise, which is of no use here.
     if ((handle.flush() as unknown) !== undefined) {
       handle.close()
       throw new Error('files are not flushed at once here')
@@ -105,7 +101,7 @@ export const OPFS: JournalFiles = {
           throw storageFailed(`${what} (${error}): allow this site to store files, and open it again`, error)
         }
       }
-      // A worker that is ending may still have the file open.
+      // A terminating worker may still have the file open.
       await pause(PAUSE_MS)
     }
   },

@@ -6,31 +6,32 @@ import { checksum } from './checksum.ts'
 import { committedOf, type Recovered, type StoredChange } from './txn-log.ts'
 
 /**
- * The journal's file holds the end of a replica's log, as one record for each write. The records
- * follow one another without gaps. All numbers are big-endian:
+ * The file format of the write-ahead journal. It holds the tail of a replica's log until that is
+ * *moved* (checkpointed) into IndexedDB. Each write is one record, and records are contiguous. All
+ * numbers are big-endian:
  *
- * | byte | |
+ * | offset | field |
  * | --- | --- |
  * | 0 | length of the entries, in bytes |
  * | 4 | CRC-32 of everything after it |
- * | 8 | generation (a double) |
- * | 16 | what was known to be committed (a double) |
- * | 24 | the entries, as in a record of IndexedDB |
+ * | 8 | generation (a double), which changes when the log is truncated or reopened |
+ * | 16 | the zxid known to be committed (a double) |
+ * | 24 | the entries, encoded as in an IndexedDB record |
  *
- * A length of 0 marks the end. What follows is left from earlier records: the file is overwritten
- * from its beginning after each move, because a flush is faster if the file's size has not changed.
+ * A length of 0 marks the end; what follows it is stale. The file is overwritten from the start
+ * after each move, because a flush is faster if the file's size has not changed.
  */
 const HEADER_BYTES = 24
 export const END_BYTES = 4
-/** Where a record has the zxid of its first entry, after the number of entries. */
+/** The offset of the first entry's zxid in a record. It follows the number of entries. */
 const FIRST_ZXID_AT = HEADER_BYTES + 4
 
 /** The length of `journalRecord` for these entries. */
 export const recordLength = (entries: readonly Entry[]): number => HEADER_BYTES + entriesLength(entries) + END_BYTES
 
 /**
- * A record, followed by the mark of the end, which the next record overwrites. The result is a view
- * into `buffer` if that is long enough.
+ * Encodes a record, followed by the end marker, which the next record overwrites. The result is a
+ * view into `buffer` if that is long enough.
  */
 export function journalRecord(
   generation: number,
@@ -50,22 +51,23 @@ export function journalRecord(
   return record
 }
 
-/** What the journal holds of a log and IndexedDB does not. */
+/** The entries that are in the journal but not yet in IndexedDB. */
 export interface Tail {
   readonly entries: readonly Entry[]
   readonly committed: Zxid
-  /** Entries are missing that may have been acknowledged. */
+  /** True if entries are missing that may have been acknowledged. */
   readonly lost: boolean
 }
 
 /**
- * Reads the entries that follow `last`, the end of the log in IndexedDB. Records of another
- * generation do not count, because the log may have been cut after they were written. `file` is
- * null if it was deleted: then entries may be lost.
+ * Reads the entries that follow `last`, the end of the log in IndexedDB. Ignores records of another
+ * generation, because the log may have been truncated after they were written. `file` is null if
+ * the file was deleted, in which case entries may be lost.
  *
- * A torn last record was never acknowledged, because its flush had not ended. But a damaged record
- * that has a later one after it was, and so were entries that are missing between two records. A
- * record with entries that the log has already is not a later one: it is left from before a move.
+ * A torn last record was never acknowledged, because its flush had not completed. But a damaged
+ * record that is followed by a later one was acknowledged, and so were entries that are missing
+ * between two records; both set `lost`. A record whose entries are already in the log does not
+ * count as later: it is left over from before a move.
  */
 export function journalTail(file: Uint8Array | null, generation: number, last: Zxid): Tail {
   const entries: Entry[] = []
@@ -92,13 +94,13 @@ export function journalTail(file: Uint8Array | null, generation: number, last: Z
   return tail(false)
 }
 
-/** The zxid with which a record of this generation begins at `at`; 0: there is no such record. */
+/** Returns the first zxid of the record at `at`, or 0 if there is none of this generation. */
 function firstZxid(view: DataView, at: number, generation: number): number {
   if (at + FIRST_ZXID_AT + 8 > view.byteLength || view.getFloat64(at + 8) !== generation) return 0
   return Number(view.getBigUint64(at + FIRST_ZXID_AT))
 }
 
-/** The log as its replica finds it: the entries in IndexedDB, then those of the journal's tail. */
+/** Returns the complete log: the entries in IndexedDB, followed by those in the journal. */
 export function withTail(log: Recovered, tail: Tail): Recovered {
   const entries = [...log.entries, ...tail.entries]
   const committed = committedOf(Math.max(log.committed, tail.committed) as Zxid, { base: log.base, entries })
@@ -106,8 +108,8 @@ export function withTail(log: Recovered, tail: Tail): Recovered {
 }
 
 /**
- * The changes that move the tail into IndexedDB, in one write. If entries are lost, the same write
- * demotes the replica, because it must not vote as if it had them.
+ * Returns the changes that move the tail into IndexedDB in one write. If entries are lost, the same
+ * write demotes the replica to non-voting, because it must not vote as if it had them.
  */
 export function movingChanges({ entries, lost }: Tail): StoredChange[] {
   const changes: StoredChange[] = [{ kind: 'journal', generation: 0 }]

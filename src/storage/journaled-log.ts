@@ -8,7 +8,7 @@ import { END_BYTES, journalRecord, recordLength } from './journal.ts'
 import type { JournalFile } from './journal-files.ts'
 import type { Recovered, StoredChange, TxnLog } from './txn-log.ts'
 
-/** Does this record say that every build that can read the log also knows its journal? */
+/** True if this record requires a log format whose readers all know about the journal. */
 export const recordAllowsJournal = (record: Entry): boolean =>
   formatOfLog({ baseConfig: record, entries: [] }) >= JOURNAL_FORMAT
 
@@ -21,11 +21,11 @@ export interface DatabaseLog extends TxnLog {
 }
 
 export interface JournalParts {
-  /** Opens the journal's file. Rejects if the browser has none, or another worker has it open. */
+  /** Opens the journal's file. Rejects if that is unsupported, or another worker has it open. */
   open(): Promise<JournalFile>
   /**
-   * May a log that holds this record have a journal? It may if every build that knows no journal
-   * refuses to open such a log.
+   * Returns true if a log with this record may use a journal, that is, if every version without
+   * journal support refuses to open such a log.
    */
   allowsJournal(entry: Entry): boolean
   /** Calls `act` after `ms` milliseconds. Returns a function that cancels it. */
@@ -42,39 +42,39 @@ export interface JournalParts {
 const MOVE_AFTER_MS = 1000
 const FULL_BYTES = 2 ** 20
 /**
- * A flush blocks the thread. After one that took longer than SLOW_MS milliseconds, all writes go to
- * IndexedDB for REST_MS milliseconds.
+ * A flush blocks the thread. After a flush that took longer than SLOW_MS milliseconds, all writes
+ * go to IndexedDB for REST_MS milliseconds.
  */
 const SLOW_MS = 150
 const REST_MS = 10_000
 /**
- * A write of more bytes goes to IndexedDB. While that writes, the thread can gather the next batch;
- * a flush of the journal would block it.
+ * Larger writes go to IndexedDB. The thread can collect the next batch while IndexedDB writes,
+ * whereas a journal flush would block it.
  */
 const RECORD_BYTES_MAX = 256 * 1024
 /**
- * A worker that is ending will close the file soon, so opening it is tried again, RETRIES times.
- * Each pause is twice as long as the one before.
+ * A terminating worker will close the file soon, so opening it is retried up to RETRIES times, with
+ * exponential backoff.
  */
 const FIRST_PAUSE_MS = 250
 const RETRIES = 6
-/** Each incarnation has this many generations of its own, so that none is ever used twice. */
+/** Each opening of the log (incarnation) has its own range of generations, so none is reused. */
 const GENERATIONS = 2 ** 20
 const STRICT = { relaxed: false, committed: 0 as Zxid }
 
 /**
- * A journal in front of the log in IndexedDB. A write that only appends txns is usually durable
- * after one `write` and one `flush` of a file; its entries move into IndexedDB later, together with
- * others.
- * Every other write goes to IndexedDB, in one transaction with everything that the journal holds.
+ * A write-ahead journal in front of the log in IndexedDB. A write that only appends txns is usually
+ * durable after one `write` and one `flush` of a file. Its entries are *moved* (checkpointed) into
+ * IndexedDB later, in bulk. Every other write goes to IndexedDB, in one transaction with everything
+ * that the journal holds.
  *
- * What `write` promises is the same for both places: it resolves only when the entries are on the
+ * The guarantee of `write` is the same on both paths: it resolves only when the entries are on
  * disk, and only then does the replica acknowledge them.
  *
- * Only one of the two places gets entries at a time. So a crash keeps a prefix of the writes: the
+ * Only one of the two receives entries at a time. So a crash preserves a prefix of the writes: the
  * log in IndexedDB, and the journal's records that follow it (see `journalTail`).
  *
- * If the journal fails, IndexedDB gets everything that it held, and all later writes.
+ * If the journal fails, its entries and all later writes go to IndexedDB.
  */
 export class JournaledLog implements TxnLog {
   onlost: ((why: KeeperError) => void) | null = null
@@ -83,7 +83,7 @@ export class JournaledLog implements TxnLog {
   #file: JournalFile | null = null
   #closed = false
   /**
-   * The generation of the journal's records, as IndexedDB knows it; 0: the journal holds nothing.
+   * The number that marks valid journal records, as stored in IndexedDB. 0: no journal is in use.
    */
   #generation = 0
   #nextGeneration: number
@@ -92,7 +92,8 @@ export class JournaledLog implements TxnLog {
   /** The length of the journal's records, in bytes. */
   #bytes = 0
   /**
-   * Records are built here, because new memory costs more than filling it. Null: the file is empty.
+   * A reused buffer for encoding records, since allocating costs more than filling. Null while the
+   * file is empty.
    */
   #buffer: Uint8Array<ArrayBuffer> | null = null
   #committed = 0 as Zxid
@@ -100,13 +101,13 @@ export class JournaledLog implements TxnLog {
   #last: Zxid
   #allowedSince: Zxid | null = null
   #hasOpened = false
-  /** How many writes to IndexedDB have not ended. */
+  /** The number of IndexedDB writes in progress. */
   #writing = 0
-  /** The last write to IndexedDB was relaxed, so a power cut may still take it. */
+  /** True if the last IndexedDB write was not fsynced, so a power cut may still lose it. */
   #relaxed = false
   /** Cancels the timer after which the journal is moved into IndexedDB. */
   #cancelMove: (() => void) | null = null
-  /** Until then all writes go to IndexedDB, because a flush was slow. */
+  /** Until this time all writes go to IndexedDB, because a flush was slow. */
   #restsUntil = 0
 
   constructor(database: DatabaseLog, { base, baseConfig, entries, incarnation }: Recovered, parts: JournalParts) {
@@ -130,7 +131,7 @@ export class JournaledLog implements TxnLog {
     return this.writeNow(changes, options) ? Promise.resolve() : this.#write(changes, options)
   }
 
-  /** Writes to the journal, if that may take the changes. */
+  /** Writes synchronously to the journal. Returns false if the changes must go to IndexedDB. */
   writeNow(
     changes: readonly DurableChange[],
     options: { readonly relaxed: boolean; readonly committed: Zxid },
@@ -169,7 +170,7 @@ export class JournaledLog implements TxnLog {
     file?.close()
   }
 
-  /** The entries that these changes append; null if the journal may not take them. */
+  /** Returns the entries that these changes append, or null if they must go to IndexedDB. */
   #entriesForJournal(changes: readonly DurableChange[]): Entry[] | null {
     if (this.#file === null || this.#allowedSince === null || this.#writing > 0 || this.#relaxed) return null
     if (this.#bytes >= FULL_BYTES || this.#parts.now() < this.#restsUntil) return null
@@ -178,7 +179,7 @@ export class JournaledLog implements TxnLog {
     for (const change of changes) {
       if (change.kind !== 'append') return null
       for (const entry of change.entries) {
-        // The other records say how to read the log. Every build looks for them in IndexedDB.
+        // Config and format records must go to IndexedDB, where every version looks for them.
         if (entry.kind !== 'txn' || !follows(last, entry.zxid)) return null
         found.push(entry)
         last = entry.zxid
@@ -238,14 +239,14 @@ export class JournaledLog implements TxnLog {
     return written
   }
 
-  /** A cut begins a new generation, so that the journal cannot bring back what was cut off. */
+  /** A truncation starts a new generation, so that the journal cannot restore removed entries. */
   #generationAfter(changes: readonly DurableChange[]): number {
     if (this.#file === null) return 0
     const cut = changes.some(({ kind }) => kind === 'truncate' || kind === 'install' || kind === 'setAside')
     return cut || this.#generation === 0 ? ++this.#nextGeneration : this.#generation
   }
 
-  /** Once IndexedDB has everything, the journal begins anew, and overwrites its old records. */
+  /** Once IndexedDB has everything, the journal restarts at offset 0 and overwrites old records. */
   #written(): void {
     if (--this.#writing > 0) return
     this.#bytes = 0

@@ -6,10 +6,7 @@ import { type Entry, entryBytes } from '../zab/entry.ts'
 import type { StateRecord } from './schema.ts'
 import type { StoredChange } from './txn-log.ts'
 
-/**
- * A log record as the layout knows it, without its bytes. All its entries are of one epoch, so
- * there are no gaps between them.
- */
+/** The zxid range of one log record. All its entries are of one epoch, so the range has no gaps. */
 export interface Batch {
   readonly first: Zxid
   readonly last: Zxid
@@ -17,7 +14,7 @@ export interface Batch {
 
 const countOf = (batch: Batch): number => batch.last - batch.first + 1
 
-/** One step of a write. All its steps are carried out in order, in one transaction. */
+/** One database operation. All steps of a write are carried out in order, in one transaction. */
 export type Step =
   | { readonly kind: 'put'; readonly entries: readonly Entry[] }
   /** Delete all records after `zxid`, and shorten the one that starts at `split`. */
@@ -26,36 +23,33 @@ export type Step =
   | { readonly kind: 'forget'; readonly zxid: Zxid }
   /** Delete all log records. Snapshots stay. */
   | { readonly kind: 'clear' }
-  /**
-   * Delete all snapshots but the one with this zxid and serial. If there is none with them, all are
-   * deleted.
-   */
+  /** Delete all snapshots except the one with this zxid and serial, if it exists. */
   | { readonly kind: 'sweep'; readonly serial: number; readonly zxid: Zxid }
   | { readonly kind: 'chunks'; readonly serial: number; readonly zxid: Zxid; readonly chunks: readonly Uint8Array[] }
 
 /** A snapshot whose chunks are being written. */
 export interface UnfinishedSnapshot {
   readonly serial: number
-  /** How often the log had been cut or replaced when the writing began. */
+  /** How many times the log had been truncated or replaced when the snapshot was started. */
   readonly generation: number
 }
 
 /**
- * Knows which records the log will have once everything that it has planned is on the disk. Turns
- * changes into steps, and touches no database itself.
+ * An in-memory model of the stored log, as it will be once all planned writes are on disk. It
+ * translates logical changes (append, truncate, install) into database steps, and does no I/O.
  */
 export class Layout {
   #state: StateRecord
   #batches: Batch[]
   /**
-   * The index in `#batches` of the log's first record. Those before it are deleted on the disk, and
-   * leave this array later, many at once.
+   * The index in `#batches` of the log's first record. Earlier ones are already deleted on disk,
+   * and are removed from the array later, in bulk.
    */
   #firstBatch = 0
   #entries = 0
   #stateChanged = false
   #nextSerial: number
-  /** Counts how often the log was cut or replaced. */
+  /** Counts how many times the log was truncated or replaced. */
   #generation = 0
 
   constructor(state: StateRecord, batches: readonly Batch[], nextSerial: number) {
@@ -80,7 +74,7 @@ export class Layout {
     return batch === undefined || batch.last < this.#state.base ? this.#state.base : batch.last
   }
 
-  /** Has the state record changed since the last call? */
+  /** Returns true if the state record has changed since the last call. */
   takeStateChanged(): boolean {
     const changed = this.#stateChanged
     this.#stateChanged = false
@@ -93,8 +87,8 @@ export class Layout {
   }
 
   /**
-   * Does not count as a change of the state record, because each log record also stores what was
-   * committed. A caller that writes no log record must write the state record for it.
+   * Raises the committed zxid. This does not mark the state record as changed, because each log
+   * record also carries that zxid. A caller that writes no log record must write the state record.
    */
   noteCommitted(committed: Zxid): void {
     if (committed > this.#state.committed) this.#state = { ...this.#state, committed }
@@ -131,8 +125,8 @@ export class Layout {
   }
 
   /**
-   * Plans several writes. Changes of neighbouring writes are planned together, so that their
-   * appends share records. A function is called when its turn comes, and returns the steps itself.
+   * Plans several writes. Changes of adjacent writes are planned together, so that their appends
+   * share records. If `changes` is a function, it is called in order and returns the steps itself.
    */
   planAll(writes: readonly { readonly changes: readonly StoredChange[] | (() => Step[]) }[]): Step[] {
     const steps: Step[] = []
@@ -195,8 +189,8 @@ export class Layout {
   #truncate(zxid: Zxid, steps: Step[]): void {
     if (zxid < this.#state.base) {
       assert(this.#state.logFrom === 0, 'the log before this snapshot was dropped, so it cannot be cut there')
-      // The snapshot holds more than may stay. It is dropped: the log reaches back to the start,
-      // and is enough.
+      // The snapshot includes entries that must be removed, so drop it. That is safe, because the
+      // log reaches back to the start.
       const serial = this.#nextSerial++
       this.#changeState(snapshotAt(0 as Zxid, null, serial, 0))
       steps.push({ kind: 'sweep', serial, zxid })
@@ -220,9 +214,9 @@ export class Layout {
   }
 
   /**
-   * Puts a snapshot into force whose chunks are all written, and drops the log records that end at
-   * or before `dropUpTo`. If the log was cut or replaced since the writing began, or has this
-   * snapshot or a later one, the new snapshot is deleted instead.
+   * Activates a snapshot whose chunks are all written, and drops the log records that end at or
+   * before `dropUpTo`. Deletes the new snapshot instead if the log was truncated or replaced since
+   * it was started, or already has this snapshot or a later one.
    */
   planSnapshot(zxid: Zxid, config: Entry | null, written: UnfinishedSnapshot, chunks: number, dropUpTo: Zxid): Step[] {
     assert(dropUpTo <= zxid, 'a snapshot replaces the log up to its own zxid at most')

@@ -22,12 +22,15 @@ export function tryLock(locks: Locks, name: string): Promise<HeldLock | null> {
 }
 
 /**
- * Takes an identity if no worker holds it; otherwise returns null. An identity has two locks. The
- * other workers of this browser request the life lock in shared mode, to learn when its holder
- * dies. A frozen worker among them is granted it and keeps it. So the claim lock decides, for which
- * no worker waits. The life lock is taken as soon as it is free; until then the others do not watch
- * this worker, and may notice its death a little later. Earlier builds take the life lock only: so
- * this also returns null if another worker holds that one, and not in shared mode.
+ * Takes ownership of a replica's identity, or returns null if another worker owns it.
+ *
+ * An identity has two Web Locks. The *life lock* signals its owner's death: the other workers of
+ * this browser wait for it in shared mode. But a frozen waiter is granted that lock and keeps it,
+ * so it cannot decide ownership. The *claim lock*, for which nobody waits, does that. The life lock
+ * is taken as soon as it is free; until then the others cannot watch this worker, and may notice
+ * its death a little later.
+ *
+ * Older versions take only the life lock, so this also returns null if that is held exclusively.
  */
 export async function tryIdentity(locks: Locks, identity: Identity): Promise<HeldLock | null> {
   const claim = await tryLock(locks, claimLock(identity))
@@ -52,9 +55,7 @@ export async function tryIdentity(locks: Locks, identity: Identity): Promise<Hel
   })
 }
 
-/**
- * Releases the life lock first, so that a worker that takes up the identity finds both locks free.
- */
+/** Combines the two locks. Releases the life lock first, so that the next owner finds both free. */
 const both = (claim: HeldLock, endLife: () => void): HeldLock => ({
   release() {
     endLife()

@@ -14,8 +14,8 @@ export const databaseName = (name: string, { ensemble, replica }: Identity): str
   `${databasePrefix(name)}${ensemble}/${replica}`
 
 /**
- * Reads the identity in a database's name. Null: it is no replica's database, or one of another
- * ensemble name.
+ * Parses the identity from a database's name. Returns null if it is not a replica's database, or
+ * belongs to an ensemble with another name.
  */
 export function identityOf(name: string, database: string): Identity | null {
   const prefix = databasePrefix(name)
@@ -27,12 +27,13 @@ export function identityOf(name: string, database: string): Identity | null {
 }
 
 /**
- * Its holder owns the identity, and takes `replicaLock`, too, as soon as that is free. Requested
- * before the database is opened to write. No worker waits for this lock.
+ * The name of the Web Lock whose holder owns the identity. It is requested before the database is
+ * opened for writing, and no worker waits for it. The owner also takes `replicaLock`, which others
+ * wait for to detect its death, as soon as that is free.
  */
 export const claimLock = (identity: Identity): string => `${replicaLock(identity)}:claim`
 
-/** The identity that the holder of this lock owns. Null: it is another kind of lock. */
+/** Parses the identity from the name of a `claimLock`. Returns null for any other lock. */
 export function claimedBy(lock: string): Identity | null {
   const [scheme, ensemble, digits, claim, ...rest] = lock.split(':')
   const replica = Number(digits)
@@ -48,8 +49,8 @@ export function claimedBy(lock: string): Identity | null {
 export const adoptionLock = (ensemble: EnsembleId): string => `tabkeeper:${ensemble}:adoption`
 
 /**
- * Held while a worker of this browser claims a replica for its page (see `claimReplica`), so that
- * only one does at a time. The vote of a dead tab is taken over without it.
+ * Held while a worker claims a replica for its page (see `claimReplica`), so that only one worker
+ * of this browser does so at a time. Running a dead tab's replica does not require it.
  */
 export const bootstrapLock = (name: string): string => `tabkeeper:${name}:found`
 

@@ -8,7 +8,7 @@ import type { Database } from './schema.ts'
 
 export type OpenedIdentity = Pick<Claim, 'log' | 'recovered' | 'closed' | 'release' | 'discard'>
 
-/** Opens the log of an identity. If that fails, it releases the identity's lock. */
+/** Opens the log of a replica whose lock the caller holds. Releases the lock if that fails. */
 export async function openIdentity(
   identity: Identity,
   lock: HeldLock,
@@ -39,8 +39,8 @@ export async function openIdentity(
 }
 
 /**
- * Deletes the log, then its journal. Rejects if the browser does not delete the log; a journal that
- * it does not delete is left behind.
+ * Deletes the log, then its journal. Rejects if the log cannot be deleted. A journal that cannot be
+ * deleted is left behind.
  */
 export async function deleteLog(
   databases: IDBFactory,
@@ -51,7 +51,7 @@ export async function deleteLog(
   await journals.remove(identity)
 }
 
-/** Takes the lock of a new identity, has `write` fill its database, and opens the log. */
+/** Takes the lock of a new replica, calls `write` to initialize its database, and opens the log. */
 export async function createIdentity(
   identity: Identity,
   options: ClaimOptions,

@@ -1,3 +1,7 @@
+// Reads and validates a replica's log in IndexedDB at startup, and makes the writes that create,
+// claim or repair it. The *incarnation* is a number that grows each time the log is opened. A
+// *demoted* replica may have lost acknowledged entries, and does not vote until a leader readmits
+// it.
 import type { IDBPObjectStore } from 'idb'
 import { assert } from '../base/assert.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -37,7 +41,7 @@ export function logRecord(entries: readonly Entry[], committed: Zxid): LogRecord
   return { last: last.zxid, count: entries.length, bytes, sum: checksum(bytes), committed }
 }
 
-/** Each incarnation has this many snapshot serials of its own, so that none is ever used twice. */
+/** Each incarnation has its own range of snapshot serials, so that none is ever reused. */
 const SERIALS = 2 ** 20
 
 /** The entries of a log record; null if it is damaged. */
@@ -54,34 +58,34 @@ export function recordEntries(key: Zxid, record: LogRecord): Entry[] | null {
 }
 
 /**
- * How much is read at once, in bytes: about so much, because the length of a record is not known.
+ * The target size of one read, in bytes. It is approximate, because record sizes are not known in
+ * advance.
  */
 const PART_BYTES = 4 * 1024 * 1024
 const CHUNKS_PER_READ = PART_BYTES / LIMITS.snapshotChunkBytes
 
 export interface ReadOptions {
   /**
-   * Which logs this build can read; by default all. Throws `UpdateNeeded` for one of a later
-   * format.
+   * Throws `UpdateNeeded` if the log's format is too new for this version. Default: accepts all.
    */
   readonly demandReadable?: DemandReadable
   /**
-   * False: the snapshot is not read, and `recovered.snapshot` is empty. It is only checked that no
-   * chunk is missing. Default true.
+   * If false, the snapshot is only checked for missing chunks, and `recovered.snapshot` is empty.
+   * Default: true.
    */
   readonly snapshot?: boolean
-  /** Called again and again while the log is read, with the number of bytes since the last call. */
+  /** Called repeatedly while the log is read, with the number of bytes since the last call. */
   readonly onRead?: ((bytes: number) => void) | undefined
 }
 
 /**
- * Reads the whole log and checks all of it. Null: the database has no complete identity, because
- * the worker that made it crashed or could not write it.
+ * Reads and validates the whole log. Returns null if the database has no complete identity, because
+ * the worker that created it crashed or could not write it.
  *
- * Only the last record may be damaged: it is left out, and the replica counts as demoted (see
+ * Only the last record may be damaged: it is omitted, and the replica counts as demoted (see
  * `dropTorn`). If any other record is damaged, or entries are missing, this rejects with
- * StorageFailed, because the replica may have acknowledged them. Before a record counts as damaged,
- * `demandReadable` is asked, because a record of a later format looks damaged too.
+ * StorageFailed, because the replica may have acknowledged them. `demandReadable` is called before
+ * a record counts as damaged, because a record of a newer format looks damaged too.
  */
 export async function readLog(
   db: Database,
@@ -100,13 +104,13 @@ export async function readLog(
   const chunks = withSnapshot ? snapshot.length : await tx.objectStore('snapshot').count(chunksOf(state))
   if (chunks !== state.snapshotChunks) throw garbled(db, 'its snapshot is incomplete')
   await tx.done
-  // Earlier builds wrote no `memory`, `demoted` or `journal`.
+  // Older versions did not write `memory`, `demoted` or `journal`, so fill in defaults.
   return checkLog(db, identity, { ...EMPTY_STATE, ...state }, keys, records, snapshot, demandReadable)
 }
 
 type Reading<S extends Store> = IDBPObjectStore<Schema, Store[], S, 'readonly'>
 
-/** Reads the log in parts, because browsers refuse an answer of some hundred megabytes. */
+/** Reads the log in parts, because browsers reject a result of several hundred megabytes. */
 async function readRecords(
   log: Reading<'log'>,
   keys: readonly Zxid[],
@@ -125,11 +129,11 @@ async function readRecords(
   return records
 }
 
-/** The keys of one snapshot's chunks, or of those from `first` on and before `end`. */
+/** The key range of the current snapshot's chunks, optionally limited to indexes [first, end). */
 const chunksOf = ({ base, snapshotSerial }: StateRecord, first = 0, end: number | [] = []): IDBKeyRange =>
   IDBKeyRange.bound([base, snapshotSerial, first], [base, snapshotSerial, end], false, true)
 
-/** Reads and checks the chunks of the snapshot in force. If some are missing, it returns fewer. */
+/** Reads and checks the current snapshot's chunks. Returns fewer if some are missing. */
 async function readChunks(
   db: Database,
   store: Reading<'snapshot'>,
@@ -149,8 +153,8 @@ async function readChunks(
 }
 
 /**
- * What the journal holds after the end of the log in IndexedDB; null if no journal is in use.
- * Rejects with `StorageFailed` if it cannot be read, because it may hold acknowledged writes.
+ * Returns the journal's entries after the end of the log in IndexedDB, or null if no journal is in
+ * use. Rejects with `StorageFailed` if it cannot be read, because it may hold acknowledged writes.
  */
 export async function readTail({ layout, recovered }: StoredLog, journals: JournalFiles): Promise<Tail | null> {
   const { journal } = layout.state
@@ -249,10 +253,10 @@ export async function createLog(
 }
 
 /**
- * Makes a higher incarnation durable, before the replica can say hello with it. Other replicas
- * refuse links of a lower incarnation, and so those of a worker that held the log before. Also
- * deletes the chunks of an unfinished snapshot. The tag of the secret is stored at the first
- * opening only, because the secret may be mistyped at a later one.
+ * Makes a higher incarnation durable, before the replica uses it in a handshake. Other replicas
+ * refuse links with a lower incarnation, which fences off the log's previous owner. Also deletes
+ * the chunks of an unfinished snapshot. The secret's tag (its hash) is stored only at the first
+ * opening, because the secret may be mistyped at a later one.
  */
 export async function raiseIncarnation(db: Database, secretTag: string | null = null): Promise<void> {
   const tx = db.transaction(ALL, 'readwrite', { durability: 'strict' })
@@ -281,8 +285,8 @@ export const deleteOtherSnapshots = <T>(store: Sweepable<T>, zxid: Zxid, serial:
 ]
 
 /**
- * Deletes a torn last record, so that the next append does not meet it. Its entries may have been
- * acknowledged, so the same transaction demotes the replica. Both are on the disk before the
+ * Deletes a torn last record, so that the next append does not collide with it. Its entries may
+ * have been acknowledged, so the same transaction demotes the replica. Both are on disk before the
  * replica can send its first vote.
  */
 export async function dropTorn(db: Database, key: Zxid, state: StateRecord): Promise<void> {

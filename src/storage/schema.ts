@@ -5,17 +5,17 @@ import type { PeerProgress } from '../zab/durable-progress.ts'
 import type { Entry } from '../zab/entry.ts'
 import type { Ancestry } from './txn-log.ts'
 
-/** A build leaves databases with a higher version of the schema alone. */
+/** The version of the database schema. Databases with a higher version are left untouched. */
 export const SCHEMA_VERSION = 0
 /**
- * Each claim raises IndexedDB's version of the database by one: see `claimDatabase`. Each version
- * of the schema has this many of them, so that one number tells both.
+ * IndexedDB's version number encodes both the schema and a counter: `schema * CLAIMS_PER_SCHEMA +
+ * claims`. Each new owner of the log increments it to fence off the previous one (`claimDatabase`).
  */
 export const CLAIMS_PER_SCHEMA = 2 ** 32
 
 /**
- * Entries that were written together, because the number of records costs more than their bytes.
- * All are of one epoch. The record's key is the zxid of the first entry.
+ * A batch of entries that were written together, because IndexedDB's cost depends more on the
+ * number of records than on their size. All are of one epoch. The key is the first entry's zxid.
  */
 export interface LogRecord {
   readonly last: Zxid
@@ -24,7 +24,7 @@ export interface LogRecord {
   readonly bytes: Uint8Array
   /** The checksum of `bytes`. */
   readonly sum: number
-  /** What was known to be committed when the record was written. */
+  /** The zxid that was known to be committed when the record was written. */
   readonly committed: Zxid
 }
 
@@ -34,8 +34,8 @@ export interface ChunkRecord {
 }
 
 /**
- * The serial tells two snapshots at the same zxid apart: one may be half written while the other is
- * in force.
+ * The key of a snapshot chunk. The serial distinguishes two snapshots at the same zxid: one may be
+ * half written while the other is current.
  */
 export type ChunkKey = [zxid: Zxid, serial: number, index: number]
 
@@ -48,13 +48,13 @@ export interface IdentityRecord {
   readonly created: number
   readonly forkedFrom?: Ancestry
   /**
-   * The tag of the secret by which the ensemble is opened: see `secretTag`. Left out: it was first
-   * opened without a secret, or by an earlier build, and any secret opens it.
+   * A hash of the ensemble's secret (see `secretTag`). Absent if the log was first opened without a
+   * secret, or by an older version; any secret then opens it.
    */
   readonly secretTag?: string
 }
 
-/** What changes rarely, in one record. */
+/** The log's metadata, which changes rarely and is stored as one record. */
 export interface StateRecord {
   readonly acceptedEpoch: number
   readonly currentEpoch: number
@@ -68,9 +68,9 @@ export interface StateRecord {
   readonly logFrom: Zxid
   /** What this replica remembers of other voters' promises and acknowledgements. */
   readonly memory: readonly PeerProgress[]
-  /** This store went backwards: the replica neither votes nor counts until a leader readmits it. */
+  /** True if acknowledged writes may be lost. The replica does not vote until it is readmitted. */
   readonly demoted: boolean
-  /** The generation of the journal's records that follow this log. 0: the journal holds nothing. */
+  /** The generation of the journal records that continue this log. 0: no journal is in use. */
   readonly journal: number
 }
 

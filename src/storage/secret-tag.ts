@@ -6,21 +6,21 @@ import type { Identity } from './names.ts'
 import type { IdentityRecord } from './schema.ts'
 
 /**
- * The tag by which a browser or a gateway recognizes the secret of an ensemble that it holds. It
- * cannot be turned back into the link key, which is stretched already: to guess a password from the
- * tag is as costly as from anything else that others can see.
+ * Returns a hash by which a browser or gateway recognizes the secret of a stored ensemble. The hash
+ * does not reveal `linkKey`, the key derived from the secret. That key is already stretched, so
+ * guessing a password from the tag costs as much as from anything else that others can see.
  */
 export async function secretTag(linkKey: Uint8Array): Promise<string> {
   const bytes = concat([utf8('tabkeeper kept\n'), linkKey])
   return toHex(new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)).subarray(0, 16))
 }
 
-/** Reads what a database says of its identity. */
+/** Reads the identity record from a replica's database. */
 export type ReadIdentity = (identity: Identity) => Promise<IdentityRecord | undefined>
 
 /**
- * The tag of the secret of each ensemble that this browser has opened; null: any secret opens it.
- * All records of an ensemble have the same tag, so one of them is read.
+ * Returns the secret's tag for each ensemble that this browser has opened; null if any secret opens
+ * it. All logs of an ensemble have the same tag, so only one is read.
  */
 export async function storedTags(
   local: readonly LocalIdentity[],
@@ -29,7 +29,7 @@ export async function storedTags(
   const tags = new Map<EnsembleId, string | null>()
   for (const { identity } of local) {
     if (tags.has(identity.ensemble)) continue
-    // A record that cannot be read tells nothing, nor does one that no worker has opened yet.
+    // Skip records that cannot be read, and those that no worker has opened yet.
     const record = await read(identity).catch(() => undefined)
     if (record !== undefined && record.incarnation !== UNOPENED) tags.set(identity.ensemble, record.secretTag ?? null)
   }

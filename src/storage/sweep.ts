@@ -5,11 +5,15 @@ import { claimedAt } from './incarnation.ts'
 const WEEK_MS = 7 * 24 * 3600 * 1000
 
 /**
- * The free logs that can be deleted when `chosen` is taken up. By a configuration that the chosen
- * log holds and knows to be committed, such a log belongs to no voter. It has no entry that the
- * chosen log lacks. And it either once belonged to a voter, or was claimed last more than a week
- * ago. The log that says what the ensemble was forked from stays: without it this browser might
- * open the parent again. `wall`: milliseconds since 1970.
+ * Returns the unowned logs of the same ensemble that can be deleted when a tab opens `chosen`. A
+ * log is deleted only if all of these hold:
+ * - Its replica is not a voter in the chosen log's newest configuration, and that is committed.
+ * - It is no more recent than the chosen log.
+ * - Its replica is a voter by its own outdated log, or it was last opened more than a week ago.
+ * - It is not the log that records which ensemble this one was forked from. Without that record the
+ *   browser might open the parent ensemble again.
+ *
+ * `wall` is in milliseconds since 1970.
  */
 export function unneededLogs(
   chosen: IdentityCandidate,

@@ -16,7 +16,8 @@ export interface Recovered {
   readonly ensemble: EnsembleId
   readonly replica: ReplicaId
   /**
-   * Raised durably by the claim that opened this log. No earlier holder can write to it any more.
+   * A number that is raised durably each time the log is opened. No earlier owner can write to the
+   * log any more.
    */
   readonly incarnation: number
   /** The last epoch that this replica has promised to follow. */
@@ -33,60 +34,59 @@ export interface Recovered {
   /** What this replica remembers of other voters' promises and acknowledgements. */
   readonly memory: readonly PeerProgress[]
   /**
-   * This store may have lost writes that it had acknowledged: another replica said so, or entries
-   * were damaged or missing when the log was opened. The replica neither votes nor counts until a
-   * leader readmits it (docs/protocol.md, "A store that went backwards").
+   * True if this store may have lost acknowledged writes: another replica reported that, or entries
+   * were damaged or missing when the log was opened. The replica neither votes nor counts in
+   * quorums until a leader readmits it (docs/protocol.md, "A store that went backwards").
    */
   readonly demoted: boolean
   /**
-   * Everything up to here was committed; more may be. Never after the last entry, and never before
-   * `base`.
+   * Everything up to this zxid is committed; later entries may be too. Never after the last entry,
+   * and never before `base`.
    */
   readonly committed: Zxid
-  /** See `PeerStart.copied`. Only known where the log is in files. */
+  /** True if the log was copied here since it was last open. Only file-based logs detect that. */
   readonly copied?: boolean
-  /** Only in the log of the replica that made the fork. */
+  /** Set only in the log of the replica that forked this ensemble from another one. */
   readonly forkedFrom?: Ancestry
 }
 
 /**
- * What is known to be committed. The stored zxid may be older than the snapshot, which holds
- * committed entries only, and newer than the last entry, if damaged ones were left out.
+ * Clamps the stored committed zxid to the log. It may be older than the snapshot, which holds only
+ * committed entries, or newer than the last entry, if damaged entries were dropped.
  */
 export const committedOf = (stored: Zxid, { base, entries }: Pick<Recovered, 'base' | 'entries'>): Zxid =>
   Math.max(base, Math.min(stored, entries.at(-1)?.zxid ?? base)) as Zxid
 
 /**
- * What IndexedDB stores. `journal`: only the journal's records of this `generation` belong to the
- * log (docs/protocol.md, "The journal"); 0: no journal is in use.
+ * A change that the IndexedDB log can store. The kind `journal` records which `generation` of
+ * write-ahead journal records belongs to the log (docs/protocol.md, "The journal"); 0 for none.
  */
 export type StoredChange = DurableChange | { readonly kind: 'journal'; readonly generation: number }
 
-/** Throws `UpdateNeeded` if this build does not know the log's format. */
+/** Throws `UpdateNeeded` if this version does not know the log's format. */
 export type DemandReadable = (log: Pick<Recovered, 'baseConfig' | 'entries'>) => void
 
 /**
- * What a replica must not forget. Writes become durable in the order in which they were issued. A
- * crash keeps a prefix of them: each write is there whole or not at all. Writes of one turn may
- * share a transaction. The rules in docs/protocol.md, "What must be durable before what", rest on
- * this.
+ * A replica's durable log. Writes become durable in the order in which they were issued. A crash
+ * preserves a prefix of them, and each write is atomic. Writes issued together may share a
+ * transaction. The rules in docs/protocol.md, "What must be durable before what", depend on this.
  *
  * Every implementation passes test/conformance/txn-log.contract.ts.
  */
 export interface TxnLog {
   /**
-   * Starts to make `changes` durable, all or none of them. Resolves when they are; if `relaxed`, a
-   * power cut may still take them until a later strict write has ended. Rejects with
-   * `StorageFailed` if they cannot be made durable. Then every later write rejects too, and the log
-   * must be opened anew. `committed` is stored together with them.
+   * Writes `changes` atomically, together with the `committed` zxid, and resolves when they are
+   * durable. With `relaxed` there is no fsync, so a power cut may lose them until a later strict
+   * write has completed. Rejects with `StorageFailed` on failure. Every later write then rejects
+   * too, and the log must be reopened.
    */
   write(
     changes: readonly DurableChange[],
     options: { readonly relaxed: boolean; readonly committed: Zxid },
   ): Promise<void>
   /**
-   * As `write`, for a log that can have the changes on the disk within a moment: they are there
-   * when this returns true. False: nothing was written, so `write` must follow.
+   * A synchronous fast path for `write`. Returns true if the changes are now durable. Returns false
+   * if nothing was written, and the caller must use `write`.
    */
   writeNow?(
     changes: readonly DurableChange[],
@@ -94,22 +94,23 @@ export interface TxnLog {
   ): boolean
   /**
    * Stores a snapshot of the applied state at `zxid`, and drops the log up to and including
-   * `dropUpTo` (≤ `zxid`); a record on the disk that also has later entries stays whole. If the log
-   * was cut or replaced meanwhile, or has this snapshot or a later one, the new one is discarded.
-   * No ack waits for it. On a real disk the chunks are read one by one, each when the one before it
-   * is written, so that a large snapshot does not hold up the log; `chunks` must go on giving the
-   * state at `zxid`, although the replica applies more meanwhile. Resolves with the number of
-   * chunks.
+   * `dropUpTo` (≤ `zxid`); a stored record that also has later entries is kept whole. The snapshot
+   * is discarded if the log was truncated or replaced meanwhile, or already has this snapshot or a
+   * later one. No acknowledgement waits for it. Resolves with the number of chunks.
+   *
+   * On a real disk each chunk is requested only after the previous one is written, so that a large
+   * snapshot does not block the log. `chunks` must therefore keep yielding the state at `zxid`
+   * while the replica applies further entries.
    */
   saveSnapshot(zxid: Zxid, config: Entry | null, chunks: Iterable<Uint8Array>, dropUpTo: Zxid): Promise<number>
   /**
-   * Stores a copy of the tree as it was at `zxid`, beside the log. It stays there whatever becomes
-   * of the log. Resolves when it is on the disk.
+   * Stores a backup copy of the tree at `zxid`, separately from the log, so that it outlives the
+   * log. Resolves when it is on disk.
    */
   keepCopy(zxid: Zxid, chunks: Iterable<Uint8Array>): Promise<void>
   /**
-   * For `inspect()`. `bytes`: what the platform counts: in a browser all that this site stores, in
-   * Node the log's directory. Null if it does not tell.
+   * Returns storage statistics for `inspect()`. `bytes` is what the platform reports: in a browser
+   * everything that this site stores, in Node the log's directory. Null if it is unknown.
    */
   usage(): Promise<{ readonly entries: number; readonly bytes: number | null }>
   /**
@@ -117,6 +118,6 @@ export interface TxnLog {
    * worker), so that the replica learns it even if it writes nothing.
    */
   onlost?: ((why: KeeperError) => void) | null
-  /** Ends after the writes that were issued. Nothing is written afterwards. */
+  /** Closes the log after the pending writes. Nothing is written afterwards. */
   close(): Promise<void>
 }
