@@ -1,7 +1,8 @@
 import type { ExchangeMessage } from '../src/base/exchange-messages.ts'
 
-// A SharedWorker through which the pages of one origin hand each other MessagePorts; browsers have
-// no other way. It does not see what runs through the ports, and pages go on without it.
+// A SharedWorker through which the pages of one origin pass MessagePorts to each other, which
+// browsers offer no other way to do. Its client is src/mesh/port-exchange.ts. It does not see the
+// traffic on those ports, and existing links keep working if it ends.
 const pages = new Map<string, MessagePort>()
 
 const serve = (port: MessagePort): void => {

@@ -22,8 +22,9 @@ import { LeadersDispatcher } from '../src/tasks/dispatcher/leaders-dispatcher.ts
 import { recordOfLease } from '../src/tasks/queue-paths.ts'
 import { returnTasks } from '../src/tasks/worker/return-tasks.ts'
 
-// The composition root of a page's replica: its log is in this browser's storage. Its links come
-// from the page, and so do its clients, except those in this worker.
+// The entry point of the Web Worker that runs a page's replica. It wires the Service to this
+// browser's storage, and exposes it to the page by RPC. The page passes in the links to other
+// replicas and the client connections, except for clients inside this worker.
 const elapsed = new ElapsedTime({ now: () => performance.now(), wall: () => Date.now() })
 const clock: Clock = {
   now: () => elapsed.now(),
@@ -36,17 +37,19 @@ const random = (into: Uint8Array<ArrayBuffer>) => crypto.getRandomValues(into)
 const dispatcher = new LeadersDispatcher({ clock, random, wallTime: () => Date.now() })
 
 /**
- * Tells the page why `start` takes long. Comlink ignores this, because it is none of its own
- * messages.
+ * Tells the page why `start` is taking long. Comlink ignores this message, because it is not in
+ * Comlink's format.
  */
 const tellPage = (notice: WaitNotice): void => postMessage(notice)
 
 const READ_EVERY_MS = 100
-/** What was read from the disk so far, and when the page was told last, or reading began. */
+/**
+ * The bytes read from disk so far. `toldAt` is the time of the last report, or of the first read.
+ */
 let bytesRead = 0
 let toldAt: number | undefined
 
-/** Most logs are read before the page would learn of it. */
+/** Reports read progress every READ_EVERY_MS. Most logs are read before the first report is due. */
 function onRead(bytes: number): void {
   bytesRead += bytes
   const now = performance.now()

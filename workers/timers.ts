@@ -1,7 +1,7 @@
 import type { TimerOrder } from '../src/client/clock.ts'
 
-// Timers for a page that has no replica, because the timers of a hidden page run only once a
-// minute.
+// A worker that runs timers for a page without a replica, because browsers throttle the timers of a
+// hidden page to once a minute. A message with `ms: null` cancels the timer with that id.
 const timers = new Map<number, ReturnType<typeof setTimeout>>()
 
 addEventListener('message', ({ data: { id, ms } }: MessageEvent<TimerOrder>): void => {

@@ -1,6 +1,12 @@
-/** The database with the changes of the secret that this browser has begun. */
+/**
+ * Returns the name of the IndexedDB database that records the `changeSecret` operations that this
+ * browser has started for the ensemble `name`.
+ */
 export const changesDatabase = (name: string): string => `tabkeeper-secret/${name}`
 
-/** Where a page may store nothing, `Keeper.open` reports that. */
+/**
+ * Returns whether that database exists. Returns false if the page may not use storage, because
+ * `Keeper.open` reports that problem itself.
+ */
 export const hasChanges = async (name: string): Promise<boolean> =>
   (await indexedDB.databases().catch(() => [])).some((one) => one.name === changesDatabase(name))

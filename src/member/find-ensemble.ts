@@ -6,28 +6,29 @@ import { NO_ENSEMBLE, type Signal } from '../signaling/signal.ts'
 import { detectMismatch, type SignalingSetup } from './signaling-setup.ts'
 
 /**
- * The result of a search: the id of the ensemble, as its members have answered. `otherSecret`: only
- * processes with another secret, or without one, have answered; they may be members, or search,
- * too. Null: no process has answered.
+ * The result of a search. An id is the ensemble whose members answered. `otherSecret` means that
+ * only processes with another secret, or without one, answered; they may be members, or may be
+ * searching too. Null means that no process answered.
  */
 export type Found = EnsembleId | 'otherSecret' | null
 
 export interface FindTerms {
-  /** How long to ask, in milliseconds. */
+  /** How long to search, in milliseconds. */
   readonly ms: number
   readonly signal?: AbortSignal | undefined
-  /** Prefer this ensemble: name another one only when the time is over. */
+  /** The preferred ensemble. Any other ensemble is returned only after the timeout. */
   readonly own?: EnsembleId
-  /** Resolves when all members that could answer have had the time for it. */
+  /** Ends the search early. Resolves when every member that could answer has had time to do so. */
   readonly enough?: Promise<void> | undefined
 }
 
-/** How often the question is repeated, in milliseconds. */
+/** How often the `seek` signal is repeated, in milliseconds. */
 const SEEK_EVERY = 1000
 
 /**
- * Asks which ensemble of this name there is, until a member answers or the time is over. Rejects
- * with Aborted, or if the signaling cannot be joined.
+ * Discovers the id of the ensemble with this name, by broadcasting `seek` until a member answers or
+ * the search times out. Rejects with Aborted, or with the error of a signaling transport that
+ * cannot be joined.
  */
 export async function findEnsemble(setup: SignalingSetup, { ms, signal, own, enough }: FindTerms): Promise<Found> {
   const { signaling, topic } = setup
@@ -69,11 +70,13 @@ export async function findEnsemble(setup: SignalingSetup, { ms, signal, own, eno
 }
 
 /**
- * Asks for an ensemble of this name until a member of one answers, and returns its id. Each time
- * that none has answered, this calls `create`. That returns what it has created, or how many
- * milliseconds to ask before it is called again. Rejects as `findEnsemble` and `create` do, and
- * with WrongSecret if only processes with another secret answer. Those may look for members, too:
- * then both reject, because one of the two secrets is probably mistyped.
+ * Finds the ensemble with this name and returns its id, or else creates one. After each search
+ * without an answer it calls `create`, which returns either what it created, or the number of
+ * milliseconds to search before it is called again.
+ *
+ * Rejects as `findEnsemble` and `create` do, and with WrongSecret if only processes with another
+ * secret answer. If those are searching too, both sides reject, because one of the two secrets is
+ * probably mistyped.
  */
 export async function findOrCreate<T extends object>(
   setup: SignalingSetup,
@@ -83,14 +86,15 @@ export async function findOrCreate<T extends object>(
   let terms: FindTerms = { ms: TIMES.foundWait, signal, enough }
   for (;;) {
     const found = await findEnsemble(setup, terms)
-    // After a change of the secret, a removed device may be the only one that answers.
+    // After a change of the secret, a removed device may be the only process that answers. So check
+    // whether a signaling server stores a log under our secret.
     const ensemble = found === 'otherSecret' ? ((await setup.storedEnsemble?.().catch(() => null)) ?? found) : found
     if (ensemble === 'otherSecret')
       throw new KeeperError('WrongSecret', `Others use the name "${setup.name}" with another secret, or without one.`)
     if (ensemble !== null) return ensemble
     const created = await create()
     if (typeof created !== 'number') return created
-    // Without `enough`: once that has resolved, it would end every further question at once.
+    // `enough` is omitted: once resolved, it would end every further search immediately.
     terms = { ms: created, signal }
   }
 }

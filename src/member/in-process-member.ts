@@ -20,17 +20,21 @@ export interface InProcessMemberOptions {
   readonly setup: SignalingSetup
   readonly recovered: Pick<Recovered, 'ensemble' | 'replica' | 'incarnation'>
   /**
-   * Replicas with the same value may fail at once. For pages it names the browser profile.
+   * The failure domain: replicas with the same value may fail together. For pages it identifies the
+   * browser profile.
    */
   readonly browser: string
-  /** Null: this replica keeps no files. */
+  /** Null if this replica stores no task files. */
   readonly files: Pick<TaskFiles, 'linkOpened'> | null
-  /** Null: this process has no WebRTC. */
+  /** Null if this process has no WebRTC. */
   readonly openConnection: OpenConnection | null
   readonly iceServers: IceServers
   readonly notice: (message: string) => void
   readonly serverLog: Pick<ServerLogSync, 'api'>
-  /** See `ReplicaServer.saidGoodbye`. */
+  /**
+   * Marks a session whose page closed gracefully, so that its tasks are requeued without counting
+   * as crashed (`ReplicaServer.saidGoodbye`).
+   */
   readonly saidGoodbye: (session: SessionId) => void
 }
 
@@ -45,12 +49,13 @@ const TIME = {
 }
 
 const TICK_MS = 250
-/** How often to ask again for the end of dead sessions that still exist, in milliseconds. */
+/** How often the request to close a dead session is retried, in milliseconds. */
 const REPEAT_MS = 1000
 
 /**
- * A member whose replica runs in this process, as a gateway's does. It gives the replica what a
- * page's worker gives to its own: handshakes on new links, introductions, the end of dead sessions.
+ * A member whose replica runs in the same thread, as in a Node gateway. It provides what a page's
+ * worker provides for a page's replica: the handshake on new links, the forwarding of signals and
+ * channel messages over links, and the closing of dead sessions.
  */
 export class InProcessMember {
   readonly #member: Member
@@ -107,14 +112,14 @@ export class InProcessMember {
       },
       log: {
         ...serverLog.api,
-        // It is always there, so it lacks nothing that others could have written without it.
+        // This replica is always online, so it never needs to catch up from a server log.
         lacksRecords: async () => false,
         takeRecords: async () => false,
       },
     })
   }
 
-  /** Announces the replica: from here on other members know of it. */
+  /** Announces the replica to the other members, and starts the timers. */
   async join(): Promise<void> {
     await this.#member.join()
     this.#timers.push(
@@ -123,19 +128,19 @@ export class InProcessMember {
     )
   }
 
-  /** The replica has a new state. */
+  /** Must be called whenever the replica's state changes. */
   changed(state: Parameters<ReplicaListener['changed']>[0]): void {
     this.#sessions.serving(state.serving)
     this.#introducer.voters = state.electorate
     this.#member.handle({ kind: 'changed', state })
   }
 
-  /** Something happened to the replica's files. */
+  /** Passes an event of the replica's file store to the member. */
   handle(event: WorkerEvent): void {
     this.#member.handle(event)
   }
 
-  /** Says goodbye and closes every connection. Idempotent. */
+  /** Tells the other members that this one is leaving, and closes every connection. Idempotent. */
   leave(): void {
     for (const timer of this.#timers.splice(0)) clearInterval(timer)
     this.#relay.close()

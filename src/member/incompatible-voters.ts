@@ -1,8 +1,8 @@
 import type { ReplicaId } from '../base/ids.ts'
 
 /**
- * How long a replica must have had no leader before a refused voter is named as the cause, in
- * milliseconds. This is longer than an election, and shorter than the general notices take.
+ * How long a replica must be without a leader before a refused voter is reported as the cause, in
+ * milliseconds. This is longer than an election, and shorter than the delay of the general notices.
  */
 const REPORT_AFTER_MS = 2000
 
@@ -15,7 +15,7 @@ export class IncompatibleVoters {
   /** Returns whether a member votes according to its announcements, or null if it is gone. */
   readonly #votes: (peer: ReplicaId) => boolean | null
   readonly #refused = new Set<ReplicaId>()
-  /** Since when the replica has had no leader. Null while it has one. */
+  /** When the replica lost its leader, or null while it has one. */
   #lookingSince: number | null
   #reported: ReplicaId | null = null
 
@@ -40,7 +40,7 @@ export class IncompatibleVoters {
     if (!isLooking) this.#reported = null
   }
 
-  /** A refused member that is still present and votes, or null. */
+  /** The id of a refused member that is still present and is a voter, or null. */
   get voter(): ReplicaId | null {
     for (const peer of this.#refused) {
       const votes = this.#votes(peer)

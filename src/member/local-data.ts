@@ -6,25 +6,25 @@ import { changesDatabase } from './changes-database.ts'
 
 export { storedReplicas } from '../storage/database.ts'
 
-/** The folder of tasks' files, and the beginning of the names of databases that have them. */
+/** The OPFS folder for task files, and also the name prefix of the databases that store them. */
 const FILES = 'tabkeeper-files'
 
-/** The ensembles of this name of which this browser has a log. */
+/** Returns the ids of the ensembles with this name for which this browser stores a log. */
 export async function ensemblesHere(name: string): Promise<ReadonlySet<EnsembleId>> {
   const databases = await indexedDB.databases()
   return new Set(databases.flatMap((one) => identityOf(name, one.name ?? '')?.ensemble ?? []))
 }
 
 /**
- * Deletes all logs of ensembles of this name from this browser, with copies that were set aside,
- * with the files of tasks, and with the notes of sessions. Meanwhile no page can open one. Rejects
- * with `StorageFailed` if something of them stays.
+ * Deletes everything that this browser stores for ensembles with this name: logs, set-aside copies
+ * (backups of diverged data), task files and session records. It holds the bootstrap lock, so no
+ * page can open such an ensemble meanwhile. Rejects with `StorageFailed` if some data remains.
  */
 export function deleteAll(name: string): Promise<void> {
   return navigator.locks.request(bootstrapLock(name), async () => {
     const ensembles = await ensemblesHere(name)
     for (const { name: database = '' } of await indexedDB.databases()) {
-      // A copy that was set aside is called as its log, with one more part.
+      // The database of a set-aside copy has the name of its log plus one more path segment.
       const identity = identityOf(name, database) ?? identityOf(name, database.replace(/\/[^/]*$/, ''))
       const files = [...ensembles].some((ensemble) => database === `${FILES}/${ensemble}`)
       if (identity !== null || files || database === changesDatabase(name)) await deleteDatabase(indexedDB, database)
@@ -42,18 +42,18 @@ async function removeFolder(ensemble: EnsembleId): Promise<void> {
     const folder = await (await navigator.storage.getDirectory()).getDirectoryHandle(FILES)
     await folder.removeEntry(ensemble, { recursive: true })
   } catch (error) {
-    // There are no files, or the browser keeps them in a database.
+    // These two errors mean that there are no files, or that this browser stores them in IndexedDB.
     if (!(error instanceof DOMException && (error.name === 'NotFoundError' || error.name === 'SecurityError')))
       throw error
   }
 }
 
-/** See keeper/tab/session-marks.ts. */
+/** Removes the records of this browser's sessions that keeper/tab/session-marks.ts writes. */
 function forgetSessionsOf(ensemble: EnsembleId): void {
   try {
     for (const key of Object.keys(localStorage))
       if (key.startsWith(`tabkeeper:${ensemble}:`)) localStorage.removeItem(key)
   } catch {
-    // This page may not use it, so there are none.
+    // This page may not use localStorage, so there are no records.
   }
 }

@@ -11,14 +11,14 @@ import type { MemberConnections } from './links/member-connections.ts'
 import type { LogReplicator, RecordedReplica } from './server-log/replicator.ts'
 import { bootstrapMark, detectMismatch, type SignalingSetup } from './signaling-setup.ts'
 
-/** A member's replica: of a page its worker, see ReplicaService. */
+/** What a Member needs from its replica. In a page, these are RPC calls to the worker. */
 export interface MemberReplica extends LinkedReplica {
-  /** Sends a signal over the links, to one replica or to all (null). */
+  /** Sends a signal over the existing links, to one replica or, if `to` is null, to all. */
   introduce(to: ReplicaId | null, text: string): unknown
-  /** The page or gateway of this replica said goodbye. */
+  /** Reports that the page or gateway of `peer` has announced its shutdown. */
   saidGoodbye(peer: ReplicaId): unknown
   stepDown(reason: string): unknown
-  /** A page opened a session (16 hexadecimal digits), or said that it ends. */
+  /** These two report that a page opened or ended a session (16 hexadecimal digits). */
   sessionOpened?(session: string): unknown
   sessionEnded(session: string): unknown
 }
@@ -26,43 +26,44 @@ export interface MemberReplica extends LinkedReplica {
 type Notice = Extract<WorkerEvent, { readonly kind: 'notice' }>['code'] | 'LinkFailed' | 'NoPath'
 
 export interface MemberOptions extends Pick<MeshOptions, 'iceServers' | 'exchange'> {
-  /** Makes connections over WebRTC. Null where there is none. */
+  /** Opens WebRTC connections. Null if the platform has no WebRTC. */
   readonly openConnection: OpenConnection | null
   readonly setup: SignalingSetup
   readonly identity: { readonly ensemble: EnsembleId; readonly replica: ReplicaId; readonly incarnation: number }
   readonly replica: MemberReplica
-  /** Left out where signaling servers do not get this replica's log, nor give it theirs. */
+  /** The replica's side of the server log. Omitted if it neither writes nor reads that log. */
   readonly log?: RecordedReplica
-  /** `ends`: only for the code `Over`, see KeeperEvents. */
+  /** Emits a notice. `Over` reports that a problem has ended, and `ends` names its code. */
   readonly notice: (code: Notice | 'Over', message: string, peer?: ReplicaId, ends?: Notice) => void
 }
 
 /**
- * A page without data of the ensemble gives up when for this many milliseconds only processes with
- * another secret have answered.
+ * A page that has no data of the ensemble gives up after only processes with another secret have
+ * answered for this many milliseconds.
  */
 const GIVE_UP_MS = 2000
 
 /**
- * A replica's part in its ensemble, beyond its own process: it finds the other members, keeps the
- * links to them, and reports members that it must stay apart from. Pages and gateways have one.
+ * The networking around one replica, in a page or a gateway. It discovers the other members,
+ * maintains the links to them, and replicates the log to signaling servers. It also emits notices
+ * about members that it cannot link to: those with another secret, ensemble or release.
  */
 export class Member {
-  /** Its connections to other members. */
+  /** The connections to the other members. */
   readonly mesh: Mesh
   readonly #options: MemberOptions
   readonly #detector: SecretMismatchDetector
-  /** Null where there are no signaling servers: then only WebRTC makes connections. */
+  /** Null without signaling servers. Then there is no fallback for WebRTC. */
   readonly #connections: MemberConnections | null
   /** Null if no signaling server can store the log. */
   readonly #replicator: LogReplicator | null
-  /** When the first sign of a process with another secret came, in monotonic milliseconds. */
+  /** When a process with another secret was first detected, in monotonic milliseconds. */
   #mismatchAt: number | null = null
-  /** Ensembles of the same name that a notice has named. */
+  /** Other ensembles with the same name that have already been reported. */
   readonly #others = new Set<EnsembleId>()
-  /** Links that are open, by peer and attempt. */
+  /** The open links, each as the peer's id and the number of the connection attempt. */
   readonly #links = new Set<string>()
-  /** Members of which a notice has said that there is no connection to them, and its code. */
+  /** The members that were reported as unreachable, with the code of that notice. */
   readonly #unreached = new Map<ReplicaId, 'LinkFailed' | 'NoPath'>()
   readonly #incompatible = new IncompatibleVoters((peer) => this.mesh.votes(peer), performance.now())
   #wasLinked = false
@@ -89,7 +90,7 @@ export class Member {
         random: () => Math.random(),
       },
       {
-        // The mesh hands each link to the replica itself.
+        // The mesh passes each link directly to the replica.
         addLink: replica.addLink,
         dropLink: replica.dropLink,
         bindLink: replica.bindLink,
@@ -111,18 +112,18 @@ export class Member {
     )
   }
 
-  /** Announces this replica: from here on other members know of it. */
+  /** Announces this replica to the other members. */
   async join(): Promise<void> {
     const { setup, identity, iceServers } = this.#options
-    // So that the ICE servers are known when the first members connect.
+    // Fetch the ICE servers first, so that they are known when the first members connect.
     await iceServers()
-    // `leave` was called meanwhile. It will not be called again for what this would join now.
+    // If `leave` was called meanwhile, do not join: nothing would clean up afterwards.
     if (this.#left) return
     await Promise.all([this.mesh.join(), this.#detector.enter()])
     setup.servers?.report(setup.topic, await bootstrapMark(setup.topic, identity.ensemble))
   }
 
-  /** Something happened to its replica. */
+  /** Handles an event of this member's replica. */
   handle(event: WorkerEvent): void {
     const { setup, identity, notice } = this.#options
     switch (event.kind) {
@@ -159,14 +160,14 @@ export class Member {
       case 'notice':
         return this.#forwardNotice(event)
       default:
-        // Other members need not know of this.
+        // The remaining events do not affect other members.
         return
     }
   }
 
   /**
-   * The reason for a page without data of the ensemble to give up: for GIVE_UP_MS only processes
-   * with another secret have answered. Null: there is no such reason.
+   * The error with which a page that has no data of the ensemble should give up, because only
+   * processes with another secret have answered for GIVE_UP_MS. Null otherwise.
    */
   get wrongSecret(): KeeperError | null {
     if (this.#wasLinked || this.#mismatchAt === null || performance.now() - this.#mismatchAt < GIVE_UP_MS) return null
@@ -175,7 +176,10 @@ export class Member {
     return new KeeperError('WrongSecret', this.#mismatchOf('Others'))
   }
 
-  /** Says goodbye. The connections stay open, for what was sent last, until `close`. Idempotent. */
+  /**
+   * Tells the other members that this one is leaving. The connections stay open until `close`, so
+   * that the last messages are delivered. Idempotent.
+   */
   leave(): void {
     this.#left = true
     this.#replicator?.close()
@@ -184,7 +188,7 @@ export class Member {
     this.#options.setup.end()
   }
 
-  /** Closes every connection before it returns. */
+  /** Closes every connection synchronously. */
   close(): void {
     this.mesh.close()
   }
@@ -192,7 +196,7 @@ export class Member {
   #forwardNotice({ code, message, peer }: Extract<WorkerEvent, { readonly kind: 'notice' }>): void {
     if (code === 'WrongSecret') return this.#mismatch(`Replica ${peer}`)
     if (code === 'Incompatible' && peer !== null && !this.#incompatible.refused(peer)) return
-    // A tick reports the true cause instead.
+    // The next tick reports the true cause, the incompatible voter, instead.
     if (code === 'NoQuorum' && this.#incompatible.voter !== null) return
     this.#options.notice(code, message, peer ?? undefined)
   }

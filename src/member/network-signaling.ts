@@ -12,21 +12,21 @@ import { PageVote } from './server-log/page-vote.ts'
 import { LogReplicator } from './server-log/replicator.ts'
 import { mismatchTopic, routeOf, type SignalingNotice, type SignalingSetup } from './signaling-setup.ts'
 
-/** The ways to all processes that know an ensemble's name. */
+/** The signaling transports ("media") that reach every process that knows an ensemble's name. */
 export interface MediaOptions {
   /** `ws:` or `wss:` addresses of signaling servers, or a function that returns them. */
   readonly urls: readonly string[] | AddressSource
   readonly connect: ConnectionParts['connect']
-  /** Makes a way to the pages of this browser. Left out where there is no browser. */
+  /** Creates a transport to the other pages of this browser. Omitted outside a browser. */
   readonly openLocal?: () => Signaling
 }
 
 export interface NetworkSignalingOptions extends MediaOptions {
   /** The ensemble's name. */
   readonly name: string
-  /** Null: every process that reaches the signaling may be a member. */
+  /** If null, every process that can reach the signaling transports may become a member. */
   readonly secret: string | Uint8Array | null
-  /** An application's own way to members. */
+  /** An additional transport that the application provides. */
   readonly own?: Signaling
   readonly notice: (code: SignalingNotice, message: string) => void
 }
@@ -37,8 +37,9 @@ export interface SecretSetup extends SignalingSetup {
 }
 
 /**
- * Sets up the signaling of an ensemble that has a secret, or that may have members in more than one
- * browser. Deriving the keys of a password takes some tenths of a second.
+ * Sets up signaling for an ensemble that has a secret, or that may span several browsers. It
+ * derives the keys, connects to the signaling servers, and combines all transports into one, which
+ * is encrypted if there is a secret. Deriving keys from a password takes some tenths of a second.
  */
 export async function setUpNetworkSignaling(
   options: NetworkSignalingOptions & { readonly secret: string | Uint8Array },
@@ -65,7 +66,7 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
     topic: key?.topic ?? name,
     key,
     servers,
-    // Addresses from a function are personal, so invitations leave them out.
+    // Addresses that a function returns are specific to one user, so invitations omit them.
     urls: typeof urls === 'function' ? [] : urls,
     acrossBrowsers: own !== undefined || servers !== null,
     introductions,
@@ -79,7 +80,8 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
           vote: (...page) => new PageVote(servers, ...page),
           replicator: (ensemble, replica) => new LogReplicator({ servers, key, ensemble, replica, now }),
           storedEnsemble: async () => {
-            // On a slow network the server has not answered yet whether it keeps logs.
+            // On a slow network, the server may not have reported yet whether it stores logs.
+            // `servers.keepers` lists those that do.
             if (servers.greeting) await new Promise((resolve) => setTimeout(resolve, servers.roundTrip))
             const [url] = servers.keepers
             if (url === undefined) return null
@@ -96,7 +98,10 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
   }
 }
 
-/** Emits the notice `SecretChanged`, once, when a server reports that this topic is retired. */
+/**
+ * Emits the notice `SecretChanged`, once, when a signaling server reports that `topic` is retired.
+ * A topic is derived from the secret, and `changeSecret` retires the old one.
+ */
 export function reportRetirement(
   servers: SignalServers,
   topic: string | undefined,
@@ -111,7 +116,7 @@ export function reportRetirement(
 }
 
 const now = (): number => performance.now()
-/** How long a server has to say which ensemble it keeps, in milliseconds and round trips. */
+/** The timeout of `storedEnsemble`: this many milliseconds, plus this many round trips. */
 const ANSWER_WITHIN = 5000
 const ANSWER_ROUND_TRIPS = 8
 
@@ -119,8 +124,8 @@ const TWO_STORES =
   'has answered with two different stores. Unless it was restored or replaced, several servers with folders of their own share this address, and two pages can hold one lock. Run one process, or use PostgreSQL.'
 
 /**
- * Connects to the servers. `openMedia` makes one more way over each medium, for one topic. `failed`
- * gets what is wrong with a server.
+ * Connects to the signaling servers. Each call of the returned `openMedia` creates a new Signaling
+ * per transport, for one topic. `failed` receives a message about each problem with a server.
  */
 export function connectMedia(
   { urls, connect, openLocal }: MediaOptions,
@@ -147,7 +152,7 @@ export function connectMedia(
     const addresses = new FreshAddresses(urls, parts, failed)
     fresh = addresses
     servers = new SignalServers([], { ...parts, connect: (url) => addresses.connect(url) }, tell)
-    // A device that is offline must open without an answer.
+    // Not awaited, because a device that is offline must be able to open without the addresses.
     void addresses.start((found) => servers?.start(found))
   } else if (urls.length > 0) servers = new SignalServers(urls, parts, tell)
   const openMedia = (): Signaling[] => [
@@ -161,7 +166,10 @@ export function connectMedia(
   return { servers, openMedia, end }
 }
 
-/** `forged`: called for each signal that was not sealed with the secret. */
+/**
+ * Wraps a transport so that signals are encrypted ("sealed") if there is a key. `forged` is called
+ * for each incoming signal that was not encrypted with the secret.
+ */
 export const sealedBy = (key: SecretKeys | null, medium: Signaling, forged: () => void): MemberSignaling =>
   key === null
     ? new PlainSignaling(medium)

@@ -14,57 +14,60 @@ type Rest<All extends readonly unknown[]> = All extends readonly [unknown, ...in
 
 export type SignalingNotice = 'BadPeer' | 'LinkFailed' | 'SecretChanged'
 
-/** All by which a member finds the others of its ensemble. */
+/**
+ * Everything that a member needs to find the other members of its ensemble. For an ensemble with a
+ * secret or with signaling servers, network-signaling.ts builds it.
+ */
 export interface SignalingSetup {
   /** The ensemble's name. */
   readonly name: string
-  /** Where members send their signals. */
+  /** The publish/subscribe topic on which members exchange signals. */
   readonly topic: string
-  /** Null: there is no secret. */
+  /** The keys derived from the secret, or null without a secret. */
   readonly key: SecretKeys | null
-  /** Null: there are none. */
+  /** The connections to the signaling servers, or null without any. */
   readonly servers: SignalServers | null
-  /** Their addresses, as they were given. */
+  /** The addresses of the signaling servers, as the application passed them. */
   readonly urls: readonly string[]
   /** True if members can be in other browsers. */
   readonly acrossBrowsers: boolean
   /**
-   * The part of `signaling` that runs over links; null where there is no secret and all members are
-   * in this browser.
+   * The transport within `signaling` that forwards signals over existing links. Null if there is no
+   * secret and all members are in this browser.
    */
   readonly introductions: Introductions | null
-  /** For one identity at a time: join it anew for the next. */
+  /** All transports combined. It serves one replica id at a time; join it again for another. */
   readonly signaling: MemberSignaling
-  /** Where members that were given different secrets notice each other. */
+  /** The topic on which members with different secrets detect each other. */
   readonly mismatchTopic: string
-  /** Makes a way to all that know the ensemble's name, for one topic. */
+  /** Creates an unencrypted transport, for one topic, to all who know the ensemble's name. */
   readonly openMedium: () => Signaling
   /**
-   * Makes connections to members through signaling servers, too, where `webRtc` finds no path or is
-   * null. Left out where there are no servers.
+   * Wraps `webRtc` with a fallback: connections are relayed through a signaling server if WebRTC
+   * finds no path or is null. Omitted without signaling servers.
    */
   readonly connections?: (webRtc: OpenConnection | null) => MemberConnections
   /**
-   * Has signaling servers keep the log of this ensemble. Left out where there is no secret, or no
-   * server.
+   * Creates the replicator that copies the ensemble's log to the signaling servers. Omitted without
+   * a secret or without signaling servers.
    */
   readonly replicator?: (ensemble: EnsembleId, replica: RecordedReplica) => LogReplicator
-  /** What a page needs to use the vote of a signaling server. Left out where `keeping` is. */
+  /** Creates what a page needs to use a signaling server's vote. Omitted when `replicator` is. */
   readonly vote?: (...of: Rest<ConstructorParameters<typeof PageVote>>) => PageVote
   /**
-   * The ensemble of this name and secret whose log a server keeps, or null. Rejects if the server
-   * or the log cannot be read. Left out where `keeping` is.
+   * Returns the id of the ensemble with this name and secret whose log a signaling server stores,
+   * or null. Rejects if the server or the log cannot be read. Omitted when `replicator` is.
    */
   readonly storedEnsemble?: () => Promise<EnsembleId | null>
-  /** Has `storedEnsemble` found one? Then the secret is right, whichever one others use. */
+  /** True once `storedEnsemble` has found a log, which proves that this secret is correct. */
   readonly isSecretProven?: () => boolean
   /** Closes all connections to signaling servers. */
   end(): void
 }
 
 /**
- * `mismatch`: called for each knock of a process that uses the same name with another secret, or
- * without one.
+ * Creates a detector that calls `mismatch` for each probe (`Knock`) from a process that uses the
+ * same name with another secret, or without one.
  */
 export const detectMismatch = (setup: SignalingSetup, self: ReplicaId, mismatch: () => void): SecretMismatchDetector =>
   new SecretMismatchDetector(
@@ -79,29 +82,32 @@ export const detectMismatch = (setup: SignalingSetup, self: ReplicaId, mismatch:
   )
 
 /**
- * By what signaling servers remember that an ensemble was founded: 32 hexadecimal digits, from
- * which they learn nothing of its id.
+ * Returns the hash by which signaling servers remember that an ensemble was created: 32 hexadecimal
+ * digits that do not reveal its id.
  */
 export const bootstrapMark = async (topic: string, ensemble: EnsembleId): Promise<string> =>
   toHex(await digestOf(`tabkeeper founded\n${topic}\n${ensemble}`))
 
 /**
- * By what a signaling server tells this browser from others of the ensemble: eight bytes, from
- * which it learns nothing else. `browser`: its random id.
+ * Returns the hash by which a signaling server distinguishes this browser from the ensemble's other
+ * browsers: eight bytes that reveal nothing else. `browser` is the browser's random id.
  */
 export const browserMark = async (topic: string, browser: string): Promise<Uint8Array> =>
   (await digestOf(`tabkeeper browser\n${topic}\n${browser}`)).subarray(0, 8)
 
 /**
- * Where members with different secrets notice each other: all that know the ensemble's name can
- * find it.
+ * Returns the topic on which members with different secrets detect each other. It depends only on
+ * the ensemble's name.
  */
 export const mismatchTopic = async (name: string): Promise<string> => toHex(await digestOf(`tabkeeper lobby\n${name}`))
 
 /**
- * The route of the ensemble with this name: 32 hexadecimal digits, which pages add to the address
- * of each connection to a signaling server as `?route=`. It is no topic, because addresses are
- * written to logs, and guests know it.
+ * Returns the route of the ensemble with this name: a hash of the name, as 32 hexadecimal digits.
+ *
+ * Pages add it as `?route=` to the URL of every connection to a signaling server, so that the
+ * server can authorize and partition connections by ensemble. The route is not secret: URLs end up
+ * in logs, and guests know it. It therefore differs from the topic on which members exchange
+ * signals.
  */
 export const routeOf = async (name: string): Promise<string> => toHex(await digestOf(`tabkeeper route\n${name}`))
 

@@ -1,21 +1,23 @@
+// End-to-end encryption for links that a signaling server relays (server-link.ts): an ECDH key
+// exchange through signaling, then AES-GCM with one key per direction.
 import { concat, toHex, utf8 } from '../../base/bytes.ts'
 
-/** What one end of a link says of itself. */
+/** What each end of a link sends to the other, in place of a WebRTC session description. */
 export interface Description {
   /** The end's public key. */
   readonly key: Uint8Array<ArrayBuffer>
-  /** By this id the signaling server joins both ends. Only the initiator names it. */
+  /** The id by which the signaling server pairs the two ends. Only the initiator sets it. */
   readonly link: string | null
 }
 
 /**
- * Writes a description in the form of WebRTC's, where the mesh finds the fingerprint. The proof of
- * the secret is made from both fingerprints, so here it proves both keys.
+ * Formats a description like SDP, with the public key as the fingerprint. The link's handshake
+ * binds its proof of the secret to both fingerprints, so it authenticates both keys.
  */
 export const writeDescription = ({ key, link }: Description): string =>
   `a=fingerprint:p-256 ${toHex(key).toUpperCase()}\r\n${link === null ? '' : `a=link:${link}\r\n`}`
 
-/** Null if the text is no such description. */
+/** Parses the output of `writeDescription`. Returns null for any other text. */
 export function readDescription(text: string): Description | null {
   const hex = /^a=fingerprint:p-256 ((?:[0-9A-F]{2}){65})\r$/m.exec(text)?.[1]
   if (hex === undefined) return null
@@ -36,16 +38,16 @@ export async function newPair(): Promise<LinkPair> {
   return { key: new Uint8Array(await crypto.subtle.exportKey('raw', publicKey)), secret: privateKey }
 }
 
-/** Encrypts what this end sends, and decrypts what the other one has sent, in the same order. */
+/** Encrypts outgoing messages and decrypts incoming ones, which must arrive in order. */
 export interface Sealer {
   seal(message: Uint8Array<ArrayBuffer>): Promise<ArrayBuffer>
-  /** Rejects if the other end has not made this as its next message. */
+  /** Decrypts a message. Rejects unless it is the next message that the other end encrypted. */
   open(sealed: ArrayBuffer): Promise<ArrayBuffer>
 }
 
 /**
- * Both ends derive the same two keys, one for each direction, so that numbers can serve as nonces.
- * Rejects if `theirs` is no key.
+ * Derives the link's keys. Each direction has its own key, so that message counters can serve as
+ * nonces. Rejects if `theirs` is not a valid public key.
  */
 export async function agreeOnKeys(
   { key: own, secret }: LinkPair,
@@ -80,7 +82,7 @@ export async function agreeOnKeys(
   }
 }
 
-/** Gives a new nonce at each call: 0, 1, 2 and so on. */
+/** Returns a function that yields the nonces 0, 1, 2 and so on. */
 function counter(): () => Uint8Array<ArrayBuffer> {
   let next = 0n
   return () => {

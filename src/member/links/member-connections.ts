@@ -12,52 +12,54 @@ import type { SignalServers } from '../../signaling/signal-servers.ts'
 import type { ServerLink } from './server-link.ts'
 
 /**
- * After how many milliseconds the dialer tries the other way, if the other side has answered. Pages
- * in front connect within three seconds.
+ * How long the dialer waits before it gives up an attempt that the other side has answered, and
+ * tries the other route, in milliseconds. Foreground pages connect within three seconds.
  */
 const TRY_WITHIN = 10_000
 /**
- * For how many milliseconds a member that needs a server waits for one that was there. A server
- * that restarts ends all links that it carries, and WebRTC would take 20 s to fail again.
+ * How long a connection that needs a relay waits for a disconnected signaling server to return, in
+ * milliseconds. A restart of the server ends all links that it relays, and WebRTC would take 20 s
+ * to fail again.
  */
 const SERVER_RETURNS_WITHIN = 30_000
-/** How many members are remembered because WebRTC found no path to them. */
+/** The maximum number of members for which a WebRTC failure is remembered. */
 const PEERS_MAX = 256
 
 type Events = ConnectionEvents<WorkerEnds>
 type LinkServers = Pick<SignalServers, 'links' | 'linkSockets'>
 
-/** A connection, while it is made and while it lives. */
+/** The state of one connection, from its first negotiation step until it closes. */
 interface Attempt {
   readonly peer: ReplicaId
   readonly since: number
-  /** Has the other side described itself? Until then it may be frozen, or gone. */
+  /** True once the other side has sent its description. Until then it may be frozen or gone. */
   answered: boolean
-  /** Has a link opened over it? */
+  /** True once the link's handshake has succeeded. */
   open: boolean
   over: boolean
-  /** The link through a server, while it is made. */
+  /** The relayed link. Null for WebRTC, and until the code for relayed links has loaded. */
   link: ServerLink | null
-  /** Null: this side follows the other one, and does not give up by itself. */
+  /** Aborts the attempt after TRY_WITHIN. Null if this side leaves that to the dialer. */
   readonly giveUp: (() => void) | null
 }
 
 /**
- * Connects a member to others: over WebRTC, or, if that finds no path or one side has none, through
- * a signaling server that carries links. The side that dials decides, and the other one follows. It
- * has no timers: `ticked` drives it.
+ * Opens a member's connections to other members. It tries WebRTC first, and falls back to relaying
+ * through a signaling server if WebRTC finds no path or one side lacks it. The dialing side chooses
+ * the route, and the other side follows. It has no timers: `ticked` drives it.
  */
 export class MemberConnections {
   readonly #servers: LinkServers
-  /** Null: this process has no WebRTC. */
+  /** Null if this process has no WebRTC. */
   readonly #webRtc: OpenConnection | null
   readonly #now: () => number
   /**
-   * Members with which WebRTC has failed. `server`: the next attempt goes through a server.
-   * `neither`: that has failed, too, so the page needs a notice when WebRTC fails again.
+   * The members with which WebRTC has failed. `server` means that the next attempt is relayed.
+   * `neither` means that relaying has failed too, so the next WebRTC failure is reported in a
+   * notice.
    */
   readonly #failed = new Map<ReplicaId, 'server' | 'neither'>()
-  /** When a server that carries links was last connected. */
+  /** When a signaling server that relays links was last connected. */
   #linksAt = Number.NEGATIVE_INFINITY
   /** The latest attempt with each member. */
   readonly #attempts = new Map<ReplicaId, Attempt>()
@@ -77,7 +79,7 @@ export class MemberConnections {
     return this.#byWebRtc(this.#webRtc, true, iceServers, events, peer)
   }
 
-  /** A link to this member is open. */
+  /** Records that the handshake with this member has succeeded. */
   opened(peer: ReplicaId): void {
     const attempt = this.#attempts.get(peer)
     if (attempt !== undefined) attempt.open = true
@@ -94,13 +96,13 @@ export class MemberConnections {
     }
   }
 
-  /** The other side's first step says which way it has chosen. */
+  /** Accepts a connection. The dialer's first negotiation step shows which route it has chosen. */
   #accept(iceServers: readonly RTCIceServer[], events: Events, peer: ReplicaId): Connection {
     let chosen: Connection | null = null
     const choose = ({ type }: Negotiation): Connection => {
       if (type === 'socket') return this.#byServer(false, events, peer)
       if (this.#webRtc !== null) return this.#byWebRtc(this.#webRtc, false, iceServers, events, peer)
-      // An empty description asks the other side to come through a server.
+      // An empty description asks the dialer to connect through a signaling server instead.
       events.onsignal({ type: 'socket', sdp: '' })
       return refuse('this process has no WebRTC', events, true)
     }
@@ -125,13 +127,13 @@ export class MemberConnections {
       events.onclose(reason, !attempt.open && attempt.answered && this.#turnsToServer(peer))
     }
     const giveUp = (): void => {
-      // Without another way, the mesh decides how long to wait, and gives the notice.
+      // Without a fallback, the mesh decides how long to wait, and emits the notice.
       if (!this.#servers.links || this.#failed.has(peer)) return
       connection.close()
       ended('no path was found in time')
     }
     const attempt = this.#begin(peer, initiator ? giveUp : null)
-    // The side that accepts knows the other one's description.
+    // The accepting side already has the dialer's description.
     attempt.answered = !initiator
     const connection = webRtc(initiator, iceServers, { ...events, onclose: ended })
     return {
@@ -144,14 +146,14 @@ export class MemberConnections {
         events.onclose(why, this.#turnsToServer(peer))
       },
       close: () => {
-        // The mesh has waited long enough: from now on the server may be tried again.
+        // The mesh has timed out this attempt, so relaying may be tried again from now on.
         if (this.#end(attempt) && attempt.answered && !attempt.open) this.#failed.delete(peer)
         connection.close()
       },
     }
   }
 
-  /** WebRTC has failed. Returns whether the next attempt goes through a server. */
+  /** Records a WebRTC failure. Returns whether the next attempt will be relayed. */
   #turnsToServer(peer: ReplicaId): boolean {
     if (this.#failed.delete(peer) || !this.#servers.links) return false
     this.#remember(peer, 'server')
@@ -163,7 +165,7 @@ export class MemberConnections {
       return refuse('no signaling server here carries links between members', events, this.#serverFailed(peer))
     const { ends, ports } = portsOfLink()
     events.onchannels(ends)
-    /** The steps that came before the code was there. */
+    /** The negotiation steps that arrive while server-link.ts is loading. */
     const steps: Negotiation[] = []
     const close = (reason: string): void => {
       if (attempt.link !== null) return attempt.link.close(reason)
@@ -174,7 +176,8 @@ export class MemberConnections {
     }
     const ended = (reason: string): void => {
       if (!this.#end(attempt)) return
-      // While there is still WebRTC to try, and after the first notice, there is none.
+      // `again` suppresses the notice: WebRTC remains to be tried, or the failure was already
+      // reported.
       const again = !attempt.open && (this.#serverFailed(peer) || this.#webRtc !== null)
       events.onclose(reason, again)
     }
@@ -208,7 +211,9 @@ export class MemberConnections {
     }
   }
 
-  /** A server did not help with this member, either. Returns whether that was known. */
+  /**
+   * Records that relaying to this member has failed too. Returns whether that was already known.
+   */
   #serverFailed(peer: ReplicaId): boolean {
     const was = this.#failed.get(peer)
     this.#remember(peer, 'neither')
@@ -221,7 +226,7 @@ export class MemberConnections {
     return attempt
   }
 
-  /** Returns false if it was over already. */
+  /** Marks the attempt as over. Returns false if it already was. */
   #end(attempt: Attempt): boolean {
     if (this.#attempts.get(attempt.peer) === attempt) this.#attempts.delete(attempt.peer)
     const ends = !attempt.over
@@ -237,7 +242,10 @@ export class MemberConnections {
   }
 }
 
-/** The replica's ends of a link, and the ports that lead there, in the order of the channels. */
+/**
+ * Creates one MessageChannel per channel of a link. `ends` go to the replica, and `ports` are their
+ * counterparts, in the order control, bulk, files, talk.
+ */
 function portsOfLink(): { readonly ends: WorkerEnds; readonly ports: readonly MessagePort[] } {
   const channels = [new MessageChannel(), new MessageChannel(), new MessageChannel(), new MessageChannel()] as const
   const [control, bulk, files, talk] = channels

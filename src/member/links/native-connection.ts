@@ -3,13 +3,13 @@ import { FAILED, type OpenConnection, STEPS_MAX } from '../../mesh/connection.ts
 import { channelsBy } from '../../mesh/data-channels.ts'
 import type { Candidate, Negotiation } from '../../signaling/signal.ts'
 
-/** The part of node-datachannel that is used: WebRTC's data channels without a browser. */
+/** The subset of node-datachannel, a WebRTC library for Node, that this file uses. */
 export interface NativeWebRtc {
   readonly PeerConnection: new (
     name: string,
     config: { readonly iceServers: string[]; readonly disableAutoNegotiation: true },
   ) => NativeConnection
-  /** The browser's interface to one of its channels. */
+  /** Wraps a native channel in the browser's RTCDataChannel interface. */
   readonly RTCDataChannel: new (
     channel: object,
     options: RTCDataChannelInit,
@@ -28,12 +28,12 @@ interface NativeConnection {
   onStateChange(listener: (state: string) => void): void
 }
 
-/** States that are final. In a browser a `disconnected` connection may recover, here none does. */
+/** The final states. A `disconnected` connection may recover in a browser, but never does here. */
 const OVER: ReadonlySet<string> = new Set(['disconnected', 'failed', 'closed'])
 
 /**
- * Makes connections without a browser. The other side may be a page, which uses simple-peer, or
- * another process that uses this.
+ * Returns a function that opens WebRTC connections in Node. The other side may be a page, which
+ * uses simple-peer, or another Node process.
  */
 export const nativeConnectionsBy =
   ({ PeerConnection, RTCDataChannel }: NativeWebRtc): OpenConnection =>
@@ -45,17 +45,19 @@ export const nativeConnectionsBy =
         disableAutoNegotiation: true,
       })
     } catch (error) {
-      // Reported when the caller has the connection. The application's function may have given an
-      // invalid address.
+      // The application's `iceServers` function may have returned an invalid address. The error is
+      // reported in a microtask, after the caller has received the connection.
       queueMicrotask(() => onclose(`WebRTC refused it: ${String(error)}`))
       return { signal: () => undefined, close: () => undefined }
     }
     /**
-     * The data channels that simple-peer makes for itself. They are unused, but an unreferenced
-     * channel is closed, and then simple-peer takes the connection for lost.
+     * The data channels that the other side's simple-peer creates for itself. They are unused, but
+     * an unreferenced channel is closed, and simple-peer then considers the connection lost.
      */
     const held: object[] = []
-    /** The candidates that came before the description. Null once that has come. */
+    /**
+     * The ICE candidates that arrived before the remote description. Null once that has arrived.
+     */
     let early: Candidate[] | null = []
     let open = true
     let steps = 0
@@ -66,7 +68,7 @@ export const nativeConnectionsBy =
       onclose(reason)
     }
     const add = ({ candidate, sdpMid }: Candidate): void => {
-      // An empty candidate tells that there are no more.
+      // An empty candidate marks the end of the candidates.
       if (candidate !== '') connection.addRemoteCandidate(candidate, sdpMid ?? '0')
     }
     const take = (step: Negotiation): void => {
@@ -114,8 +116,8 @@ export const nativeConnectionsBy =
   }
 
 /**
- * Throws BadArguments for an address that WebRTC refuses. Without this check, only the first
- * connection would fail.
+ * Throws BadArguments for an ICE server address that WebRTC refuses. Without this check, the
+ * mistake would not show until the first connection.
  */
 export function checkIceServers({ PeerConnection }: NativeWebRtc, iceServers: readonly RTCIceServer[]): void {
   for (const server of iceServers)
@@ -125,7 +127,7 @@ export function checkIceServers({ PeerConnection }: NativeWebRtc, iceServers: re
           iceServers: urlsOf({ ...server, urls: url }),
           disableAutoNegotiation: true,
         })
-        // Without a listener for its end, the connection keeps the process alive for some seconds.
+        // Without a state listener, the closed connection keeps the process alive for some seconds.
         connection.onStateChange(() => undefined)
         connection.close()
       } catch (cause) {
@@ -135,7 +137,7 @@ export function checkIceServers({ PeerConnection }: NativeWebRtc, iceServers: re
     }
 }
 
-/** node-datachannel wants credentials in the address: `turn:name:password@host`. */
+/** Puts the credentials into the URL, as node-datachannel expects: `turn:name:password@host`. */
 function urlsOf({ urls, username, credential }: RTCIceServer): string[] {
   return [urls].flat().map((url) => {
     if (username === undefined || credential === undefined) return url

@@ -4,12 +4,12 @@ import type { ServerSocket } from '../../signaling/server-connection.ts'
 import type { Negotiation } from '../../signaling/signal.ts'
 import { agreeOnKeys, newPair, readDescription, type Sealer, writeDescription } from './link-keys.ts'
 
-// Loaded only for a link that WebRTC cannot make.
+// This file is a lazy chunk. It is loaded only when WebRTC cannot connect two members.
 
 export interface ServerLinkParts {
-  /** New connections to all servers that carry links. */
+  /** A new WebSocket to each signaling server that relays links. */
   readonly sockets: readonly ServerSocket[]
-  /** They lead to the replica's ends of the link; the first one is `control`. */
+  /** One port per channel of the link, each connected to the replica. The first is `control`. */
   readonly ports: readonly MessagePort[]
   readonly initiator: boolean
   readonly onsignal: (step: Negotiation) => void
@@ -18,44 +18,46 @@ export interface ServerLinkParts {
 }
 
 /**
- * A message begins with the number of its port and its kind: a part of a frame, the last part of
- * one, how many bytes the replica has taken, or the reason why it has closed its end. `arrived`
- * belongs to no port: it tells how many of the bytes that WINDOW counts have arrived.
+ * Each message starts with two bytes: the index of its port, and its kind.
+ * - `part`, `last`: a fragment of a frame, and its final fragment.
+ * - `taken`: how many bytes the replica has consumed (flow control for one port).
+ * - `end`: the reason why the replica has closed the port.
+ * - `arrived`: the total bytes received of those that count towards WINDOW. It belongs to no port.
  */
 const KIND = { part: 0, last: 1, taken: 2, end: 3, arrived: 4 } as const
-/** The bytes of a frame that one message takes, so that no heartbeat waits for more. */
+/** The maximum size of a fragment, which bounds how long a heartbeat waits behind one message. */
 const PART_BYTES = LIMITS.frameBytesMax
 /**
- * Bytes of streams and files that may be on their way. All ports share one connection, and
- * heartbeats must not wait behind more than this.
+ * The maximum of unacknowledged bytes on all ports but `control`. The ports share one WebSocket,
+ * and heartbeats must not queue behind more than this.
  */
 const WINDOW = 96 * 1024
-/** The state of a socket that is connected. */
+/** `WebSocket.OPEN`. */
 const OPEN = 1
-/** No replica makes longer frames. */
+/** The maximum frame size. No replica sends longer frames. */
 const FRAME_BYTES_MAX = 1024 * 1024
 
 /**
- * A link that a signaling server carries. Its ends agree on keys by signals, as those of a WebRTC
- * connection do, and encrypt what they send. So the server learns only which connections talk, when
- * and how much.
+ * A link between two replicas that a signaling server relays, multiplexed over one WebSocket. As in
+ * WebRTC, the two ends exchange keys through signaling and encrypt end to end. So the server learns
+ * only which connections talk to each other, when, and how much.
  */
 export class ServerLink {
   readonly #parts: ServerLinkParts
   readonly #pair = newPair()
   #id: string | null = null
-  /** Set when the other end has described itself. */
+  /** The link's cipher. Null until the other end's description, with its public key, arrives. */
   #sealer: Promise<Sealer> | null = null
-  /** The connection that both ends use. The initiator takes the first one that has joined them. */
+  /** The socket in use. The initiator picks the first server that has paired the two ends. */
   #socket: ServerSocket | null = null
   readonly #lost = new Set<ServerSocket>()
-  /** Messages that have not left yet, by port. */
+  /** The queue of unsent messages, by port. */
   readonly #waiting: readonly Uint8Array<ArrayBuffer>[][]
-  /** The parts of a frame that has not come whole, by port. */
+  /** The received fragments of an incomplete frame, by port. */
   readonly #frames: readonly Uint8Array[][]
-  /** Bytes that the replica was given and has not taken, by port. */
+  /** The bytes that were posted to the replica and that it has not consumed yet, by port. */
   readonly #untaken: number[]
-  /** The port that sent last, of those that share the window. */
+  /** The port that sent last in the round robin of the ports that share the window. */
   #turn = 0
   #sent = 0
   #arrivedThere = 0
@@ -78,12 +80,12 @@ export class ServerLink {
     if (initiator) this.#begin(toHex(crypto.getRandomValues(new Uint8Array(16))))
   }
 
-  /** Takes the other end's description. */
+  /** Handles the other end's description. */
   signal(step: Negotiation): void {
     const theirs = step.type === 'socket' ? readDescription(step.sdp) : null
     if (!this.#open || theirs === null) return
     if (this.#sealer !== null) {
-      // The initiator repeats its description until it has this one.
+      // The initiator repeats its description until it receives ours, so ours may have been lost.
       if (!this.#parts.initiator) this.#describe()
       return
     }
@@ -99,15 +101,15 @@ export class ServerLink {
   }
 
   /**
-   * To be called every 250 ms until the link is open. While the other end is silent, this end
-   * describes itself again each second: signals get lost while a server restarts.
+   * Must be called every 250 ms until the link is open. The initiator resends its description every
+   * second until it has an answer, because signals are lost while a signaling server restarts.
    */
   ticked(): void {
     this.#ticks += 1
     if (this.#parts.initiator && this.#sealer === null && this.#ticks % 4 === 0) this.#describe()
   }
 
-  /** What was sent before still leaves. No event follows. */
+  /** Closes the link. Messages that are being encrypted are still sent. `onclose` is not called. */
   close(reason: string): void {
     if (!this.#open) return
     this.#open = false
@@ -160,7 +162,7 @@ export class ServerLink {
       this.#end('the signaling server closed the connection')
   }
 
-  /** Both ends are connected with the same server: the others are not needed. */
+  /** Selects the socket of a server that both ends have reached, and closes the other sockets. */
   #choose(chosen: ServerSocket): void {
     this.#socket = chosen
     for (const socket of this.#parts.sockets) if (socket !== chosen) socket.close()
@@ -169,7 +171,8 @@ export class ServerLink {
 
   #fromServer(socket: ServerSocket, data: unknown): void {
     if (!this.#open) return
-    // The only text of a server is that the other end has come.
+    // The server's only text message reports that the other end has connected. The initiator picks
+    // the socket on which that arrives first; the other end picks the one that delivers data.
     const isText = typeof data === 'string'
     if (this.#socket === null && isText === this.#parts.initiator) this.#choose(socket)
     if (isText || socket !== this.#socket) return
@@ -195,7 +198,9 @@ export class ServerLink {
     this.#pump()
   }
 
-  /** Sends what may leave: all of `control`, and of the other ports in turn what WINDOW allows. */
+  /**
+   * Sends all queued `control` messages, then those of the other ports round robin, up to WINDOW.
+   */
   #pump(): void {
     if (!this.#open || this.#socket === null || this.#sealer === null) return
     for (const message of this.#waiting[0]?.splice(0) ?? []) this.#send(message)
@@ -226,7 +231,7 @@ export class ServerLink {
       this.#arrivedThere = Number(fromUtf8(body))
       return this.#pump()
     }
-    // Reports about other ports come with `control`, and the window does not count them.
+    // `taken` reports travel in the `control` queue, so they do not count towards the window.
     if (i > 0 && kind !== KIND.taken) this.#count(message.length)
     const port = this.#parts.ports[i]
     // A later release may have more ports.

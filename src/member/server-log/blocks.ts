@@ -1,15 +1,22 @@
-/** How records are cut into sealed blocks. See docs/protocol.md, "A log at the signaling server". */
+/**
+ * The block format of the server log, the encrypted copy of an ensemble's log at a signaling
+ * server. A record (a snapshot or a batch of entries) is split into parts, and each part is
+ * encrypted ("sealed") into one block. See docs/protocol.md, "A log at the signaling server".
+ */
 import { concat, EMPTY, fromUtf8, utf8 } from '../../base/bytes.ts'
 import { TAG_BYTES } from '../../base/server-log-protocol.ts'
 import type { ServerLogRecord } from '../../replica/server-log/records.ts'
 
 type Bytes = Uint8Array<ArrayBuffer>
 
-/** Authenticated encryption. What `seal` returns ends with a tag of TAG_BYTES. */
+/**
+ * Authenticated encryption; `bound` is the associated data. The output of `seal` ends with an
+ * authentication tag of TAG_BYTES.
+ */
 export interface Cipher {
   nonce(): Bytes
   seal(nonce: Bytes, bound: Bytes, plain: Bytes): Promise<Uint8Array>
-  /** Rejects if this was sealed with another key, or anything has changed since. */
+  /** Decrypts. Rejects if the data was encrypted with another key, or has been modified. */
   open(nonce: Bytes, bound: Bytes, sealed: Bytes): Promise<Uint8Array>
 }
 
@@ -24,23 +31,23 @@ export const aesCipher = (key: CryptoKey): Cipher => ({
     new Uint8Array(await crypto.subtle.decrypt({ name: 'AES-GCM', iv, additionalData }, key, sealed)),
 })
 
-/** A part of a record, which one block holds. */
+/** The slice of a record that one block holds. `begins` and `ends` mark the first and last. */
 export interface Part {
   readonly begins: boolean
   readonly ends: boolean
   readonly snapshot: boolean
-  /** The end of the record. It is empty in all parts but the last. */
+  /** The record's `end`: JSON that describes the log's position. Empty except in the last part. */
   readonly end: string
   readonly content: Uint8Array
 }
 
 export interface OpenedBlock extends Part {
-  /** The tag of the block before, and the block's own. */
+  /** The authentication tag of the previous block. `tag` is this block's own. */
   readonly after: Uint8Array
   readonly tag: Uint8Array
 }
 
-/** The first byte of a block's plain text. */
+/** The flags in the first byte of a block's plaintext. */
 const BEGINS = 1
 const ENDS = 2
 const SNAPSHOT = 4
@@ -66,12 +73,12 @@ export function* partsOf(record: ServerLogRecord, partBytes: number): Generator<
   }
 }
 
-/** Returns the whole records among these consecutive parts. */
+/** Reassembles the complete records in these consecutive parts. */
 export function recordsOf(parts: readonly Part[]): ServerLogRecord[] {
   const records: ServerLogRecord[] = []
   let pieces: Uint8Array[] | null = null
   for (const { begins, ends, snapshot, end, content } of parts) {
-    // The page that wrote the record before may have closed before it was whole.
+    // This drops an incomplete previous record, whose page closed while writing it.
     if (begins) pieces = []
     pieces?.push(content)
     if (!ends || pieces === null) continue
@@ -81,7 +88,10 @@ export function recordsOf(parts: readonly Part[]): ServerLogRecord[] {
   return records
 }
 
-/** Seals and opens the blocks of one log. A seal covers the block's number and the tag before it. */
+/**
+ * Encrypts and decrypts the blocks of one log. Each block authenticates its own number and the tag
+ * of the previous block, so the blocks form a chain.
+ */
 export class BlockSealer {
   readonly #cipher: Cipher
   readonly #name: string
@@ -99,7 +109,7 @@ export class BlockSealer {
     return concat([after, nonce, await this.#cipher.seal(nonce, this.#bound(number, after), plain)])
   }
 
-  /** Resolves with null if the seal is broken. */
+  /** Decrypts a block. Resolves with null if authentication fails. */
   async open(number: number, block: Uint8Array): Promise<OpenedBlock | null> {
     const after = block.slice(0, TAG_BYTES)
     const nonce = block.slice(TAG_BYTES, TAG_BYTES + NONCE_BYTES)

@@ -3,9 +3,9 @@ import type { SnapshotSource } from '../../replica/server-log/snapshot-source.ts
 import { sizeOf } from './blocks.ts'
 import type { SealedLog, SnapshotMark } from './sealed-log.ts'
 
-// This file belongs to the lazy chunk that is loaded if a signaling server keeps logs.
+// This file belongs to the lazy chunk that is loaded if a signaling server stores logs.
 
-/** A snapshot that waits for its upload. It outlives the connection, so that the next one resumes. */
+/** Holds a snapshot until it is uploaded. It outlives a connection, so the next one can resume. */
 export interface UploadSlot {
   pending: { readonly mark: SnapshotMark; readonly snapshot: Promise<ServerLogRecord> } | null
 }
@@ -14,22 +14,23 @@ export interface CompactorParts {
   readonly snapshots: SnapshotSource
   readonly slot: UploadSlot
   readonly now: () => number
-  /** A snapshot that frees fewer bytes is worth its cost only near the quota. Default: 1 MiB. */
+  /** A snapshot that frees fewer bytes is only made near the quota. Default: 1 MiB. */
   readonly gainBytes?: number | undefined
 }
 
 const GAIN_BYTES = 1024 * 1024
-/** Beyond this share of the quota, a snapshot is worth its cost if it frees `PRESSED_GAIN` of it. */
+/** Above this fraction of the quota, a snapshot is made if it frees `PRESSED_GAIN` of the quota. */
 const PRESSED = 0.75
 const PRESSED_GAIN = 0.1
-/** The tree's size is estimated this often, in milliseconds, and whenever the log has grown much. */
+/** How often the tree's size is estimated, in milliseconds. Fast log growth also triggers it. */
 const CHECK_EVERY_MS = 1000
 /** The pause after an upload that the server has refused, in milliseconds. */
 const REFUSED_PAUSE_MS = 15_000
 
 /**
- * Replaces a long or damaged server log with a snapshot. The snapshot is uploaded beside the log
- * while writes continue. Only where that is not possible it must be appended, and writes wait for it.
+ * Compacts the server log (an ensemble's encrypted log at a signaling server): it replaces a long
+ * or damaged log with a snapshot. The snapshot is normally uploaded in the background while writes
+ * continue. If that is impossible, the log's writer must append it, and writes wait meanwhile.
  */
 export class Compactor {
   readonly #log: SealedLog
@@ -39,7 +40,7 @@ export class Compactor {
   /** The next check is due at this time, or when the log has this size. */
   #due = { at: 0, bytes: 0 }
 
-  /** Resumes the upload that an earlier connection has begun. */
+  /** Resumes an upload that an earlier connection started, if there is one. */
   constructor(log: SealedLog, parts: CompactorParts) {
     this.#log = log
     this.#parts = parts
@@ -47,7 +48,10 @@ export class Compactor {
     if (parts.slot.pending !== null && log.summary.version !== undefined) this.#run(Promise.resolve())
   }
 
-  /** Must the vote leave this server? A running upload may still make room, up to the quota itself. */
+  /**
+   * True if the server is so full that the ensemble's vote must move away from it. A running
+   * compaction may still free space, so it defers this until the quota itself is reached.
+   */
   get isFull(): boolean {
     const { status, bytes, summary } = this.#log
     const willShrink = this.#state !== 'idle' && bytes < (summary.quota ?? 0)
@@ -63,9 +67,10 @@ export class Compactor {
   }
 
   /**
-   * Begins a compaction if one is due. The caller appends nothing until this resolves, with the new
-   * end of the log. `end`: that of the last record that was given to the log. `mayExtend`: committed
-   * entries may be appended first, which they may not while a witness writes the log.
+   * Starts a compaction if one is due, and resolves with the new end of the log. The caller must
+   * not append until then. `end` is the end position of the last record passed to the log.
+   * `mayExtend` allows appending committed entries first; it must be false while the witness (the
+   * voter whose log this is) writes the log.
    */
   async check(end: string, mayExtend: boolean): Promise<string> {
     const log = this.#log
@@ -81,7 +86,7 @@ export class Compactor {
     const begun = await snapshots.beginSnapshot(end, mayExtend)
     if (begun === null) return end
     const snapshot = this.#collect(begun.id, begun.follower.end)
-    // It rejects if the worker has ended, and then no one may await it any more.
+    // The promise rejects if the worker has ended, and by then nobody may be awaiting it.
     snapshot.catch(() => undefined)
     const appended = begun.before.map((record) => log.append(record))
     this.#run(
@@ -96,7 +101,7 @@ export class Compactor {
     return this.#log.summary.quota ?? Number.POSITIVE_INFINITY
   }
 
-  /** Is a snapshot of this size worth its cost? */
+  /** True if a snapshot of this size fits, and frees enough space or repairs the log. */
   #isWorth(snapshot: number): boolean {
     const { bytes, status, summary } = this.#log
     const gain = bytes - snapshot
@@ -125,7 +130,8 @@ export class Compactor {
         (state) => {
           this.#state = state
         },
-        // The writer learns of the failure when the log closes. The next connection resumes.
+        // Closing the log reports the failure to its writer. The next connection resumes the
+        // upload.
         () => this.#log.close(),
       )
   }
@@ -140,7 +146,7 @@ export class Compactor {
     }
     pending.snapshot.catch(forget)
     const snapshot = await log.life.within(pending.snapshot)
-    // The size was only an estimate so far.
+    // Check again with the actual size, because the first check used an estimate.
     const isWorth = this.#isWorth(sizeOf(snapshot))
     const fits = log.fitsBefore(pending.mark, snapshot)
     if (isWorth && fits && !(await log.upload(pending.mark, snapshot))) this.#pause(REFUSED_PAUSE_MS)

@@ -1,16 +1,16 @@
 import type { EnsembleId } from '../../base/ids.ts'
 
-/*
- * Notes that an ensemble may have members in other browsers. From then on its vote is of more use
- * at a signaling server than in this browser. The notes are in localStorage, so that all pages of
- * this browser have them.
+/**
+ * Returns the localStorage key of a flag which records that an ensemble may have members in other
+ * browsers. Once it is set, the ensemble's vote is more useful at a signaling server than in this
+ * browser. It is in localStorage so that all pages of this browser share it.
  */
 
 const noteOf = (ensemble: EnsembleId): string => `tabkeeper:${ensemble}:expects-others`
-/** Also where the page may not use localStorage. */
+/** The flags in memory. This is also the fallback if the page may not use localStorage. */
 const noted = new Set<EnsembleId>()
 
-/** Is a member in another browser expected? */
+/** Returns whether a member in another browser is expected. */
 export function expectsOthers(ensemble: EnsembleId): boolean {
   if (noted.has(ensemble)) return true
   try {
@@ -22,13 +22,13 @@ export function expectsOthers(ensemble: EnsembleId): boolean {
   }
 }
 
-/** There is one, or an invitation was made. */
+/** Sets the flag. Called when a member in another browser is seen, or an invitation is created. */
 export function expectOthers(ensemble: EnsembleId): void {
   if (noted.has(ensemble)) return
   noted.add(ensemble)
   try {
     localStorage.setItem(noteOf(ensemble), '')
   } catch {
-    // See above.
+    // localStorage is unavailable, so only this page has the flag.
   }
 }

@@ -3,11 +3,11 @@ import { Lifetime } from '../../base/lifetime.ts'
 import { HEADER_BYTES, type LogStatus } from '../../base/server-log-protocol.ts'
 import type { ServerSocket } from '../../signaling/server-connection.ts'
 
-// This file belongs to the lazy chunk that is loaded if a signaling server keeps logs.
+// This file belongs to the lazy chunk that is loaded if a signaling server stores logs.
 
 /**
- * Why a request has failed: one of the server's refusals (see `Refusal`), or `closed` if the
- * connection is over.
+ * A request to a server log has failed. `reason` is the signaling server's refusal (see `Refusal`),
+ * `closed` if the connection has ended, or a problem that the page has found itself.
  */
 export class NotKept extends Error {
   override readonly name = 'NotKept'
@@ -19,18 +19,20 @@ export class NotKept extends Error {
   }
 }
 
-/** How a connection is doing. The connection writes this, and its owner reads it. */
+/** The progress of a connection. The connection updates it, and its owner polls it. */
 export interface LogActivity {
-  /** Since when the page has waited for an answer without hearing anything. Null: it does not wait. */
+  /** Since when the server has been silent while a request is pending. Null if none is pending. */
   waitsSince: number | null
-  /** The bytes that have been downloaded, and the most that are needed. Null: no download runs. */
+  /**
+   * The bytes downloaded so far, and an upper bound of the total. Null if no download is running.
+   */
   download: { bytes: number; readonly total: number } | null
 }
 
 type AnswerType = 'kept' | 'read' | 'stored' | 'holds' | 'upload'
 
 export interface Answer {
-  /** The blocks that came before it, each with its number in eight bytes. */
+  /** The blocks that preceded a `read` answer, each prefixed with its eight-byte number. */
   readonly blocks: readonly Uint8Array[]
   /** The time since the request, in milliseconds. */
   readonly took: number
@@ -44,24 +46,27 @@ interface Waiting {
 
 const OPEN = 1
 
-/** The page's side of a connection to a server log. It matches answers to requests. */
+/**
+ * The RPC client for a server log, the encrypted copy of an ensemble's log at a signaling server.
+ * It sends binary requests over one WebSocket, and matches the JSON answers to them.
+ */
 export class LogChannel {
   readonly #socket: ServerSocket
   readonly #now: () => number
   readonly #activity: LogActivity
-  /** The server answers the requests of each type in order. */
+  /** The pending requests by answer type. The server answers those of each type in order. */
   readonly #waiting = new Map<unknown, Waiting[]>()
   #unanswered = 0
   #blocks: Uint8Array[] = []
   #failure: NotKept | null = null
-  /** What the last answer has reported. */
+  /** The log's status according to the latest answer. */
   status: LogStatus = {}
   /** The shortest time that an answer has taken, in milliseconds. */
   roundTrip: number = Number.POSITIVE_INFINITY
-  /** Ends with NotKept when the connection is over. */
+  /** Ends with NotKept when the connection closes. */
   readonly life: Lifetime = new Lifetime()
 
-  /** `over` closes the connection when it aborts. */
+  /** Aborting `over` closes the connection. */
   constructor(socket: ServerSocket, over: AbortSignal, now: () => number, activity: LogActivity) {
     this.#socket = socket
     this.#now = now
@@ -73,7 +78,7 @@ export class LogChannel {
     over.addEventListener('abort', () => this.close(), { once: true })
   }
 
-  /** Names the log, and resolves with the server's first answer. Rejects with NotKept. */
+  /** Selects the log to use, and resolves with the server's first answer. Rejects with NotKept. */
   async open<Fields>(topic: string, ensemble: string | null, next?: string): Promise<Answer & Fields> {
     this.#activity.waitsSince = this.#now()
     if (this.#socket.readyState !== OPEN)
@@ -97,7 +102,7 @@ export class LogChannel {
     const head = new Uint8Array(HEADER_BYTES)
     head[0] = kind
     new DataView(head.buffer).setBigUint64(1, BigInt(number))
-    // A socket that is closing would only complain, and its close event rejects the request.
+    // Sending on a closing socket would only log an error. Its close event rejects the request.
     if (this.#socket.readyState === OPEN) this.#socket.send(concat([head, content]))
   }
 
@@ -156,7 +161,7 @@ function parse(text: string): LogStatus & { readonly type?: unknown; readonly re
   try {
     return JSON.parse(text) ?? {}
   } catch {
-    // The caller closes the connection, because this has no type.
+    // The empty result has no type, so the caller closes the connection.
     return {}
   }
 }

@@ -4,25 +4,32 @@ import type { ServerLogRecord } from '../../replica/server-log/records.ts'
 import { type BlockSealer, type OpenedBlock, recordsOf } from './blocks.ts'
 import { type LogChannel, NotKept } from './log-channel.ts'
 
-/** The size of the first step backwards, in bytes. Each further one doubles, up to ANSWER_BYTES. */
+/**
+ * The size of the first backward read, in bytes. Each further read doubles it, up to ANSWER_BYTES.
+ */
 const FIRST_STEP_BYTES = 64 * 1024
-/** A server of version 1 only reads forwards. One of its answers has this many full blocks. */
+/** A server of protocol version 1 only reads forwards. Each answer holds this many full blocks. */
 const BLOCKS_PER_READ = 64
 
-/** Returns the index of the last of these record ends that the replica has in its own log, or -1. */
+/**
+ * Given the end positions of some records, returns the index of the last one that the replica's own
+ * log contains, or -1.
+ */
 export type FindKnown = (ends: readonly string[]) => Promise<number>
 
 /**
- * Reads a server log as it was when the connection opened. It reads backwards from the end, and keeps
- * what it has read, so that a device downloads only what it lacks, and that only once. All methods
- * reject with NotKept.
+ * Downloads and decrypts a server log (an ensemble's log at a signaling server) as it was when the
+ * connection opened. It reads backwards from the end and caches the blocks, so that a device
+ * downloads only what it lacks, and only once. All methods reject with NotKept.
+ *
+ * Blocks from `first` up to `boundary` are an uploaded snapshot; the later ones were appended.
  */
 export class LogReader {
   readonly #channel: LogChannel
   readonly #sealer: BlockSealer
   readonly #log: LogSummary
   readonly #boundary: number
-  /** The last blocks of the log, the newest first. */
+  /** The blocks read so far from the end of the log, newest first. */
   readonly #tail: OpenedBlock[] = []
   #stepBytes = FIRST_STEP_BYTES
 
@@ -33,7 +40,10 @@ export class LogReader {
     this.#boundary = log.boundary ?? log.first
   }
 
-  /** Returns the last block, if there is one. `browser`: the fingerprint to show the server. */
+  /**
+   * Returns the last block, if any. `browser` is the hash that identifies this browser to the
+   * server.
+   */
   async lastBlock(browser: Uint8Array): Promise<OpenedBlock | undefined> {
     const { next } = this.#log
     const { blocks } = await this.#channel.ask('read', READ, Math.max(0, next - 1), browser)
@@ -41,7 +51,7 @@ export class LogReader {
     return this.#tail[0]
   }
 
-  /** Returns the end of the last whole record, or null if there is none. */
+  /** Returns the end position of the last complete record, or null if there is none. */
   async wholeEnd(): Promise<string | null> {
     // A page of the previous release may have died in the middle of a record.
     for (let at = 0; this.#log.next - at > this.#boundary; at++) {
@@ -53,8 +63,9 @@ export class LogReader {
   }
 
   /**
-   * Returns the records after the last one that the replica has. They begin with that one, without
-   * its content. Null: the replica has none of them, or the server cannot tell at a low cost.
+   * Returns the records that the replica lacks, preceded by the last record that it has, without
+   * content. Returns null if the replica has none of the records, or if the server cannot cheaply
+   * read back that far.
    */
   async missing(findKnown: FindKnown): Promise<ServerLogRecord[] | null> {
     const { next, oldest = next } = this.#log
@@ -72,7 +83,7 @@ export class LogReader {
     return null
   }
 
-  /** Returns all whole records, beginning with a snapshot. */
+  /** Returns all complete records, starting with a snapshot. */
   async all(): Promise<ServerLogRecord[]> {
     const { first, next } = this.#log
     const boundary = this.#boundary
@@ -102,8 +113,8 @@ export class LogReader {
   }
 
   /**
-   * Adds the blocks just before the tail, from the last one back to the first that is damaged. That
-   * one fails the read only if it is needed, in the next step.
+   * Adds the blocks that precede the tail, going backwards and stopping at a damaged block. That
+   * block fails the read only in the next step, if it turns out to be needed.
    */
   async #prepend(messages: readonly Uint8Array[]): Promise<void> {
     const until = this.#log.next - this.#tail.length
@@ -129,7 +140,7 @@ export class LogReader {
     return all
   }
 
-  /** Opens consecutive blocks, and reports damage to the server. Null stands for a damaged block. */
+  /** Decrypts consecutive blocks, and reports damage to the server. A damaged block yields null. */
   async #open(from: number, messages: readonly Uint8Array[]): Promise<(OpenedBlock | null)[]> {
     const opened = await Promise.all(messages.map((message, at) => this.#sealer.open(from + at, message.subarray(8))))
     const damaged = opened.lastIndexOf(null)

@@ -12,13 +12,13 @@ const ELSEWHERE =
   'has answered with another store, which lacks the vote. Writes continue when this page reaches the first store again. If that is lost permanently, reload the page.'
 const DAMAGED = 'keeps a damaged log. Open a device that has the newest data, which repairs it.'
 
-/** Why a server keeps nothing more. */
+/** The message for each reason why a signaling server refuses to store more data. */
 const REFUSED = {
   full: 'has no more room for this ensemble, and keeps nothing new',
   failed: 'cannot write to its disk, and keeps nothing new',
 } as const
 
-/** Why a page has not got the vote of a server yet. */
+/** The message for each reason why a page cannot use a signaling server's vote yet. */
 const WAITS_FOR_VOTE = {
   unreachable: 'this page does not reach it. Writes go on when it does',
   connecting: 'this page is connecting to it',
@@ -29,7 +29,7 @@ const WAITS_FOR_VOTE = {
   failed: 'cannot write to its disk. Writes go on when it can',
 } as const
 
-/** A download is reported when it has taken this many milliseconds, and then as often. */
+/** The delay before a download is first reported, and between reports, in milliseconds. */
 const PROGRESS_EVERY_MS = 2000
 
 interface Wait {
@@ -45,27 +45,31 @@ type Notice =
 
 const megabytes = (bytes: number): string => (bytes / 1e6).toFixed(1)
 
-/** What a page knows of the vote that a signaling server keeps, and what it tells its user. */
+/**
+ * Tracks a page's attempts to use the vote of a signaling server, and turns them into notices that
+ * explain why the page is waiting. A signaling server that stores the ensemble's log can count as a
+ * voter, called the witness; often it is the only voter.
+ */
 export class PageVote {
   readonly #servers: Pick<SignalServers, 'status' | 'keepers'>
   readonly #ensemble: EnsembleId
   readonly #notice: (notice: Notice) => void
-  /** See RecordedReplica. */
+  /** The callbacks through which LogReplicator reports progress and runs the witness. */
   readonly vote: PageVoter
   #refused: keyof typeof REFUSED | null = null
   #isLost = false
-  /** Null: the replica has a leader, or has not asked the servers yet. */
+  /** Null if the replica has a leader, or has not contacted the signaling servers yet. */
   #step: Step | null = null
   /** The witness that the replica needs, if any. */
   #voter: ReplicaId | null = null
-  /** The replica's own notice, which knows nothing of the servers. Null: it has none. */
+  /** The replica's own `NoQuorum` notice, which ignores the signaling servers, or null. */
   #noQuorum: Wait | null = null
-  /** The messages of this wait so far. None is repeated, although the page tries again and again. */
+  /** The messages emitted during the current wait, so that retries do not repeat them. */
   readonly #told = new Set<string>()
-  /** When the download was last reported, or began. Null: none runs. */
+  /** When the download started or was last reported. Null if none is running. */
   #progressAt: number | null = null
 
-  /** `browser`: its random id. `notice` tells the user. */
+  /** `browser` is the browser's random id. `notice` emits a notice to the application. */
   constructor(
     servers: Pick<SignalServers, 'status' | 'keepers'>,
     { ensemble, browser }: Pick<Started, 'ensemble' | 'browser'>,
@@ -81,7 +85,8 @@ export class PageVote {
       mayMove: () => keepVote !== true && expectsOthers(ensemble),
       expectOthers: () => expectOthers(ensemble),
       lost: () => {
-        // To follow the advice would fork an ensemble whose vote is probably still there.
+        // LOST advises `recover`. If two stores answer at one address, the vote probably still
+        // exists in the other store, and `recover` would fork the ensemble.
         const what = servers.status.some(({ hasTwoStores }) => hasTwoStores) ? ELSEWHERE : LOST
         if (!this.#isLost) notice({ code: 'NoQuorum', message: `${this.#name} ${what}` })
         this.#isLost = true
@@ -108,15 +113,15 @@ export class PageVote {
   }
 
   /**
-   * Takes the replica's notice that it misses the voter `peer`, or several. That notice may advise
-   * `recover`, so it is held back while a server may still have what this page lacks.
+   * Handles the replica's notice that the voter `peer`, or several voters, are missing. That notice
+   * may advise `recover`, so it is withheld while a signaling server may have what this page lacks.
    */
   noQuorum(message: string, peer?: ReplicaId): void {
     this.#noQuorum = { code: 'NoQuorum', message, ...(peer === undefined ? {} : { peer }) }
     this.#tell(this.#wait)
   }
 
-  /** Returns why the page has no session yet. `general`: the reason apart from the servers. */
+  /** Returns why the page has no session yet. `general` is the reason if no server is involved. */
   late(general: Wait): Wait {
     this.#noQuorum ??= general
     const wait = this.#wait ?? general
@@ -124,7 +129,7 @@ export class PageVote {
     return wait
   }
 
-  /** The server's name, under the id of its voter. */
+  /** Maps the id of each witness among `voters` to the signaling server's display name. */
   names(voters: readonly ReplicaId[]): Readonly<Record<ReplicaId, string>> {
     const name = this.#name.replace(/^T/, 't')
     return Object.fromEntries(voters.filter((id) => isWitness(this.#ensemble, id)).map((id) => [id, name]))
@@ -170,7 +175,7 @@ export class PageVote {
     this.#notice(wait)
   }
 
-  /** Without the rest of the address, which may hold a token. */
+  /** The server's display name. It shows only the host, because the URL may contain a token. */
   get #name(): string {
     const { keepers, status } = this.#servers
     const known = keepers[0] ?? (status.length === 1 ? status[0]?.url : undefined)

@@ -11,35 +11,37 @@ import type { VotingReplica } from './server-vote.ts'
 
 /** The replica's side of the server log. */
 export interface RecordedReplica extends ServerLogReplica {
-  /** Left out where the replica uses no vote of a server, as a gateway's does not. */
+  /** Omitted if the replica never uses a signaling server's vote, as in a gateway. */
   readonly vote?: PageVoter | undefined
 }
 
-/** The step at which a replica without a leader is with the signaling servers. */
+/**
+ * How far a replica without a leader has got with the signaling servers. It is used for notices.
+ */
 export type Step =
   | { readonly name: 'unreachable' | 'connecting' | 'electing' | 'held' | 'full' | 'failed' | 'damaged' }
-  /** The servers have nothing that helps. */
+  /** The servers have been checked, and have nothing that helps. */
   | { readonly name: 'done' }
   | { readonly name: 'downloading'; readonly bytes: number; readonly total: number }
 
-/** A replica that uses the vote at a server, as a page's does. */
+/** A page's means to use a signaling server's vote, and to report on it. PageVote implements it. */
 export interface PageVoter extends VotingReplica {
   /** The random id of the page's browser. */
   readonly browser: string
-  /** May the vote leave this browser for a server? Only if a second device is expected. */
+  /** True if the vote may move from this browser to a server: a second device is expected. */
   mayMove(): boolean
-  /** A page of another browser has been at the server. */
+  /** Reports that a page of another browser has connected to the server. */
   expectOthers(): void
-  /** The only vote was at a server, and none has it any more. */
+  /** Reports that the ensemble's only vote was at a server, and that no server has it any more. */
   lost(): void
   /**
-   * A server takes nothing more: a limit is reached (`full`), or its disk fails. Null: it takes
-   * what comes.
+   * Reports that a server refuses writes, because a limit is reached (`full`) or its disk fails
+   * (`failed`). Null reports that it accepts writes.
    */
   refused(why: 'full' | 'failed' | null): void
   /**
-   * Called with each tick while the replica has no leader, and with null when it has one. `voter`:
-   * the witness that the replica needs, if any.
+   * Reports progress on each tick while the replica has no leader, and null when it has one.
+   * `voter` is the witness that the replica needs, if any.
    */
   reached(step: Step | null, now: number, voter?: ReplicaId | null): void
 }
@@ -51,27 +53,28 @@ export interface LogReplicatorParts {
   readonly ensemble: EnsembleId
   readonly replica: RecordedReplica
   readonly now: () => number
-  /** The code that is loaded when a server keeps logs. The simulator passes its clock into it. */
+  /** Loads the lazy chunk for server logs. The simulator overrides this to inject its clock. */
   readonly code?: () => Promise<Pick<typeof import('./server-log-chunk.ts'), 'openLog' | 'readLog' | 'writeLog'>>
 }
 
 // All times are in milliseconds.
 
-/** A replica that has found no leader for this long asks the servers. */
+/** A replica that has found no leader for this long contacts the signaling servers. */
 const ASKS_MS = 2000
 /**
- * If it has a link to another member, or one is being made, it takes what it lacks only after this
- * long: elections take less, and a replica that restarts would hold them up. But there is no
- * election without a server that has the vote, and the others may only seem to be there.
+ * A replica that has or is opening a link to another member catches up from a server log only after
+ * this long without a leader. Catching up restarts the replica, which would delay an election, and
+ * elections take less than this. The wait is bounded because the linked members may be dead. It
+ * does not apply if a server has the vote, because no election succeeds without that.
  */
 const LEADERLESS_MS = 15_000
-/** The first and the longest pause before the next connection to a server. */
+/** The initial and the maximum backoff before reconnecting to a server. */
 const PAUSES = [1000, 120_000] as const
-/** The same while the replica needs the vote at a server. */
+/** The initial and the maximum backoff while the replica needs a server's vote. */
 const VOTE_PAUSES = [250, 4000] as const
 /** The backoff is reset once a connection has lasted this long. */
 const STABLE_MS = 60_000
-/** The pauses after outcomes that an immediate retry would only repeat, some at a high cost. */
+/** Fixed pauses after outcomes that an immediate retry would only repeat, sometimes expensively. */
 const OBSTACLE_PAUSES: ReadonlyMap<string, number> = new Map([
   ['too large', 15_000],
   ['damaged', 15_000],
@@ -80,8 +83,9 @@ const OBSTACLE_PAUSES: ReadonlyMap<string, number> = new Map([
 /** The outcomes which show that not even a snapshot fits. */
 const NO_ROOM: readonly (string | null)[] = ['too large', 'sent in vain']
 /**
- * A server that has not answered for this long is given up, if the replica needs its vote, or
- * otherwise. Round trips come on top: a new connection takes four, with TCP, TLS and the upgrade.
+ * A connection is closed if the server has not answered for this long: VOTE_SILENCE_MS if the
+ * replica needs its vote, else SILENCE_MS. Four round trips are added, which is what a new
+ * connection takes with TCP, TLS and the WebSocket upgrade.
  */
 const VOTE_SILENCE_MS = 5000
 const SILENCE_MS = 30_000
@@ -106,36 +110,43 @@ type State =
 
 interface Server {
   state: State
-  /** The number of connections in a row that have ended early. */
+  /** The number of consecutive connections that ended early. It determines the backoff. */
   failures: number
   /**
-   * Why the last connection ended: the reason of NotKept, `done`, `taken` if the replica has taken the
-   * log over, or `lost` if the server lacks the vote that the ensemble needs. Null: there was none.
+   * Why the last connection ended: a reason of NotKept, `done`, `taken` if the replica has caught
+   * up from the log, or `lost` if the server lacks the vote that the ensemble needs. Initially
+   * null.
    */
   outcome: string | null
 }
 
 /**
- * Replicates the ensemble's log to the signaling servers that store logs, and catches up from them
- * while no other device is reachable. Each server has a log of its own. Once a second
- * device is expected, one of them has the ensemble's only vote, and the page that leads writes it
- * there. It has no timers: `ticked` drives it.
+ * Replicates the ensemble's log to the signaling servers that store logs (`servers.keepers`), and
+ * catches up from them while no other device is reachable. Each server has its own copy.
+ *
+ * Once a second device is expected, one server's log becomes the ensemble's only voter, the
+ * witness. The server merely stores that log; the leading page runs the witness and writes for it.
+ *
+ * This class decides when to connect, and has no timers: `ticked` drives it.
  */
 export class LogReplicator {
   readonly #parts: LogReplicatorParts
   readonly #servers = new Map<string, Server>()
-  /** Uploads outlive a change of the role, because a leader that loses its server looks again. */
+  /**
+   * Pending snapshot uploads. They outlive role changes, because a leader that loses its server
+   * goes back to `looking`.
+   */
   readonly #slots = new Map<string, UploadSlot>()
   #does: 'writes' | 'reads' | 'nothing' = 'nothing'
   #since: number
-  /** The voter of a server that has the vote, as far as the replica knows. */
+  /** The id of the witness, if one is a voter according to this replica. */
   #voter: ReplicaId | null = null
-  /** May it take the log of a server that has no vote? */
+  /** True if the replica may catch up from a server that has no vote. */
   #mayTake = false
   /**
-   * True from a connection's `runWitness` until its `endWitness`. No other one may run a witness
-   * meanwhile, even if the first witness has ended by itself: the first connection would get the
-   * writes of the second witness, and store them at the wrong server.
+   * True from a connection's `runWitness` until its `endWitness`. No other connection may run a
+   * witness meanwhile, even if the first witness has ended by itself: the first connection would
+   * receive the second witness's writes, and store them at the wrong server.
    */
   #hasWitness = false
 
@@ -144,7 +155,7 @@ export class LogReplicator {
     this.#since = parts.now()
   }
 
-  /** The replica has a new state. */
+  /** Must be called whenever the replica's state changes. */
   changed({ role, serving, electorate }: Pick<StateChange, 'role' | 'serving' | 'electorate'>): void {
     const { ensemble, replica, servers, now } = this.#parts
     const does = role === 'leading' && serving ? 'writes' : role === 'looking' ? 'reads' : 'nothing'
@@ -156,7 +167,7 @@ export class LogReplicator {
     this.#does = does
     this.#since = now()
     for (const [url, { state }] of this.#servers) {
-      // A vote continues while the replica is elected with it, and ends by itself (see voteWith).
+      // A voting connection must survive the election, and ends by itself (see voteWith).
       if (state.name === 'voting') continue
       if (state.name !== 'waiting') state.close()
       this.#servers.delete(url)
@@ -164,8 +175,8 @@ export class LogReplicator {
   }
 
   /**
-   * To be called several times a second. `isAlone`: the replica has no link to another member, and
-   * none is being made.
+   * Must be called several times a second. `isAlone` returns true if the replica has no link to
+   * another member, and is not opening one.
    */
   ticked(isAlone: () => boolean): void {
     const { servers, replica } = this.#parts
@@ -174,14 +185,15 @@ export class LogReplicator {
     for (const { state } of this.#servers.values())
       if (state.name !== 'waiting' && now - (state.activity.waitsSince ?? now) > silence) state.close()
     if (this.#does === 'nothing') return
-    // If the vote is at a server, there is no election without it, and the server says whether
-    // another page leads.
+    // If a server has the vote, connect without delay: no election succeeds without it, and it
+    // reports whether another page leads.
     if (this.#does === 'reads' && this.#voter === null && now - this.#since < ASKS_MS) return
     this.#mayTake = now - this.#since >= LEADERLESS_MS || isAlone()
     const { keepers } = servers
     for (const [url, { state }] of this.#servers) {
       if (state.name === 'waiting' || state.name === 'voting') continue
-      // A leader that may have the vote now connects again, with a later tick.
+      // If the leader may now use this server's vote, close the connection. A later tick
+      // reconnects.
       const mayVoteNow = this.#does === 'writes' && state.offersVote === false && this.#offersVote(url) !== false
       if (mayVoteNow || !keepers.includes(url)) state.close()
     }
@@ -201,15 +213,17 @@ export class LogReplicator {
   }
 
   /**
-   * May the leader use the vote of this server? The first one gets it, so that all pages choose the
-   * same.
+   * Returns whether the leader may use this server's vote. The vote moves only to the first server,
+   * so that all pages choose the same one, and only if that has space (`ifRoom`).
    */
   #offersVote(url: string): boolean | 'ifRoom' {
     const { replica, servers } = this.#parts
     return this.#voter !== null || (replica.vote?.mayMove() === true && url === servers.keepers[0] && 'ifRoom')
   }
 
-  /** The step of the server that has come furthest. An obstacle counts until it is overcome. */
+  /**
+   * Returns the step of the most advanced server. An obstacle takes precedence until it is gone.
+   */
   #step(): Step {
     const { keepers, greeting } = this.#parts.servers
     const all = keepers.flatMap((url) => this.#servers.get(url) ?? [])
@@ -239,7 +253,7 @@ export class LogReplicator {
     }
     const slot = this.#slots.get(url) ?? { pending: null }
     this.#slots.set(url, slot)
-    // After a refusal for lack of room, only a snapshot may still fit.
+    // After a refusal for lack of space, only a snapshot may still fit.
     const fromSnapshot = server.outcome === 'full' || NO_ROOM.includes(server.outcome)
     let outcome = 'done'
     const watched = this.#watched(enter, (conclusion) => {
@@ -265,7 +279,9 @@ export class LogReplicator {
     server.outcome = outcome
   }
 
-  /** The replica as one connection sees it. The callbacks report the connection's progress. */
+  /**
+   * Wraps the replica for one connection, so that the callbacks observe the connection's progress.
+   */
   #watched(enter: (name: 'voting') => void, concluded: (outcome: 'lost' | 'taken') => void): RecordedReplica {
     const { replica, servers } = this.#parts
     const { vote } = replica
@@ -275,7 +291,7 @@ export class LogReplicator {
       ...vote,
       lost: () => {
         concluded('lost')
-        // Another server may have it, also one that is away.
+        // Another server may have the vote, even one that is currently disconnected.
         const lacks = (url: string): boolean =>
           !servers.keepers.includes(url) || this.#servers.get(url)?.outcome === 'lost'
         if (!servers.greeting && servers.status.every(({ url, open }) => open && lacks(url))) vote.lost()
@@ -304,7 +320,7 @@ export class LogReplicator {
     return {
       ...replica,
       nextRecord: async (end, fromSnapshot) => {
-        // The record before this one is stored.
+        // A request for the next record implies that the previous one was stored.
         if (given) vote.refused(null)
         const record = await replica.nextRecord(end, fromSnapshot)
         given = record !== null

@@ -20,54 +20,61 @@ import { type Answer, type LogActivity, LogChannel, NotKept } from './log-channe
 import { type FindKnown, LogReader } from './log-reader.ts'
 import { SendWindow } from './send-window.ts'
 
-// This file belongs to the lazy chunk that is loaded if a signaling server keeps logs.
+// This file belongs to the lazy chunk that is loaded if a signaling server stores logs.
 
 export interface SealedLogParts {
-  /** A new connection to a server that keeps logs. */
+  /** A new connection to a signaling server that stores logs. */
   readonly socket: ServerSocket
-  /** See SecretKeys.log. The simulator passes a deterministic cipher. */
+  /** The log's encryption key (`SecretKeys.log`). The simulator passes a deterministic cipher. */
   readonly key: CryptoKey | Cipher
   /** The ensemble's topic at the server. */
   readonly topic: string
-  /** See bootstrapMark. Null: the ensemble of this topic that was written last. */
+  /**
+   * The hash of the ensemble's id (`bootstrapMark`). Null selects the topic's most recently written
+   * log.
+   */
   readonly ensemble: string | null
   /**
-   * Eight bytes by which the server tells this browser from others. Left out: it learns nothing of
-   * it, and `others` stays false.
+   * Eight bytes by which the server distinguishes this browser from others. If omitted, the server
+   * learns nothing about the browser, and `status.others` stays false.
    */
   readonly browser?: Uint8Array | undefined
-  /** For a retired topic: the id of the log that follows it. */
+  /** For a topic that a change of the secret has retired: the id of the successor log. */
   readonly next?: string
   /** Closes the log when it aborts. */
   readonly over: AbortSignal
   /** Monotonic milliseconds. Default: `performance.now`. */
   readonly now?: () => number
   readonly activity?: LogActivity
-  /** How much of a record one block holds. Default: 16 KiB. */
+  /** How many bytes of a record one block holds. Default: 16 KiB. */
   readonly partBytes?: number
 }
 
 /** The place in the log up to which an uploaded snapshot replaces it. */
 export interface SnapshotMark {
-  /** The server knows the upload by this, also on a later connection. */
+  /** Identifies the upload to the server, also on a later connection. */
   readonly id: Uint8Array
-  /** The number of the first block that stays, and the tag of the block before it. */
+  /** The number of the first block that is retained. `after` is the tag of the block before it. */
   readonly at: number
   readonly after: Uint8Array
 }
 
-/** A block has two tags, a nonce, and three bytes before its content. A record's end is JSON. */
+/**
+ * Each block has two tags, a nonce and a three-byte header. END_BYTES allows for a record's `end`.
+ */
 const BLOCK_OVERHEAD = 2 * TAG_BYTES + NONCE_BYTES + 3
 const END_BYTES = 512
 
 const NO_TAG = new Uint8Array(TAG_BYTES)
 
 /**
- * An ensemble's log at one server, which can neither read nor change it. Records are cut into
- * sealed blocks. A block begins with the tag of the one before, and its seal covers that tag and its
- * number. So the server cannot leave out, repeat or exchange a block in the middle, and takes only
- * what follows the last one. It can only claim that the log ended earlier. All asynchronous methods
- * reject with NotKept.
+ * A client for an ensemble's log at one signaling server, which can neither read nor modify it. The
+ * log consists of records (a snapshot or a batch of entries), split into encrypted ("sealed")
+ * blocks. Each block starts with the authentication tag of the previous one, and authenticates that
+ * tag and its own number. So the server cannot omit, repeat or swap blocks; it can only pretend
+ * that the log ended earlier. It accepts a block only if that follows the last one.
+ *
+ * All asynchronous methods reject with NotKept.
  */
 export class SealedLog {
   readonly #channel: LogChannel
@@ -75,14 +82,14 @@ export class SealedLog {
   readonly #sealer: BlockSealer
   readonly #activity: LogActivity
   readonly #partBytes: number
-  /** Null once this connection has written: what it has read is out of date then. */
+  /** Null once this connection has written, because the reader's cache is then stale. */
   #reader: LogReader | null
   /** The number of the next block, and the tag of the last one. */
   #next: number
   #tag: Uint8Array = NO_TAG
   /** The size of the log, for a server that does not report it. */
   #bytes: number
-  /** Resolves when all that was to be appended so far has left. */
+  /** Resolves when all appends queued so far have been sent. */
   #sent: Promise<unknown> = Promise.resolve()
   /** What the server reported when the connection opened. */
   readonly summary: LogSummary
@@ -99,7 +106,7 @@ export class SealedLog {
     this.summary = summary
   }
 
-  /** Rejects with the reason `damaged` if the last block was not sealed with this key. */
+  /** Opens the log. Rejects with the reason `damaged` if this key cannot decrypt the last block. */
   static async open(parts: SealedLogParts): Promise<SealedLog> {
     const { socket, over, topic, ensemble, browser, now = () => performance.now() } = parts
     const { activity = { waitsSince: null, download: null } } = parts
@@ -108,7 +115,8 @@ export class SealedLog {
       const summary = await channel.open<LogSummary>(topic, ensemble, parts.next)
       const log = new SealedLog(parts, channel, activity, summary)
       if (summary.ensemble === null || (summary.next === 0 && browser === undefined)) return log
-      // The server learns here which browser this is, also if there is no block yet.
+      // This read also identifies the browser to the server, so it is sent even if the log is
+      // empty.
       log.#tag = (await log.#reading.lastBlock(browser ?? EMPTY))?.tag ?? NO_TAG
       return log
     } catch (error) {
@@ -117,12 +125,12 @@ export class SealedLog {
     }
   }
 
-  /** Ends with NotKept when the connection is over. */
+  /** Ends with NotKept when the connection closes. */
   get life(): Lifetime {
     return this.#channel.life
   }
 
-  /** What the server's last answer has reported. */
+  /** The log's status according to the server's latest answer. */
   get status(): LogStatus {
     return this.#channel.status
   }
@@ -137,14 +145,14 @@ export class SealedLog {
     return this.#channel.roundTrip
   }
 
-  /** Returns the end of the last whole record when the log was opened, or null if there is none. */
+  /** Returns the end position of the last complete record when the log was opened, or null. */
   wholeEnd(): Promise<string | null> {
     return this.#reading.wholeEnd()
   }
 
   /**
-   * Returns the whole records, beginning with a snapshot. With `findKnown`, they may begin with the
-   * last one that the replica has instead, which then has no content.
+   * Returns the complete records, starting with a snapshot. With `findKnown`, they may instead
+   * start with the last record that the replica already has, which then has no content.
    */
   async read(findKnown?: FindKnown): Promise<readonly ServerLogRecord[]> {
     this.#activity.download ??= { bytes: 0, total: this.summary.bytes }
@@ -157,9 +165,9 @@ export class SealedLog {
   }
 
   /**
-   * From now on only this page writes the log. Resolves as soon as the server confirms that, and
-   * that no other page has written since this one knew the log's end. To be repeated at least every
-   * two seconds, unless something is written.
+   * Acquires or renews the lease that makes this page the log's only writer. Resolves when the
+   * server has granted it, and has confirmed that the log still ends where this page expects. Must
+   * be repeated at least every two seconds, unless something is written.
    */
   async hold(): Promise<void> {
     const { answer } = await this.#inTurn(async () => ({
@@ -169,8 +177,9 @@ export class SealedLog {
   }
 
   /**
-   * Resolves when the server has the record on its disk. The next record may be given before that.
-   * `heard`: see ReplicaService.witnessHeard. It is called for each block of a long record.
+   * Appends a record, and resolves when it is on the server's disk. Calls may be pipelined. For a
+   * record of several blocks, `heard` is called for each stored block, so that the witness (the
+   * server's voter) can keep answering heartbeats; see ReplicaService.witnessHeard.
    */
   async append(record: ServerLogRecord, heard: ((asked: number) => Promise<number>) | null = null): Promise<void> {
     const report = countParts(record, this.#partBytes) > 1 ? heard : null
@@ -197,8 +206,8 @@ export class SealedLog {
   }
 
   /**
-   * Tells the server that a snapshot will replace all records so far, and appends `follower`, which
-   * is the first record to stay. Resolves when that is stored, or with null if the server declines.
+   * Tells the server that a snapshot will replace all records so far, and appends `follower`, the
+   * first record to be retained. Resolves when that is stored, with null if the server declines.
    */
   async markSnapshot(follower: ServerLogRecord): Promise<SnapshotMark | null> {
     const id = this.#cipher.nonce()
@@ -211,20 +220,20 @@ export class SealedLog {
     return (await answer).refused === undefined ? mark : null
   }
 
-  /** Returns the most that a record with so much content takes at the server, in bytes. */
+  /** Returns an upper bound of the stored size of a record with `content` bytes. */
   sealedSize(content: number): number {
     return content + Math.ceil(content / this.#partBytes) * BLOCK_OVERHEAD + END_BYTES
   }
 
-  /** Can this snapshot be uploaded? Its blocks take the numbers just before the mark. */
+  /** True if the snapshot can be uploaded: its blocks need the numbers just before the mark. */
   fitsBefore({ at }: SnapshotMark, snapshot: ServerLogRecord): boolean {
     return countParts(snapshot, this.#partBytes) <= at
   }
 
   /**
-   * Uploads a snapshot beside the log, or the rest of it if an earlier connection has begun. Records
-   * are appended meanwhile. Resolves with true when it is current, or with false if the server has
-   * no room for it, or has another one by now.
+   * Uploads a snapshot while appends continue, or resumes the upload of an earlier connection.
+   * Resolves with true once it has replaced the old records, or with false if the server has no
+   * space for it or has received another snapshot meanwhile.
    */
   async upload({ id, at, after }: SnapshotMark, snapshot: ServerLogRecord): Promise<boolean> {
     const progress = await this.#channel.ask<UploadProgress>('upload', UPLOAD, at, concat([NO_TAG, id]))
@@ -258,7 +267,7 @@ export class SealedLog {
     return this.#reader
   }
 
-  /** Runs `send` when all that was given before has left, because each block names the last one. */
+  /** Runs `send` after all earlier sends, because each block contains the previous block's tag. */
   #inTurn<T>(send: () => Promise<T>): Promise<T> {
     const sent = this.#sent.then(send)
     this.#sent = sent.catch(() => undefined)

@@ -1,15 +1,16 @@
 import type { Answer, LogChannel } from './log-channel.ts'
 
-/** The number of blocks in flight: at first, at least, and at most. */
+/** The initial, minimum and maximum number of blocks in flight. */
 const INITIAL = 4
 const LEAST = 2
 const MOST = 128
-/** The window grows while an answer takes less than this many milliseconds beyond a round trip. */
+/** The window grows while the queueing delay is below this many milliseconds, and else shrinks. */
 const QUEUE_MS = 200
 
 /**
- * Limits the blocks that one transfer has in flight. The limit follows the queueing delay, so that
- * a large transfer fills the line, and small writes and lease renewals still get through in time.
+ * A congestion window for one transfer to a server log: it limits the blocks in flight. The limit
+ * adapts to the queueing delay, so that a large transfer uses the full bandwidth, while small
+ * writes and lease renewals still get through in time.
  */
 export class SendWindow {
   readonly #channel: Pick<LogChannel, 'roundTrip'>
@@ -20,7 +21,7 @@ export class SendWindow {
     this.#channel = channel
   }
 
-  /** Adds the answer to a block that has left. Resolves when the next block may leave. */
+  /** Registers the pending answer to a sent block. Resolves when the next block may be sent. */
   async add(answer: Promise<Answer>): Promise<void> {
     // The answer may reject while an earlier one is awaited.
     answer.catch(() => undefined)
@@ -32,7 +33,7 @@ export class SendWindow {
     }
   }
 
-  /** Resolves when all blocks are answered. */
+  /** Resolves when the server has answered all blocks. */
   async drain(): Promise<void> {
     await Promise.all(this.#inFlight.splice(0))
   }

@@ -8,21 +8,23 @@ import type { LogReplicatorParts, RecordedReplica } from './replicator.ts'
 import { SealedLog, type SealedLogParts } from './sealed-log.ts'
 import { voterOf, voteWith } from './server-vote.ts'
 
-// This is the entry of the lazy chunk that is loaded if a signaling server keeps logs.
+// The entry of the lazy chunk that is loaded if a signaling server stores logs. LogReplicator calls
+// it for each connection: a leader runs `writeLog`, and a replica without a leader runs `readLog`.
+// Either may go on to use the server's vote, that is, run the witness: the voter whose log this is.
 
 /** How long a leader that has lost its followers may keep leading, in milliseconds. */
 const CUT_OFF_MS = 10_000
 /**
- * How often a leader asks its replica whether it wants the server's vote, in milliseconds. While a
- * page of an earlier build votes, for example, it does not.
+ * How often a leader offers the server's vote to its replica, in milliseconds. The replica declines
+ * it, for example, while a page with an older version is a voter.
  */
 const OFFER_EVERY_MS = 10_000
 
-/** What the simulator replaces. Times are in milliseconds. */
+/** The dependencies that the simulator replaces. Times are in milliseconds. */
 export interface Environment {
   now(): number
   wait(ms: number): Promise<undefined>
-  /** See CompactorParts. */
+  /** The minimum number of bytes that a compaction must free (see CompactorParts). */
   readonly gainBytes?: number
 }
 
@@ -37,20 +39,20 @@ const ENVIRONMENT: Environment = {
 export interface WriteTerms {
   /** The log has reached its quota, so only a snapshot can continue it. */
   readonly fromSnapshot: boolean
-  /** May the replica have the server's vote? `ifRoom`: unless the server is full. */
+  /** Whether the replica may use the server's vote. `ifRoom` means unless the server is full. */
   readonly offersVote: boolean | 'ifRoom'
   readonly slot: UploadSlot
 }
 
 export interface ReadTerms {
-  /** The voter of a server without which the ensemble cannot decide anything, or null. */
+  /** The witness without which the ensemble has no quorum, or null. */
   readonly needed: ReplicaId | null
-  /** May the replica also take a log that has no vote? */
+  /** True if the replica may also catch up from a log that has no vote. */
   readonly mayTake: boolean
   readonly slot: UploadSlot
 }
 
-/** Opens the log at the server of this address, until `over` aborts. Rejects with NotKept. */
+/** Opens the log at the signaling server `url`. Aborting `over` closes it. Rejects with NotKept. */
 export async function openLog(
   { servers, key, ensemble, replica, now }: LogReplicatorParts,
   url: string,
@@ -68,9 +70,9 @@ export async function openLog(
 }
 
 /**
- * Writes what the leader has committed to a server, until the replica leads no more or the log is
- * closed. Rejects with NotKept. The reason `too large` means that a snapshot was needed and not
- * sent, because the server has no room for it. With `sent in vain` it was sent and refused.
+ * Streams the leader's committed entries to a server log, until the replica stops leading or the
+ * log is closed. Rejects with NotKept. The reason `too large` means that a snapshot was needed but
+ * not sent, because the server has no space for it; `sent in vain` means it was sent and refused.
  */
 export async function writeLog(
   log: SealedLog,
@@ -86,8 +88,8 @@ export async function writeLog(
   let next: Promise<ServerLogRecord | null> | null = null
   try {
     let end = await log.wholeEnd()
-    // This device was restored from a time before the vote went to the server, and no other page
-    // follows it.
+    // This device was restored from a backup made before the vote moved to the server, and no other
+    // page follows it. It must catch up instead of writing.
     if (end !== null && voterOf(end) !== undefined && (await replica.lacksRecords(end)))
       return await takeLog(log, replica)
     if (needsSnapshot && log.sealedSize(await replica.snapshotBytes()) > room) throw new NotKept('too large')
@@ -106,14 +108,15 @@ export async function writeLog(
         if (end !== null && !needsSnapshot) end = await compactor.check(end, true)
         next = replica.nextRecord(end, needsSnapshot || compactor.takeAppendRequest())
       }
-      // While nothing happens, the server may go away, and come back with an older log.
+      // Stop waiting if the connection closes: the server may come back with an older log.
       const record = await log.life.within(vote === undefined ? next : Promise.race([next, wait(OFFER_EVERY_MS)]))
       if (record === undefined) continue
       next = null
       if (record === null) return
       if (record.snapshot && log.sealedSize(sizeOf(record)) > room) throw new NotKept('too large')
       if (record.replaces === true) {
-        // A leader that was cut off and does not know it yet gives up sooner than this.
+        // This record would overwrite data that the leader lacks. First wait until a partitioned
+        // leader would have stepped down, then save a local copy of the server's log.
         if (waited) await replica.setRecordsAside(await log.read())
         else await log.life.within(wait(CUT_OFF_MS))
         waited = !waited
@@ -124,7 +127,8 @@ export async function writeLog(
       needsSnapshot = false
     }
   } catch (error) {
-    // Only a server that does not report its room can have a snapshot sent in vain again and again.
+    // Only a server that does not report its free space can be sent an oversized snapshot
+    // repeatedly.
     const isInVain = needsSnapshot && log.summary.room === undefined && (error as NotKept).reason === 'full'
     throw isInVain ? new NotKept('sent in vain') : error
   } finally {
@@ -133,9 +137,9 @@ export async function writeLog(
 }
 
 /**
- * Gives the replica what a server has, if it lacks something of it; otherwise the server's vote, if
- * that has one. If another page has the vote, there is a leader, and this does nothing. Rejects with
- * NotKept.
+ * For a replica without a leader: catches up from the server log if the replica is behind it, or
+ * else uses the server's vote if it has one. If another page holds the vote, there is a leader, and
+ * the replica is left unchanged. Rejects with NotKept.
  */
 export async function readLog(
   log: SealedLog,
@@ -151,7 +155,7 @@ export async function readLog(
     if (voter === undefined && needed === null && !mayTake) return
     if (voter !== undefined && needed !== null) await log.hold()
     if (end !== null && (await replica.lacksRecords(end))) await takeLog(log, replica)
-    // The server was emptied, or restored from a time before it had this vote.
+    // The server was wiped, or restored from a backup made before it had this vote.
     else if (needed !== null && voter !== needed) vote?.lost()
     else if (end !== null && voter !== undefined && vote !== undefined) {
       if (needed === null) await log.hold()
@@ -168,7 +172,9 @@ async function takeLog(log: SealedLog, replica: RecordedReplica): Promise<void> 
   if ((await replica.takeRecords(missing)) === 'needsAll') await replica.takeRecords(await log.read())
 }
 
-/** The ensemble whose log this is. Null: there is none. Rejects with NotKept. */
+/**
+ * Returns the id of the ensemble that owns the log, or null if it is empty. Rejects with NotKept.
+ */
 export async function storedEnsemble(parts: SealedLogParts): Promise<EnsembleId | null> {
   const log = await SealedLog.open(parts)
   try {
@@ -179,7 +185,10 @@ export async function storedEnsemble(parts: SealedLogParts): Promise<EnsembleId 
   }
 }
 
-/** Downloads all records of a retired log. Rejects with NotKept, also if the server falls silent. */
+/**
+ * Downloads all records of a log that a change of the secret has retired. Rejects with NotKept,
+ * also if the server stops answering.
+ */
 export async function readRetired(
   parts: Omit<SealedLogParts, 'over'>,
   signal?: AbortSignal,

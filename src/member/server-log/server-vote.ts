@@ -5,9 +5,12 @@ import type { Compactor } from './compactor.ts'
 import { NotKept } from './log-channel.ts'
 import type { SealedLog } from './sealed-log.ts'
 
-// This file belongs to the lazy chunk that is loaded if a signaling server keeps logs.
+// This file belongs to the lazy chunk that is loaded if a signaling server stores logs.
 
-/** The replica's side of the vote that a signaling server keeps; see ReplicaService. */
+/**
+ * The calls by which a page drives the witness: the voter that runs in the page's worker, but whose
+ * log is stored at a signaling server. ReplicaService documents each method.
+ */
 export interface VotingReplica {
   runWitness(end: string | null, roundTrip: number): Promise<boolean>
   nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null>
@@ -16,16 +19,16 @@ export interface VotingReplica {
 }
 
 /**
- * So many writes may be on their way to the server. If there was one at a time, each would wait for
- * the round trip of the one before. With more, each would only be smaller.
+ * The maximum number of pipelined writes to the server. With only one, each write would wait for
+ * the round trip of the previous one. More would only make each batch smaller.
  */
 const IN_FLIGHT_MAX = 4
 
 /**
- * Votes with the log that a server keeps, as long as this page's replica needs that to lead. `from`:
- * where the log ends. The page must hold it (see SealedLog.hold). Resolves with false if the
- * replica has no use for the vote now. Rejects with NotKept if the server, or another page, takes
- * it away.
+ * Runs the witness and forwards its writes to the server log, for as long as this page's replica
+ * needs that vote to lead. `from` is the log's end position. The page must hold the log's lease
+ * (SealedLog.hold). Resolves with false if the replica has no use for the vote now. Rejects with
+ * NotKept if the server or another page revokes the lease.
  */
 export async function voteWith(
   log: SealedLog,
@@ -51,7 +54,7 @@ export async function voteWith(
       const done = Promise.all([stored, inFlight.at(-1)]).then(() => replica.witnessHeard(0, number))
       done.catch((error: unknown) => voting.end(error))
       inFlight.push(done)
-      // The log is long until its new snapshot is stored.
+      // Wait for a snapshot to be stored, because until then the log still counts as too long.
       if (record?.snapshot === true) await Promise.all(inFlight.splice(0))
       else if (inFlight.length >= IN_FLIGHT_MAX) await inFlight.shift()
     }
@@ -64,6 +67,6 @@ export async function voteWith(
   }
 }
 
-/** The server's voter that has written to the log that ends so, if there is one. */
+/** Returns the id of the witness that wrote the record with this end position, if any. */
 export const voterOf = (end: string): ReplicaId | undefined =>
   (JSON.parse(end) as { readonly witness?: { readonly replica: ReplicaId } } | null)?.witness?.replica
