@@ -9,7 +9,10 @@ import type { ReplicaListener, StateChange } from './api.ts'
 
 type State = Pick<StateChange, 'role' | 'leader' | 'parent' | 'wantedBy' | 'relays' | 'serving' | 'heirElsewhere'>
 
-/** The replica that this one follows, and the leader if it wants this one to follow it directly. */
+/**
+ * Returns the replica's place in the replication tree: whom it follows (`parent`), the leader if
+ * that wants to be followed directly (`wantedBy`), and whether it can take another observer.
+ */
 export const upstreamOf = (peer: Peer): Pick<StateChange, 'parent' | 'wantedBy' | 'relays'> =>
   peer.role.kind === 'following'
     ? { parent: peer.role.leader, wantedBy: wantedBy(peer, peer.role), relays: hasRoom(peer, peer.role) }
@@ -21,7 +24,10 @@ const NONE: { readonly parent: ReplicaId | null; readonly wantedBy: ReplicaId | 
   relays: false,
 }
 
-/** Tells the listener what has changed, once a turn at most. */
+/**
+ * Reports changes of a replica's role, leader, epoch or voters to its listener. The replica calls
+ * `announce` at the end of each turn of its loop, and unchanged state is not reported.
+ */
 export class Announcer {
   readonly #listener: ReplicaListener
   #announced: {

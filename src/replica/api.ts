@@ -1,3 +1,5 @@
+// The interfaces between a replica and its host: a page's worker, a gateway, or the simulator. A
+// turn is one iteration of the replica's event loop. A link is a connection to another replica.
 import type { KeeperError } from '../base/errors.ts'
 import type { FramePipe } from '../base/frame-pipe.ts'
 import type { LinkId, ReplicaId, SessionId } from '../base/ids.ts'
@@ -16,11 +18,11 @@ export interface Platform {
   /** Monotonic milliseconds. */
   now(): number
   /**
-   * Wall clock, in milliseconds since 1970. Used for the times in a Stat, for TTL nodes, and to
-   * notice that the machine slept.
+   * The wall clock, in milliseconds since 1970. Used for the times in a Stat, for TTL nodes, and to
+   * detect that the machine slept.
    */
   wall(): number
-  /** `length` random bytes. */
+  /** Returns `length` random bytes. */
   entropy(length: number): Uint8Array
   /**
    * Calls `tick` every `ms` milliseconds until the returned function is called. A replica has no
@@ -28,8 +30,8 @@ export interface Platform {
    */
   every(ms: number, tick: () => void): () => void
   /**
-   * Runs `turn` in a task of its own, after everything that has already arrived. What arrives until
-   * then is one batch.
+   * Runs `turn` in a new task, after all events that are already queued. Everything that arrives
+   * until then is handled as one batch.
    */
   soon(turn: () => void): void
 }
@@ -47,23 +49,23 @@ export interface ReplicaState {
   readonly parent: ReplicaId | null
   /** The leader, if it wants this observer to follow it directly and there is no link to it yet. */
   readonly wantedBy: ReplicaId | null
-  /** Does this replica follow another one, and would it take one more observer? */
+  /** True if this replica follows another one, and has capacity for one more observer. */
   readonly relays?: boolean
-  /** Can this replica handle requests of clients now? */
+  /** True if this replica can handle client requests now. */
   readonly serving: boolean
   readonly epoch: { readonly accepted: number; readonly current: number }
   readonly zxid: { readonly last: Zxid; readonly durable: Zxid; readonly committed: Zxid; readonly applied: Zxid }
   readonly voters: readonly ReplicaId[]
-  /** The voters are being changed, so a quorum of the former ones is needed, too. */
+  /** True while the voters are being changed, so that a quorum of the old ones is needed too. */
   readonly joint: boolean
   /**
-   * The log on the disk was older than the one that this replica had, so it may have forgotten what
-   * it promised. It follows, but neither votes nor counts until a leader readmits it.
+   * True if the log on disk was older than the one that this replica once had, so that it may have
+   * forgotten its promises. It follows, but neither votes nor counts until a leader readmits it.
    */
   readonly demoted: boolean
   /**
-   * The format of the log. It is raised once every voter and every learner of the leader knows a
-   * later one, and the ensemble has its voters.
+   * The format version of the log. It is raised once every voter and every learner of the leader
+   * supports a newer one, and the ensemble has its full set of voters.
    */
   readonly format: number
   readonly links: readonly {
@@ -87,9 +89,9 @@ export interface StateChange
   /** The replicas that vote as long as this leader leads. */
   readonly voters: readonly ReplicaId[]
   /**
-   * All replicas that may be needed to elect a leader: while the voters are being changed, those
-   * before and after the change. So they need links to each other, and other tabs may have to adopt
-   * their votes.
+   * All replicas that may be needed to elect a leader: during a reconfiguration, both the old and
+   * the new voters. They need links to each other, and if their tabs die, other tabs may have to
+   * run ("adopt") them.
    */
   readonly electorate: readonly ReplicaId[]
 }
@@ -98,12 +100,13 @@ export interface StateChange
 export interface ReplicaListener {
   changed(state: StateChange): void
   /**
-   * This replica now leads an established epoch, so the host starts the task dispatcher; or it does
-   * so no longer, and the host stops it. If the replica ends while it leads, only `ended` may come.
+   * Called when this replica leads an established epoch, so that the host starts the task
+   * dispatcher. `notLeading` is called when that ends. If the replica ends while it leads, `ended`
+   * may be the only call.
    */
   leading(): void
   notLeading(): void
-  /** Trouble that the page reports as an event of the keeper. */
+  /** Reports a problem, which the page emits as a `notice` event. */
   notice(
     code:
       | 'NoQuorum'
@@ -117,12 +120,9 @@ export interface ReplicaListener {
     message: string,
     peer?: ReplicaId,
   ): void
-  /**
-   * A snapshot is arriving at this replica. Called every 100 ms at most, and when all of it is
-   * here.
-   */
+  /** Reports the progress of an incoming snapshot, at most every 100 ms and when it is complete. */
   progress?(snapshot: SnapshotProgress): void
-  /** Committed entries are about to be applied. Called in a turn. */
+  /** Called during a turn, just before committed entries are applied. */
   delivered?(): void
   /**
    * Called once, when the replica has ended: null after `close()`, otherwise the reason. Nothing is
@@ -131,19 +131,19 @@ export interface ReplicaListener {
   ended(why: KeeperError | null): void
 }
 
-/** A replica that runs: one peer of Zab, with its log, its links and its clients. */
+/** A running replica: one Zab peer, with its log, its links and its clients. */
 export interface RunningReplica {
   start(): void
   /**
-   * A link whose handshake is done. The replica owns it from now on. It replaces an older link to
-   * the same peer.
+   * Adds a link whose handshake is done. The replica owns it from now on. It replaces an older link
+   * to the same peer.
    */
   linkOpened(link: PeerLink): void
-  /** The process of this peer is gone for certain. */
+  /** Reports that the process of this peer is definitely gone. */
   peerGone(peer: ReplicaId, how: HowGone): void
   /**
-   * Takes over a client's connection. False: the replica can handle no requests now, and has closed
-   * the connection, so that the client tries again.
+   * Takes over a client's connection. Returns false if the replica cannot handle requests now; it
+   * has then closed the connection, so that the client retries.
    */
   clientConnected(pipe: FramePipe, info: ConnectionInfo): boolean
   /**
@@ -152,26 +152,27 @@ export interface RunningReplica {
    */
   answerOffline(packet: Uint8Array): Uint8Array | null
   /**
-   * Asks the leader to close a session whose page is gone for certain, or has another session now.
+   * Asks the leader to close a session whose page is definitely gone, or has opened another
+   * session.
    */
   endSession(session: SessionId): void
   /**
-   * While this replica leads, `listener` gets the changes that are prepared below this path. It
-   * replaces an earlier listener, which gets null. If this replica does not lead, `listener` gets
-   * null immediately.
+   * While this replica leads, `listener` receives the changes below this path as they are prepared,
+   * before they are proposed. It replaces an earlier listener, which receives null. If this replica
+   * does not lead, `listener` receives null immediately.
    */
   followPrepared(below: string, listener: PreparedListener): void
-  /** An applied node, to read only; null if there is none. */
+  /** Returns a node of the applied tree, for reading only, or null if it does not exist. */
   nodeAt(path: string): AppliedNode | null
   /** If this replica leads, it hands over to another one. If none can take over, it continues. */
   stepDown(reason: string): void
-  /** The replica's page was hidden, or is shown again. */
+  /** Reports that the replica's page was hidden, or is visible again. */
   pageHidden(hidden: boolean): void
   reconfig(voters: readonly ReplicaId[]): Promise<void>
   inspect(): Promise<ReplicaState>
   /**
-   * Ends the replica. If it leads, it hands over first; if it votes, its leader takes its vote
-   * away. Both have a limited time.
+   * Shuts down gracefully. A leader first hands over, and a voter first waits for the leader to
+   * remove its vote. Both waits have a timeout.
    */
   close(): Promise<void>
 }

@@ -1,3 +1,4 @@
+// The waits and timeouts of a replica's graceful shutdown.
 import { SHUTDOWN_DURING_CHANGE_MS, SHUTDOWN_MS } from '../base/closing-timeouts.ts'
 import { TIMES } from '../base/limits.ts'
 import { configOf, configZxid } from '../zab/history.ts'
@@ -6,20 +7,20 @@ import type { Platform } from './api.ts'
 import { after } from './service/worker-platform.ts'
 
 /**
- * Do others need this replica for a moment longer? They do if it leads, or if its leader is going
- * to take its vote away.
+ * True if the ensemble needs this replica a moment longer: it leads, or its leader has yet to
+ * remove its vote.
  */
 export function isNeeded(peer: Readonly<Peer>): boolean {
   const { role, options } = peer
   if (role.kind === 'looking' || role.phase !== 'broadcast') return false
   if (role.kind === 'leading') return true
-  // The leader removes an adopted vote anyway.
+  // The leader removes an adopted replica (a dead tab's, run by another tab) anyway.
   return amVoter(peer) && options.adopted !== true
 }
 
 /**
- * Waits until the others can do without this replica, which was asked to step down; at most until
- * its time is over, or until it has `ended`.
+ * Waits until the ensemble can continue without this replica, which was asked to step down. It also
+ * resolves after the shutdown timeout, or once `ended` returns true.
  */
 export function untilNotNeeded(platform: Platform, peer: Readonly<Peer>, ended: () => boolean): Promise<void> {
   const began = platform.now()
@@ -29,8 +30,9 @@ export function untilNotNeeded(platform: Platform, peer: Readonly<Peer>, ended: 
     const config = configOf(history)
     const voteMoves = configZxid(history) > committed || config?.oldVoters != null
     if (platform.now() > began + (voteMoves ? SHUTDOWN_DURING_CHANGE_MS : SHUTDOWN_MS)) return false
-    // It may have become the only voter while it was closing, because the leader closed as well and
-    // left it the vote. It is that also while its vote is just going to another replica.
+    // The replica may have become the only voter while closing, because the leader closed too and
+    // left it the vote. It also counts as the only voter while its vote is moving to another
+    // replica.
     const voters = config?.oldVoters ?? config?.voters
     if (voters?.length === 1 && voters[0] === options.id) return true
     // If its role has changed, it has stepped down. It is needed again only if it leads now.
@@ -52,7 +54,7 @@ export function untilNotNeeded(platform: Platform, peer: Readonly<Peer>, ended: 
 const LAST_WRITE_MS = 60_000
 
 /**
- * Resolves with `closed`, or after LAST_WRITE_MS, so that the end of the replica is always
+ * Resolves when `closed` settles, or after LAST_WRITE_MS, so that the end of the replica is always
  * reported.
  */
 export function closedOrLate(platform: Platform, closed: Promise<void>): Promise<void> {
@@ -67,12 +69,12 @@ export function closedOrLate(platform: Platform, closed: Promise<void>): Promise
 }
 
 /**
- * The browser may report only this number of milliseconds after a write has failed that it has
+ * After a write has failed, the browser may take this many milliseconds to report that it has
  * closed the database.
  */
 const CLOSE_EVENT_MS = 500
 
-/** The storage has failed. Is it because the browser has closed the log's database? */
+/** After a storage failure, resolves with whether the browser has closed the log's database. */
 export const wasClosed = (platform: Platform, closed: Promise<void> | undefined): Promise<boolean> =>
   new Promise((resolve) => {
     void closed?.then(() => resolve(true))

@@ -4,7 +4,7 @@ import type { ConnectionId, ConnectionInfo, ServerOrder } from '../sessions/orde
 import type { ClientPipe } from './api.ts'
 import { provenKey } from './key-check.ts'
 
-/** What happens on the connections of clients. The replica handles it in its next turn. */
+/** An event on a client's connection. The replica handles it in the next turn of its loop. */
 export type ClientEvent =
   | { readonly kind: 'connected'; readonly connection: ConnectionId; readonly info: ConnectionInfo }
   | { readonly kind: 'frame'; readonly connection: ConnectionId; readonly bytes: Uint8Array }
@@ -13,15 +13,16 @@ export type ClientEvent =
 
 interface Open {
   readonly pipe: ClientPipe
-  /** The connection is closed if more bytes than this wait for it in one turn. */
+  /** The connection is closed if its replies in one turn exceed this many bytes. */
   readonly bytesMax: number
   waiting: Uint8Array<ArrayBuffer>[]
   bytes: number
 }
 
 /**
- * The connections of one replica's clients. Replies wait for the end of the turn, or until any
- * connection is closed. Those for one client then leave as one frame.
+ * The client connections of one replica. Replies are buffered until the end of the turn (one
+ * iteration of the replica's loop), or until any connection is closed. All replies for one client
+ * are then sent as one frame.
  */
 export class Connections {
   readonly #enqueue: (event: ClientEvent) => void
@@ -62,7 +63,8 @@ export class Connections {
     open.waiting.push(frame)
     open.bytes += frame.length
     this.#withReplies.add(connection)
-    // The server limits only the answers to a single frame, and a client may send many in one turn.
+    // The state machine limits only the replies to a single frame, and a client may send many
+    // frames in one turn.
     if (open.bytes <= open.bytesMax) return
     open.waiting = []
     this.close(connection)
@@ -80,7 +82,7 @@ export class Connections {
     this.#withReplies.clear()
   }
 
-  /** Closes a connection, after the replies that were ordered for it before. */
+  /** Sends the buffered replies, then closes the connection. */
   close(connection: ConnectionId): void {
     this.flush()
     const open = this.#open.get(connection)

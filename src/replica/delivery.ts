@@ -4,7 +4,10 @@ import type { Recovered } from '../storage/txn-log.ts'
 import type { Entry } from '../zab/entry.ts'
 import { decodeConfig } from '../zab/membership.ts'
 
-/** Applies entries in order: txns to the tree, configurations to /zookeeper/config. */
+/**
+ * Applies committed entries in order: transactions to the tree, and configurations to
+ * /zookeeper/config. Returns the state machine's commands ("orders"), such as replies to send.
+ */
 export function deliverEntries(
   server: ReplicaServer,
   entries: readonly Entry[],
@@ -23,8 +26,8 @@ export function deliverEntries(
 }
 
 /**
- * Applies what the log knew to be committed when it was opened, and returns these entries. A
- * function of its own, so that no closure of the replica keeps the entries in memory.
+ * Applies the entries that the log knew to be committed when it was opened, and returns them. It is
+ * a separate function so that no closure of the replica keeps the entries in memory.
  */
 export function deliverRecovered(server: ReplicaServer, { entries, committed }: Recovered): readonly Entry[] {
   const known = entries.filter(({ zxid }) => zxid <= committed)
@@ -33,10 +36,10 @@ export function deliverRecovered(server: ReplicaServer, { entries, committed }: 
 }
 
 /**
- * The content of /zookeeper/config: a line for each voter and, while the voters are being changed,
- * for each former one; then the version. ZooKeeper's clients get it in their own form (see
- * sessions/config-view.ts). The digests of the trees cover it, so no build may write it
- * differently. Empty for a `format` entry, which changes nothing there.
+ * Returns the content of /zookeeper/config: a line per voter, during a reconfiguration a line per
+ * old voter, and then the version. ZooKeeper clients see it in their own format (see
+ * sessions/config-view.ts). The tree's digest covers this text, so no release may change it. The
+ * result is empty for a `format` entry, which leaves the node unchanged.
  */
 function configText(entry: Entry): string {
   if (entry.kind !== 'config') return ''

@@ -6,8 +6,8 @@ import type { Fact } from '../zab/facts.ts'
 type Digested = Extract<Fact, { kind: 'digested' }>
 
 /**
- * Reads the tree's digest when the core needs it: at one zxid or, while this replica leads, with
- * each heartbeat.
+ * Supplies the tree's digest, a hash by which replicas detect divergence, to the Zab core. A leader
+ * reports it once per heartbeat; any other replica reports it for a zxid that the core requests.
  */
 export class DigestWatch {
   readonly #server: ReplicaServer
@@ -21,8 +21,8 @@ export class DigestWatch {
   }
 
   /**
-   * The core wants the digest at this zxid. `take` returns it once that is applied, unless it was
-   * applied so long ago that the digest is forgotten.
+   * Requests the digest at this zxid. `take` returns it once the zxid is applied, unless that was
+   * so long ago that the digest is no longer remembered.
    */
   ask(zxid: Zxid): void {
     const isApplied = zxid <= this.#server.applied
@@ -42,7 +42,7 @@ export class DigestWatch {
     return digest === null ? null : { kind: 'digested', zxid, digest }
   }
 
-  /** The digest to report to the core in this turn, or null. */
+  /** Returns the digest to report to the core in this turn of the replica's loop, or null. */
   take(leading: boolean, now: number): Digested | null {
     if (!leading) {
       this.#reported = 0 as Zxid

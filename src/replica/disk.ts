@@ -9,68 +9,67 @@ import type { Peer } from '../zab/peer.ts'
 import { restoring } from '../zab/writes.ts'
 
 /**
- * The larger the last snapshot was, the later the next one is due: after this number of entries for
- * each of its chunks, which hold some thousand znodes each. So writing snapshots costs no more than
- * a few times what writing the log costs.
+ * The next snapshot is due after this many entries per chunk of the last one. A chunk holds some
+ * thousand znodes. So writing snapshots costs at most a few times as much as writing the log.
  */
 const ENTRIES_PER_CHUNK = 250
 /**
- * A snapshot is also due once the log since the last one has this many bytes, or as many as that
- * snapshot if it was larger. Values that are written often would fill the disk otherwise, and the
- * next start would read them all. More than this is of no use to other replicas, because a leader
- * sends a snapshot to one that lacks more.
+ * A snapshot is also due once the log has grown by this many bytes, or by the last snapshot's size
+ * if that is larger. Otherwise frequently written values would fill the disk, and the next start
+ * would read them all. A longer log would not help other replicas, because a leader sends a
+ * snapshot to a replica that is further behind.
  */
 const LOG_BYTES: number = LIMITS.historyBytesMax
 
 /**
- * If no write has ended for this number of ticks, the disk counts as failed, because some browsers
- * have databases that neither complete nor fail. It is a minute, enough for a whole tree on a slow
- * phone. It is counted in ticks and not in milliseconds, because a sleeping replica has none.
+ * If no pending write completes for this many ticks, the disk counts as failed, because some
+ * browsers have databases that neither complete nor fail. It is a minute, enough for a whole tree
+ * on a slow phone. It is counted in ticks, so that time spent asleep does not count.
  */
 const SILENT_TICKS = 1200
 
 /**
- * After this number of ticks without a write the log is told what is committed: a little sooner
- * than a journal moves into the database, so that both are one write.
+ * After this many ticks without a write, the committed zxid is written to the log. This is slightly
+ * before the journal is checkpointed into the database, so that both share one write.
  */
 const IDLE_TICKS = 16
 
 /**
- * Passes the core's writes on to the log. All writes of one turn become one transaction.
+ * Passes the Zab core's writes to the log. All writes of one turn (one iteration of the replica's
+ * loop) become one transaction.
  *
- * When the log has a write on the disk, and only then, the core gets the fact `stored`. Only after
- * that does the core order the messages that promise something durable, such as votes, promises of
- * an epoch and acks (see docs/protocol.md, "What must be durable before what"). After a relaxed
- * write `stored` may come before the disk has it. Only observers make these, and they promise
- * nothing by them.
+ * The core receives the event `stored` only when a write is on disk. Only then does it send the
+ * messages that promise durability, such as votes, epoch promises and acks (see docs/protocol.md,
+ * "What must be durable before what"). For a relaxed write, `stored` may come earlier. Only
+ * observers make relaxed writes, and they promise nothing.
  */
 export class Disk {
   readonly #log: TxnLog
   readonly #report: (fact: Fact) => void
   #changes: DurableChange[] = []
-  /** The core's number of the last write in `#changes`; 0: there is none. */
+  /** The core's sequence number of the last write in `#changes`, or 0 if there is none. */
   #last = 0
   #relaxed = true
   /** How many entries were delivered since the last snapshot began, and their size. */
   #delivered = 0
   #deliveredBytes = 0
   #snapshotting = false
-  /** The number of chunks in the last snapshot; 0: there is none. */
+  /** The number of chunks in the last snapshot, or 0 if there is none. */
   #chunks: number
   failed = false
-  /** The number of writes that have begun and not ended. */
+  /** The number of writes in progress. */
   #writing = 0
   /** The number of ticks since a write last ended, or since the first unfinished one began. */
   #silentTicks = 0
   /** A copy of the tree, which must be on the disk before the next write. */
   #copy: { readonly zxid: Zxid; readonly chunks: Iterable<Uint8Array> } | null = null
-  /** Resolves when the last copy is on the disk. Null: later writes need not wait. */
+  /** Resolves when the last copy is on disk. Null if later writes need not wait. */
   #copied: Promise<void> | null = null
-  /** What the log was last told to be committed. */
+  /** The committed zxid that was last passed to the log. */
   #committed: Zxid
   #idleTicks = 0
 
-  /** `recovered`: what the log held when it was opened. */
+  /** `recovered` is the log's content when it was opened. `report` sends an event to the core. */
   constructor(
     log: TxnLog,
     { committed, snapshot }: Pick<Recovered, 'committed' | 'snapshot'>,
@@ -84,7 +83,7 @@ export class Disk {
   }
 
   write(order: Extract<Order, { kind: 'write' }>, server: ReplicaServer): void {
-    // What the tree holds is nowhere else once the log is empty.
+    // `setAside` empties the log, so the tree's data would be lost without a copy.
     if (order.changes.some(({ kind }) => kind === 'setAside'))
       this.#copy = { zxid: server.status().applied, chunks: server.snapshot() }
     this.#changes.push(...order.changes)
@@ -93,8 +92,9 @@ export class Disk {
   }
 
   /**
-   * Writes what was ordered since the last call. Returns the fact `stored` if that is on the disk
-   * already. Otherwise the fact is reported later, or none: null.
+   * Writes the changes that were queued since the last call. Returns the event `stored` if the
+   * write completed synchronously. Otherwise returns null, and reports the outcome of any write
+   * later.
    */
   flush(committed: Zxid): Fact | null {
     if (this.#last === 0 || this.failed) return null
@@ -120,7 +120,7 @@ export class Disk {
     return null
   }
 
-  /** Begins a write when the copy is on the disk that was ordered before it. */
+  /** Starts a write once any copy that was requested before it is on disk. */
   #inOrder(write: () => Promise<void>): Promise<void> {
     if (this.#copy !== null) {
       const { zxid, chunks } = this.#copy
@@ -142,9 +142,9 @@ export class Disk {
   }
 
   /**
-   * Each write also stores what was committed before it. So after the last one the log is told once
-   * more. Otherwise, after a restart, an acknowledged entry would look like one that a leader may
-   * still cut off.
+   * Each write also stores the zxid committed before it, so one more write is needed after the last
+   * one. Otherwise, after a restart, an acknowledged entry would look like one that a leader may
+   * still truncate.
    */
   #noteCommitted(committed: Zxid): void {
     if (committed <= this.#committed || this.#writing > 0 || this.#last > 0 || this.failed) this.#idleTicks = 0
@@ -166,9 +166,9 @@ export class Disk {
   }
 
   /**
-   * Writes a snapshot of what is applied once enough entries were delivered, by their number or by
-   * their size, and then drops the log before it. The replica goes on meanwhile: the snapshot stays
-   * consistent, and no ack waits for it.
+   * Writes a snapshot of the applied tree once enough entries or bytes were delivered, and then
+   * drops the log before it. The replica continues meanwhile: the snapshot stays consistent, and no
+   * ack waits for it.
    */
   snapshotIfDue(peer: Peer, server: ReplicaServer, every: number): void {
     const isLong = this.#delivered >= Math.max(every, this.#chunks * ENTRIES_PER_CHUNK)

@@ -3,8 +3,8 @@ import type { KeyProof } from '../sessions/key-proofs.ts'
 const ECDSA = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
 
 /**
- * Returns the key's id in ACLs (the SHA-256 of its raw form, in base64), or null if the key did not
- * sign the message.
+ * Verifies a client's proof that it owns a private key. Returns the key's id in ACLs (the SHA-256
+ * of the raw public key, in base64), or null if the key did not sign the message.
  */
 export async function provenKey({ publicKey, signature, message }: KeyProof): Promise<string | null> {
   try {
@@ -13,7 +13,7 @@ export async function provenKey({ publicKey, signature, message }: KeyProof): Pr
     if (!(await subtle.verify(ECDSA, key, signature, message))) return null
     return btoa(String.fromCharCode(...new Uint8Array(await subtle.digest('SHA-256', publicKey))))
   } catch {
-    // The key is no point of the curve.
+    // The public key is not a point on the curve.
     return null
   }
 }

@@ -9,15 +9,19 @@ interface Outgoing {
   waiting: Message[]
   /** True if the peer has sent requests since it last got a proposal. */
   hasAsked: boolean
-  /** True if its last Commit was an early one, so that it and this leader are a quorum. */
+  /**
+   * True if the last Commit for this peer was an early one, sent before the peer's ack. That means
+   * that the peer and this leader form a quorum.
+   */
   decides: boolean
 }
 
 const isProposal = ({ kind }: Message): boolean => kind === 'proposal'
 
 /**
- * The links of this replica to its peers. The messages of a turn wait here for its end, or until
- * the replica applies entries. All those for one link then leave as one batch, in order.
+ * This replica's links to its peers. Outgoing messages are buffered until the end of the turn (one
+ * iteration of the replica's loop), or until the replica applies entries. All messages for one link
+ * are then sent as one batch, in order.
  */
 export class PeerLinks {
   readonly #links = new Map<LinkId, Outgoing>()
@@ -32,7 +36,7 @@ export class PeerLinks {
     return [...this.#links.values()].map(({ link }) => link)
   }
 
-  /** `received` gets each message that arrives on the link. */
+  /** Registers a link. `received` is called for each message that arrives on it. */
   add(link: PeerLink, received: (fact: Fact) => void): void {
     const out: Outgoing = { link, waiting: [], hasAsked: false, decides: false }
     this.#links.set(link.id, out)
@@ -56,8 +60,8 @@ export class PeerLinks {
   }
 
   /**
-   * Sends the messages that wait for this link, and then the snapshot. The link reads the chunks as
-   * it can take them. What is sent later comes after them, except heartbeats.
+   * Sends the messages buffered for this link, and then the snapshot. The link pulls the chunks as
+   * backpressure allows. Later messages queue behind them, except heartbeats.
    */
   sendSnapshot(to: LinkId, nonce: number, chunks: Iterable<Uint8Array>): void {
     const messages = new SnapshotMessages(nonce, chunks[Symbol.iterator]())
@@ -73,10 +77,10 @@ export class PeerLinks {
   }
 
   /**
-   * Like `flush`. But if a follower that has asked for a proposal is a quorum with this leader, its
-   * clients wait for these two disks only. The other follower then gets the proposal after the
-   * leader's write, in one batch with its early Commit. That saves a message, and the write begins
-   * sooner. The caller must call `flushDeferred` before the turn ends.
+   * Like `flush`, with one optimization. If a follower that sent a request forms a quorum with this
+   * leader, its clients wait for only these two disks. The other follower then gets the proposal
+   * after the leader's write, in one batch with its early Commit. That saves a message, and the
+   * write starts sooner. The caller must call `flushDeferred` before the turn ends.
    */
   flushBeforeWrite(): void {
     const followers = [...this.#links.values()].filter(({ waiting }) => waiting.some(isProposal))
@@ -116,11 +120,11 @@ export class PeerLinks {
 const END = { value: undefined, done: true } as const
 
 /**
- * Turns a snapshot's chunks into messages. It reads one chunk ahead, because the last message says
- * that it is the last.
+ * Turns a snapshot's chunks into messages. It reads one chunk ahead, because the last message must
+ * be flagged as such.
  *
- * It is no generator, because `return` must end the iterator of the chunks, for which the tree
- * keeps old versions, even if nothing was read yet. A generator that has not begun would not do it.
+ * It is not a generator, because `return` must close the chunk iterator even if nothing was read
+ * yet: the tree retains old node versions until then. An unstarted generator would skip that.
  */
 class SnapshotMessages implements IterableIterator<SnapshotChunk, undefined> {
   readonly #nonce: number

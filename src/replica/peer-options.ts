@@ -21,7 +21,7 @@ export interface ReplicaOptions
   readonly snapshotEvery?: number
 }
 
-/** The options of the core for this replica. Its jitter begins with a random seed. */
+/** Builds the Zab core's options for this replica, with a random seed for its jitter. */
 export function peerOptionsOf(options: ReplicaOptions): PeerOptions {
   const seed = options.platform.entropy(4)
   return {

@@ -2,9 +2,9 @@ import type { PreparedListener } from '../base/prepared-change.ts'
 import type { ReplicaServer } from '../sessions/orders.ts'
 
 /**
- * Tells one listener, the task dispatcher, what this replica prepares while it leads, before it is
- * proposed. The leader gathers the changes (PreparedChanges), this hands them over once a turn, and
- * the dispatcher reads them (PreparedFacts).
+ * Feeds the changes that a leader has prepared, but not yet proposed, to one listener: the task
+ * dispatcher. The leader collects them (PreparedChanges), this class hands them over once per turn
+ * of the replica's loop, and the dispatcher reads them (PreparedFacts).
  */
 export class PreparedFeed {
   readonly #server: ReplicaServer
@@ -22,9 +22,10 @@ export class PreparedFeed {
   }
 
   /**
-   * Gives the listener what was prepared in this turn. True: the listener has sent requests in
-   * answer, which arrive here within microtasks. The turn is then to end only with the next one, so
-   * that all is proposed together. This never happens twice in a row.
+   * Passes the changes prepared in this turn to the listener. Returns true if the listener has
+   * responded with requests, which arrive within microtasks. The replica should then defer the end
+   * of this turn to the next one, so that everything is proposed together. It never returns true
+   * twice in a row.
    */
   deliver(): boolean {
     if (this.#listener === null) return false
@@ -34,7 +35,7 @@ export class PreparedFeed {
     return this.#isWaiting
   }
 
-  /** The replica does not lead any more, or another listener takes this one's place. */
+  /** Ends the feed, because the replica has stopped leading or another listener takes over. */
   end(): void {
     const listener = this.#listener
     this.#listener = null

@@ -1,6 +1,6 @@
 import { KeeperError } from '../base/errors.ts'
 
-/** Changes of the voters that callers wait for. */
+/** Tracks the pending `reconfig` calls, and settles each when the Zab core answers with its tag. */
 export class Reconfigs {
   readonly #waiting = new Map<number, { resolve: () => void; reject: (error: KeeperError) => void }>()
   #tag = 0

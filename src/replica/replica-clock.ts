@@ -3,17 +3,17 @@ import { TIMES } from '../base/limits.ts'
 import type { Platform } from './api.ts'
 
 /**
- * The clock of a replica's core and server, in milliseconds. It goes on while the machine sleeps,
- * so that the replica notices the sleep.
+ * The clock of a replica's Zab core and state machine, in milliseconds. It keeps running while the
+ * machine sleeps, so that the replica can detect the sleep.
  *
- * It leaves out the turns in which the replica builds a large tree from a snapshot. The replica
- * reads no messages then, and would otherwise take its peers for silent, or believe that it slept.
- * The replica notices any other long turn, because browsers also freeze a worker in the middle of a
- * turn. For a leader that has then asked its followers, the time of the gap does not count either.
+ * It excludes the turns (iterations of the replica's loop) that build a large tree from a snapshot.
+ * The replica reads no messages then, and would otherwise think that its peers were silent or that
+ * it had slept. Any other long turn counts as a gap, because browsers also freeze workers in the
+ * middle of a turn. A leader, which checks with its followers after a gap, excludes the gap too.
  */
 export class ReplicaClock {
   readonly #elapsed: ElapsedTime
-  /** The duration of the turns that do not count, in milliseconds. */
+  /** The total time that has been excluded, in milliseconds. */
   #ignored = 0
   #ignoresTurn = false
 
@@ -25,18 +25,18 @@ export class ReplicaClock {
     return this.#elapsed.now() - this.#ignored
   }
 
-  /** This many milliseconds before now do not count. Returns the time without them. */
+  /** Excludes the last `ms` milliseconds, and returns the adjusted time. */
   leaveOut(ms: number): number {
     this.#ignored += ms
     return this.now()
   }
 
-  /** This turn builds a tree, so its time does not count. */
+  /** Marks the current turn as one that builds a tree, so that its time is excluded. */
   ignoreTurn(): void {
     this.#ignoresTurn = true
   }
 
-  /** The turn that began at `since` has ended. */
+  /** Must be called at the end of each turn, with the time at which it started. */
   turnEnded(since: number): void {
     const took = this.now() - since
     if (this.#ignoresTurn && took > TIMES.heartbeat) this.#ignored += took

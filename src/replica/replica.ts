@@ -33,13 +33,15 @@ const OLDER_CLIENT =
 type InboxItem = Fact | ClientEvent | { readonly kind: 'sessionGone'; readonly session: SessionId }
 
 /**
- * Runs one peer of Zab. In each turn it hands everything in its inbox to the core (`step`) and to
- * the server, and carries out their orders. What arrives before the next turn begins gathers in the
- * inbox, so batches form by themselves. Nothing else calls `step`, and this class decides nothing.
+ * The event loop of one Zab peer. Each iteration, a *turn*, passes everything in the inbox to the
+ * core (`step`, the Zab logic without I/O) and to the server (the tree and its sessions). The core
+ * takes *facts* (events), and both return *orders* (commands), which this class executes. Events
+ * that arrive between turns queue in the inbox, so batches form naturally. Nothing else calls
+ * `step`, and this class makes no protocol decisions.
  *
- * What must be on the disk before a message leaves is decided in the core: it orders such a message
- * only after the fact `stored`. This class keeps that true by carrying out orders in the order
- * given, and by reporting a write as stored only when the log has it (see Disk).
+ * The core decides what must be on disk before a message is sent: it orders such a message only
+ * after the fact `stored`. This class preserves that by executing orders in sequence, and by
+ * reporting a write as stored only when the log has it (see Disk).
  */
 export class Replica implements RunningReplica {
   readonly #options: Required<Pick<ReplicaOptions, 'log' | 'listener' | 'snapshotEvery'>>
@@ -58,14 +60,14 @@ export class Replica implements RunningReplica {
   readonly #snapshots = new SnapshotMeter()
   readonly #prepared: PreparedFeed
   #inbox: InboxItem[] = []
-  /** What clients have sent to a leader that does not serve them yet (see `Leading.late`). */
+  /** Client events that are held back while the leader may not serve them (see `Leading.late`). */
   #held: InboxItem[] = []
   #isTurnScheduled = false
   #turnBeganAt: number
   #leading = false
   #serving = false
   #ended = false
-  /** Were there requests for the leader since the last `turnEnded`? */
+  /** True if requests were submitted for the leader since the last `turnEnded`. */
   #hasRequested = false
   #role: ReplicaState['role'] = 'looking'
   #leader: ReplicaId | null = null
@@ -150,15 +152,15 @@ export class Replica implements RunningReplica {
     return inspectReplica(this.#peer, this.#server, current, this.#links, this.#marks, storage)
   }
 
-  /** The core's state, to read only. */
+  /** The core's state, for reading only. */
   get peer(): Readonly<Peer> {
     return this.#peer
   }
 
   /**
-   * For a page that is being closed, and may be gone before another task runs. When this returns,
-   * everything that others need to continue without this replica is sent, after all earlier
-   * requests. Works in any role. `close` begins with this too, and may follow.
+   * Steps down synchronously, for a closing page that may be gone before another task runs. When
+   * this returns, all earlier requests and everything that the others need to continue without this
+   * replica have been sent. Works in any role. `close` also starts with this, and may follow it.
    */
   leave(): void {
     if (this.#ended) return
@@ -167,8 +169,8 @@ export class Replica implements RunningReplica {
   }
 
   /**
-   * Ends the replica. If it leads, it hands over first; if it votes, its leader takes its vote
-   * away. Both have a limited time.
+   * Shuts down gracefully. A leader first hands over, and a voter first waits for the leader to
+   * remove its vote. Both waits have a timeout.
    */
   async close(): Promise<void> {
     if (this.#ended) return
@@ -214,9 +216,9 @@ export class Replica implements RunningReplica {
   }
 
   /**
-   * Runs one turn. A gap in the clock comes first, so that the core knows of it before it reads
-   * what arrived meanwhile. `mayWait`: the proposal may wait one more turn for requests of the
-   * task dispatcher (see PreparedFeed).
+   * Runs one turn. A gap in the clock, as after a sleep, is reported first, so that the core knows
+   * of it before it reads what arrived meanwhile. If `mayWait` is true, the proposal may wait one
+   * more turn for requests of the task dispatcher (see PreparedFeed).
    */
   #turn(mayWait = true): void {
     if (this.#ended) return
@@ -224,7 +226,7 @@ export class Replica implements RunningReplica {
     try {
       const gap = now - this.#turnBeganAt
       if (gap > TIMES.clockGap) {
-        // The leader has heard of no session meanwhile, so none of them may end because of the gap.
+        // The leader could not hear any session during the gap, so none may expire because of it.
         if (this.#leading) now = this.#clock.leaveOut(gap)
         this.#step({ kind: 'woke', now, gap })
       }
@@ -245,8 +247,8 @@ export class Replica implements RunningReplica {
       else this.#endTurn(now)
       this.#links.flushDeferred()
     } catch (error) {
-      // An invariant does not hold, here or in the state machine. The replica stops as in a crash:
-      // what counts is in the log.
+      // An invariant is violated, here or in the state machine. The replica stops as in a crash:
+      // its durable state is in the log.
       void this.#end(
         error instanceof KeeperError ? error : new KeeperError('WorkerFailed', String(error), { cause: error }),
       )
@@ -269,13 +271,13 @@ export class Replica implements RunningReplica {
         this.#hasRequested = false
         this.#step({ kind: 'turnEnded' })
       } while (this.#hasRequested)
-      // Messages leave before this turn's write begins, so that the followers' disks and this one
-      // write a proposal at the same time. None of the messages needs that write: the core orders
-      // those that promise something durable only after the fact `stored`. A follower that no
-      // client waits for may get its proposal after the write (see PeerLinks).
+      // Messages are sent before this turn's write starts, so that the followers and this replica
+      // write a proposal concurrently. None of the messages depends on that write: the core orders
+      // those that promise durability only after the fact `stored`. A follower that no client waits
+      // for may get its proposal after the write (see PeerLinks).
       this.#connections.flush()
       this.#links.flushBeforeWrite()
-      // A journal has the write when this returns. A second round then ends what waits for that.
+      // A log with a journal writes synchronously. A second round then finishes what waited for it.
       const stored = this.#disk.flush(this.#peer.committed)
       if (stored === null) break
       this.#step(stored)
@@ -431,9 +433,9 @@ export class Replica implements RunningReplica {
     const { serving, restarted } = order
     const wasServing = this.#serving
     this.#serving = serving
-    // If the replica begins a new role as leader or follower, its connections end even if it serves
-    // again immediately. If only its role has another name, as for an observer that becomes a
-    // voter, they continue.
+    // If the replica starts a new term as leader or follower, its client connections end even if it
+    // serves again immediately. They survive if only the role's name changes, as when an observer
+    // becomes a voter.
     if (wasServing && (!serving || restarted)) this.#carryOutServerOrders(this.#server.serving(false))
     if (serving && (!wasServing || restarted)) this.#carryOutServerOrders(this.#server.serving(true))
     if (wasServing && !serving) this.#connections.closeAll()

@@ -7,7 +7,7 @@ export interface SnapshotProgress {
    * sent.
    */
   readonly bytes: number
-  /** All of it has arrived. The replica serves once it also has what was committed meanwhile. */
+  /** True once all of it has arrived. The replica still has to catch up before it serves. */
   readonly complete: boolean
 }
 
@@ -15,8 +15,8 @@ export interface SnapshotProgress {
 const REPORT_EVERY_MS = 100
 
 /**
- * Measures the snapshot that is arriving. `read` is called after each chunk, and returns something
- * every 100 ms at most, and at the end.
+ * Measures the progress of an incoming snapshot. `read` is called after each chunk. It returns a
+ * report at most every 100 ms and at the end, and null otherwise.
  */
 export class SnapshotMeter {
   #chunks: readonly Uint8Array[] | null = null
@@ -35,7 +35,7 @@ export class SnapshotMeter {
     for (; this.#counted < chunks.length; this.#counted++) this.#bytes += chunks[this.#counted]?.length ?? 0
     if (!complete && now - this.#reportedAt < REPORT_EVERY_MS) return null
     this.#reportedAt = now
-    // So that the chunks can be freed.
+    // Drop the reference, so that the chunks can be garbage collected.
     if (complete) this.#chunks = null
     return { bytes: this.#bytes, complete }
   }

@@ -2,21 +2,24 @@ import { TIMES } from '../base/limits.ts'
 import type { Peer } from '../zab/peer.ts'
 import type { Platform } from './api.ts'
 
-/** Is this an observer that is level? Then time matters to it only for heartbeats. */
+/**
+ * True if the replica is a caught-up observer ("rests"). It then needs ticks only for heartbeats.
+ */
 const rests = ({ role }: Readonly<Peer>): boolean =>
   role.kind === 'following' && role.mode === 'observer' && role.phase === 'broadcast'
 
 /**
- * Does the page get the worker's tick of this number? A hidden page whose replica rests has no
- * links to make, and gets one in four.
+ * True if the worker should forward this tick to its page. A hidden page whose replica rests has no
+ * links to open, and gets only every fourth tick.
  */
 export const wakesPage = (peer: Readonly<Peer>, tick: number): boolean =>
   tick % 4 === 0 || !peer.visibility.hidden || !rests(peer)
 
 /**
- * Decides when a replica learns the time: every `TIMES.tick` milliseconds. But most tabs of a crowd
- * rest, and waking a worker costs more than all that it does then. So the timer of a replica that
- * rests rings only as often as heartbeats come, and other ticks go with turns that run anyway.
+ * Schedules a replica's clock ticks, normally every `TIMES.tick` milliseconds. But among many tabs
+ * most replicas rest, and waking a worker costs more than the work that it then does. So the timer
+ * of a resting replica fires only once per heartbeat, and its other ticks piggyback on turns
+ * (iterations of the replica's loop) that run anyway.
  */
 export class Ticker {
   readonly #every: Platform['every']
@@ -41,27 +44,35 @@ export class Ticker {
     this.#stop = null
   }
 
-  /** Must the turn that begins now begin with a tick? */
+  /** True if the turn that starts now must begin with a tick. */
   isDue(now: number): boolean {
     return this.#rests && now - this.#tickedAt >= TIMES.tick
   }
 
-  /** Notes a tick, and returns for how many it stands. A sleep counts as one pause of the timer. */
+  /**
+   * Records a tick, and returns how many regular ticks it represents. A sleep counts as one
+   * interval.
+   */
   ticked(now: number): number {
     const passed = Math.min(now - this.#tickedAt, TIMES.heartbeat)
     this.#tickedAt = now
     return this.#rests ? passed / TIMES.tick : 1
   }
 
-  /** Is it time to report the active sessions to the leader? If so, that counts as done. */
+  /**
+   * Returns true, once per heartbeat, when the active sessions should be reported to the leader.
+   */
   reports(now: number): boolean {
-    // The timer of a replica that rests may ring a little early.
+    // The timer of a resting replica may fire slightly early.
     const isTime = now - this.#reportedAt >= TIMES.heartbeat - (this.#rests ? TIMES.tick : 0)
     if (isTime) this.#reportedAt = now
     return isTime
   }
 
-  /** A turn has ended, and has left the core in this state. */
+  /**
+   * Must be called after each turn. Adjusts the timer if the replica has started or stopped
+   * resting.
+   */
   turnEnded(peer: Readonly<Peer>): void {
     if (this.#stop === null || rests(peer) === this.#rests) return
     this.#rests = !this.#rests

@@ -9,18 +9,21 @@ type Counts = Pick<PeerLink, 'sent' | 'received'>
 
 interface Neighbour {
   readonly link: Counts
-  /** The link's counts at the last tick. */
+  /** The link's message counters at the last tick. */
   sent: number
   received: number
-  /** When it has last sent anything. Null: too long ago, so it counts as gone. */
+  /** When the neighbour last sent anything. Null after a timeout, while it counts as gone. */
   heardAt: number | null
-  /** How long it may be silent, in milliseconds. */
+  /**
+   * The neighbour's timeout, in milliseconds. It grows each time the neighbour returns after one.
+   */
   patience: number
 }
 
 /**
- * Notices which linked replicas have fallen silent, and lets them know that this one lives. Zab's
- * messages on the same link show that as well, so a link with heartbeats carries nothing more.
+ * The failure detector for the routing of channel messages. It tells the router which linked
+ * replicas have fallen silent, and sends them keepalives. Zab messages on the same link count as
+ * signs of life too, so a link with heartbeats needs no keepalives.
  */
 export class Neighbours {
   readonly #router: Router
@@ -43,7 +46,7 @@ export class Neighbours {
     this.#neighbours.delete(peer)
   }
 
-  /** This node has sent something, at `at` or later. Pages are ignored. */
+  /** Records that `peer` has sent something, at `at` or later. Peers that are pages are ignored. */
   heard(peer: NodeId, at = this.#clock.now()): void {
     const neighbour = this.#neighbours.get(peer)
     if (neighbour === undefined) return
@@ -57,7 +60,7 @@ export class Neighbours {
   /** To be called each second. */
   ticked(): void {
     const now = this.#clock.now()
-    // If this worker has slept or was held up, that says nothing of the others.
+    // If this worker slept or was delayed, the neighbours' silence proves nothing.
     const isAwake = now - this.#tickedAt < SILENCE / 2
     for (const [peer, neighbour] of this.#neighbours) {
       const { sent, received } = neighbour.link

@@ -1,22 +1,28 @@
 import type { Platform } from '../api.ts'
 
-/** `every`: null where there are no timers, as in the tests of applications. */
+/** `every` is null where there are no timers, as in the tests of applications. */
 export interface RelayPlatform extends Pick<Platform, 'now'> {
   readonly every: Platform['every'] | null
 }
 
 export interface Pace<P> {
-  /** May shared values leave now? */
+  /** True if shared values may be sent now. */
   isTime(): boolean
-  /** Values for this neighbour leave now (`leave`), or wait until it is time. */
+  /**
+   * Records that values for `peer` are being sent now (`leave` is true), or else schedules them for
+   * the next interval.
+   */
   shows(peer: P, leave: boolean): void
 }
 
 /**
- * Lets shared values leave at most every `ms` milliseconds, over all links at the same time. So
- * what came from several pages meanwhile is one frame for each link. Without timers, nothing waits.
- * `ready`: gets the neighbours for which values wait, and `send` is called, as soon as it is time.
- * A timer runs only while values wait, because waking the worker costs as much as a message.
+ * Creates a throttle for shared values, the presence state that pages publish on channels. They are
+ * sent at most every `ms` milliseconds, on all links together, so that the updates of several pages
+ * become one frame per link. Without timers, nothing is delayed.
+ *
+ * When the interval ends, the peers with pending values are added to `ready`, and `send` is called.
+ * The timer runs only while values are pending, because waking the worker costs as much as a
+ * message.
  */
 export function createPace<P>(platform: RelayPlatform, ms: number, ready: Set<P>, send: () => void): Pace<P> {
   const waiting = new Set<P>()

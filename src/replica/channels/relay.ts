@@ -23,40 +23,49 @@ import type { ClientPipe } from '../api.ts'
 import { Neighbours } from './neighbours.ts'
 import { createPace, type Pace, type RelayPlatform } from './pace.ts'
 
-/** How often neighbours hear from this replica, and clients may send more, in milliseconds. */
+/** The interval of keepalives, and of the rate limit of thin clients, in milliseconds. */
 const SECOND = 1000
 
-/** Knows what pages without a replica may do. If it does not say, they may do everything. */
+/** Checks the permissions of thin clients. Without `mayUse`, everything is allowed. */
 export type ClientRights = Pick<ReplicaServer, 'mayUse'>
 
 /** A page that this replica serves. */
 interface Served {
   readonly session: SessionId
-  /** The page has no replica, so it may be anyone's. */
+  /** True for a thin client, which is untrusted: it is rate limited and subject to ACLs. */
   readonly isLimited: boolean
   messages: number
   bytes: number
 }
 
-/** Has a client sent all that it may send in this second? */
+/** True if a thin client has used up its rate limit for this second. */
 const isOver = ({ isLimited, messages, bytes }: Served): boolean =>
   isLimited && (messages >= CLIENT_MESSAGES || bytes >= CLIENT_BYTES)
 
-/** Forwards channel messages between other replicas and the pages that this replica serves. */
+/**
+ * Forwards channel messages (the unstored messaging and presence between pages) between other
+ * replicas and the pages that this replica serves: its own page, and thin clients, which are pages
+ * without a replica. The Router picks the routes; this class does the I/O and enforces the limits.
+ */
 export class ChannelRelay {
   readonly #router: Router
   readonly #links = new PulledLinks<NodeId>(LINK_BYTES)
   readonly #pages = new Map<NodeId, Served>()
-  /** Pages that wait, because they have sent too much. */
+  /** The pages that are paused by backpressure or by their rate limit. */
   readonly #held = new Set<NodeId>()
-  /** For shared values that visible pages wait for, and for the others. */
+  /**
+   * The throttles for shared values (presence state) that visible pages await, and for the rest.
+   */
   readonly #often: Pace<NodeId>
   readonly #seldom: Pace<NodeId>
   readonly #neighbours: Neighbours
   readonly #clients: ClientRights | null
   readonly #stop: (() => void) | undefined
 
-  /** `clients`: null if this replica serves no pages without one, as that of a gateway. */
+  /**
+   * `life` is the replica's incarnation. `clients` is null if this replica serves no thin clients,
+   * as in a gateway.
+   */
   constructor(self: ReplicaId, life: number, platform: RelayPlatform, clients: ClientRights | null) {
     this.#clients = clients
     this.#router = new Router(self as number as NodeId, life)
@@ -71,7 +80,8 @@ export class ChannelRelay {
       for (const [node, page] of this.#pages) {
         page.messages = 0
         page.bytes = 0
-        // It connects again, and is refused then.
+        // Disconnect a page that has lost a permission. It reconnects, and that channel is then
+        // refused.
         if (!this.#admits(node, page, this.#router.routes.of(node)?.streams ?? []))
           this.#links.get(node)?.close('a permission is gone')
       }
@@ -87,8 +97,8 @@ export class ChannelRelay {
   }
 
   /**
-   * Connects a page, whose session this is, as soon as it sends any frame. The first one in return
-   * has this replica's id. `isLimited`: the page has no replica.
+   * Connects the page with this session as soon as it sends any frame. The first frame in reply
+   * carries this replica's id. `isLimited` is true for a thin client.
    */
   serve(link: ByteChannel, session: SessionId, isLimited: boolean): void {
     if (isLimited && this.#clients === null) return link.close('nothing here knows what this page may do')
@@ -102,8 +112,9 @@ export class ChannelRelay {
   }
 
   /**
-   * Serves a thin client. Its session is the one that the replica grants it over `client`, so that
-   * it cannot speak as another page. Returns the pipe for the replica.
+   * Serves a thin client, and returns the pipe to pass to the replica. The client's session is
+   * taken from the replica's connect response on `client`, so that it cannot impersonate another
+   * page.
    */
   serveClient(client: ClientPipe, link: ByteChannel): ClientPipe {
     let isServed = false
@@ -132,7 +143,10 @@ export class ChannelRelay {
     return pipe
   }
 
-  /** This replica ends, or its page is being left. The goodbye has left when this returns. */
+  /**
+   * Synchronously tells the other replicas that this relay's pages are gone. Called when the
+   * replica ends or its page is being left.
+   */
   close(): void {
     this.#stop?.()
     for (const page of this.#pages.keys()) this.#router.linkClosed(page)
@@ -179,8 +193,8 @@ export class ChannelRelay {
   }
 
   /**
-   * A page speaks only for itself, and passes nothing on. Throws DecodeError. Returns false if the
-   * page has no permission for a channel that it announces.
+   * Validates a page's message. Throws DecodeError if the page speaks for, or forwards for, another
+   * node. Returns false if it announces a channel for which it has no permission.
    */
   #check(peer: NodeId, page: Served, message: Uint8Array, routed: Routed | null): boolean {
     page.messages += 1
@@ -196,9 +210,9 @@ export class ChannelRelay {
   }
 
   /**
-   * May the page take part in these channels? For a page without a replica, the ACL of
-   * `/tk/channels/<name>` counts, if there is that node. It has to close the channels that this
-   * refuses before others learn of it.
+   * True if the page may take part in these channels. For a thin client, the ACL of
+   * `/tk/channels/<name>` applies if that node exists. The page is sent a refusal, and must close
+   * the refused channel before its announcement is passed on.
    */
   #admits(peer: NodeId, { isLimited, session }: Served, streams: readonly Stream[]): boolean {
     for (const { id, channel, ended } of isLimited ? streams : []) {
@@ -214,7 +228,10 @@ export class ChannelRelay {
     this.#links.get(page)?.hold?.(true)
   }
 
-  /** `isLast`: nothing may wait, because this replica ends. */
+  /**
+   * Sends what is due. `isLast` skips the throttle for visible pages, because this replica is
+   * ending.
+   */
   #send(isLast = false): void {
     const router = this.#router
     const [isTime, isTimeForHidden] = [isLast || this.#often.isTime(), this.#seldom.isTime()]

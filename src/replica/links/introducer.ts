@@ -3,31 +3,29 @@ import type { Introduction } from '../../transport/introduction.ts'
 import type { IntroducingLink } from '../../transport/peer-link.ts'
 
 /**
- * How many members are asked to pass on a text for all members, or for one to which no route is
- * known.
+ * How many linked members are asked to forward a signal that is a broadcast, or whose receiver has
+ * no known route.
  */
 const MEMBERS_ASKED_MAX = 2
 /** How many routes are remembered. */
 const ROUTES_MAX = 256
 /**
- * How many texts this replica passes on for one member: BURST at once, and PER_SECOND more each
- * second.
+ * The token bucket that limits the signals forwarded for one member: its size, and its refill rate.
  */
 const BURST = 400
 const PER_SECOND = 40
 
 interface LinkedMember {
   readonly link: IntroducingLink
-  /** How many texts could be passed on for this member at `filledAt`. */
+  /** The tokens that were left in this member's bucket at `filledAt`. */
   left: number
   filledAt: number
 }
 
 /**
- * Carries signals, as texts that it does not read, between pages that have no connection yet, so
- * that they can make one. A text goes to at most MEMBERS_ASKED_MAX linked members, and one hop
- * further. So a running ensemble needs no signaling server: a page with one link soon has the
- * others.
+ * Forwards signals, as opaque texts, over existing links, so that pages without a connection can
+ * negotiate one. A signal goes to at most MEMBERS_ASKED_MAX linked members, and one hop further. So
+ * a running ensemble needs no signaling server: a page with one link soon has the others.
  */
 export class Introducer {
   readonly #self: ReplicaId
@@ -39,10 +37,10 @@ export class Introducer {
    * replica only.
    */
   #voters: ReadonlySet<ReplicaId> = new Set()
-  /** For each member: the linked one, perhaps itself, over whose link its last text came. */
+  /** The next hop to each member: the linked peer through which its last signal arrived. */
   readonly #routes = new Map<ReplicaId, ReplicaId>()
 
-  /** `deliver`: gets the texts for this replica's page. */
+  /** `deliver` receives the signals for this replica's page. */
   constructor(self: ReplicaId, now: () => number, deliver: (text: string) => void) {
     this.#self = self
     this.#now = now
@@ -55,8 +53,8 @@ export class Introducer {
    */
   linkOpened(link: IntroducingLink): void {
     const member = { link, left: BURST, filledAt: this.#now() }
-    // `say` reads this map from its end, so that the newest link comes first among equals: it may
-    // be the only one that is alive.
+    // `say` reads this map from its end, so that the newest link wins ties: it may be the only one
+    // that is alive.
     this.#members.delete(link.peer)
     this.#members.set(link.peer, member)
     link.onintroduction = (introduction) => this.#introduced(member, introduction)
@@ -73,8 +71,8 @@ export class Introducer {
   }
 
   /**
-   * Sends a text of this replica's page to one member, or to all (null). Does nothing if there are
-   * no links.
+   * Sends a signal of this replica's page to one member or, if `to` is null, to all. Does nothing
+   * if there are no links.
    */
   say(to: ReplicaId | null, text: string): void {
     const introduction = { from: this.#self, to, forward: true, text }

@@ -12,13 +12,13 @@ import type { WorkerEvent } from '../service/service-api.ts'
 import { StaleLinkCloser } from './stale-link-closer.ts'
 
 /**
- * The time from the arrival of the channels to the end of the handshake, in milliseconds. WebRTC
- * connects in this time, too. A hidden page does that at one step a second, and must not fail for
- * it. The page gives up an attempt a little later.
+ * The timeout from the arrival of the channels to the end of the handshake, in milliseconds. It
+ * includes the WebRTC negotiation, which advances only one step per second in a hidden page. The
+ * page's own timeout for the attempt is slightly longer.
  */
 const HANDSHAKE_MS = 18_000
 
-/** Refusals that will not soon change. The page makes the longest pause before it tries again. */
+/** The handshake errors that a retry will not fix. The page uses its maximum backoff after them. */
 const REFUSALS: ReadonlySet<string> = new Set(['UpdateNeeded', 'EnsembleMismatch', 'BadArguments', 'WrongSecret'])
 
 /** What this side needs to prove on each link that it knows the secret. */
@@ -32,26 +32,26 @@ export interface LinkSecrets {
 export type LinkChannels = LinkEnds<RTCDataChannel | MessagePort>
 
 /**
- * Makes links of the channels that the page hands over, whichever side has dialled: does the
- * handshake, and tells the page the result.
+ * Turns the data channels that the page hands over into links to other replicas, whichever side has
+ * dialed. It runs the handshake, and reports the result to the page.
  */
 export class LinkAcceptor {
   readonly #hello: Hello
   readonly #opened: (link: IntroducingLink) => void
   readonly #post: (event: WorkerEvent) => void
   /**
-   * The highest incarnation of each replica. A lower one is refused, because another worker has
-   * claimed that replica since.
+   * The highest incarnation seen of each replica. The number grows whenever a worker claims the
+   * replica, so a lower one belongs to a superseded worker, and is refused.
    */
   readonly #incarnations = new Map<ReplicaId, number>()
   readonly #secret: LinkSecrets | null
-  /** Links whose proofs wait for `bind`. */
+  /** The handshakes that wait for `bind` before they can prove the secret. */
   readonly #unbound = new Map<ReplicaId, { readonly attempt: number; readonly bind: (binding: LinkBinding) => void }>()
   #lastLinkId = 0
   /** The control channel of the last attempt with each replica. */
   readonly #controls = new Map<ReplicaId, { readonly attempt: number; readonly channel: ByteChannel }>()
   readonly #staleLinks: StaleLinkCloser
-  /** How often handshakes have failed, by the error's code or what was wrong. */
+  /** How often handshakes have failed, by error code or cause. */
   readonly #marks = new Map<string, number>()
 
   constructor(
@@ -69,8 +69,8 @@ export class LinkAcceptor {
   }
 
   /**
-   * Sets the handlers of the channels before it returns. Frames that arrive while there are none
-   * are lost.
+   * Starts the handshake. It sets the channels' handlers synchronously, because frames that arrive
+   * without a handler are lost.
    */
   add(peer: ReplicaId, attempt: number, { control, bulk, ...further }: LinkChannels): void {
     let isHandshaking = true
@@ -119,19 +119,20 @@ export class LinkAcceptor {
   }
 
   /**
-   * Closes a link between tabs of one browser. Others end when the page closes their connection.
+   * Closes a link between tabs of one browser. Other links end when the page closes their
+   * connection.
    */
   drop(peer: ReplicaId, attempt: number): void {
     const control = this.#controls.get(peer)
     if (control?.attempt === attempt) control.channel.close('the page closed it')
   }
 
-  /** The incarnation in the last link to that replica; undefined if there was none. */
+  /** Returns the incarnation of the last link to that replica, or undefined if there was none. */
   incarnationOf(peer: ReplicaId): number | undefined {
     return this.#incarnations.get(peer)
   }
 
-  /** For `inspect()`. */
+  /** The failure counters, for `inspect()`. */
   get marks(): Readonly<Record<string, number>> {
     return Object.fromEntries(this.#marks)
   }
@@ -140,7 +141,7 @@ export class LinkAcceptor {
     this.#marks.set(name, (this.#marks.get(name) ?? 0) + 1)
   }
 
-  /** The page connected to one replica, and another one answered. */
+  /** Closes a link on which another replica answered than the one that the page connected to. */
   #refuseImpostor(peer: ReplicaId, link: IntroducingLink): void {
     const reason = `it greeted as replica ${link.peer}`
     this.#mark('greeted-as-another')
@@ -149,8 +150,8 @@ export class LinkAcceptor {
   }
 
   /**
-   * The page now knows what identifies the connection of this attempt. The proofs of the secret are
-   * made with it, and have waited for it since `add`. Without a secret, nothing waits.
+   * Supplies the fingerprints that identify this attempt's connection. The proofs of the secret are
+   * bound to them, so the handshake has been waiting since `add`. Without a secret, nothing waits.
    */
   bind(peer: ReplicaId, attempt: number, binding: LinkBinding): void {
     const unbound = this.#unbound.get(peer)
@@ -170,7 +171,7 @@ export class LinkAcceptor {
 const byteChannelOf = (end: RTCDataChannel | MessagePort): ByteChannel =>
   isChannel(end) ? rtcByteChannel(end) : portByteChannel(end as unknown as Port)
 
-// Tells them apart by a property, because not every worker has the class RTCDataChannel.
+// This tests a property, because not every worker has the class RTCDataChannel.
 const isChannel = (end: RTCDataChannel | MessagePort): end is RTCDataChannel => 'readyState' in end
 
 /**

@@ -3,17 +3,19 @@ import type { PeerLink } from '../../transport/peer-link.ts'
 import type { PeerAbout } from '../../zab/facts.ts'
 import type { Message } from '../../zab/messages.ts'
 
-/** What one end of a local link says of itself, and when its messages may leave. */
+/** The replica at one end of a local link. */
 export interface LocalEnd {
   readonly id: ReplicaId
   readonly about: PeerAbout
-  /** Null: this message may leave at once. A rejected promise drops it. */
+  /**
+   * Gates each outgoing message. Null sends it now; a promise delays it, or drops it by rejecting.
+   */
   readonly mayLeave?: (message: Message) => Promise<void> | null
 }
 
 /**
- * A link between two replicas of one worker: the end of `a`, and that of `b`. Messages pass as they
- * are, without being encoded. What an end has sent before it closes arrives before the end.
+ * Creates an in-memory link between two replicas of one worker, and returns the ends for `a` and
+ * `b`. Messages are passed without encoding. Those sent before `close` arrive before `onclose`.
  */
 export function localLink(a: LocalEnd, b: LocalEnd, ids: readonly [LinkId, LinkId]): readonly [PeerLink, PeerLink] {
   const ofA = new End(b, a, ids[0])

@@ -2,8 +2,8 @@ import { ElapsedTime } from '../../base/elapsed-time.ts'
 import type { Platform } from '../api.ts'
 
 /**
- * If no tick came for this number of milliseconds, the worker slept, and its links are in doubt.
- * Browsers give up a connection whose other side is silent for 15 s.
+ * If no tick came for this many milliseconds, the worker slept, and its links may be dead. Browsers
+ * give up a connection whose other side is silent for 15 s.
  */
 const ASLEEP_MS = 5000
 /**
@@ -26,12 +26,12 @@ interface Link {
 
 /**
  * Closes the links that did not survive a sleep of this worker. The other side has given them up,
- * but this side would take them for open for another 15 s, and its page would show old data for as
- * long. Once closed, they are dialled again at once.
+ * but this side would consider them open for another 15 s, and its page would show stale data
+ * meanwhile. Once closed, they are redialed immediately.
  *
  * A worker that was only busy looks the same at first, but heartbeats still arrive on the links to
- * its leader or its learners, so these stay. Links without heartbeats, as between two followers,
- * are closed even if they are alive; they are dialled again, too.
+ * its leader or its learners, so these stay open. Links without heartbeats, as between two
+ * followers, are closed and redialed even if they are alive.
  */
 export class StaleLinkCloser {
   readonly #every: Platform['every']
@@ -42,7 +42,9 @@ export class StaleLinkCloser {
   #wokeAt = 0
   /** The links that were open when the worker woke, until it is clear which of them are alive. */
   #doubted: readonly Link[] = []
-  /** The frames from the sleep are read: from now on each frame shows that its link is alive. */
+  /**
+   * True once the backlog from the sleep is read, so that a frame proves that its link is alive.
+   */
   #isListening = false
 
   constructor(platform: Pick<Platform, 'now' | 'wall' | 'every'>) {
@@ -51,7 +53,8 @@ export class StaleLinkCloser {
   }
 
   /**
-   * The caller calls `received` for each frame that arrives, and `closed` when the link has ended.
+   * Monitors a link. The caller must call `received` for each frame, and `closed` when it has
+   * ended.
    */
   add(close: (reason: string) => void): { readonly received: () => void; readonly closed: () => void } {
     const link: Link = { received: true, close }

@@ -5,7 +5,10 @@ import type { ReplicaServer, ServerOrder, ServerStatus } from '../../sessions/or
 const NOTHING: readonly ServerOrder[] = []
 const nothing = (): readonly ServerOrder[] => NOTHING
 
-/** The server of a replica that keeps the log and no tree: it has no clients, and never leads. */
+/**
+ * A no-op state machine for the witness, the voter whose log is at a signaling server. The witness
+ * only stores and acknowledges entries: it has no tree and no clients, and never leads.
+ */
 export class NoTree implements ReplicaServer {
   /** It applies nothing, so it has no digest to compare. */
   readonly applied = 0 as Zxid

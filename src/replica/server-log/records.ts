@@ -1,3 +1,7 @@
+// The records of the server log, the copy of an ensemble's log at a signaling server. A record is a
+// snapshot or a batch of entries, plus the log's end position. A leader writes committed entries;
+// the witness, the voter whose log this is, also writes uncommitted ones. A lineage lists, for each
+// epoch of a log, its leader and the zxid after which it began.
 import { concat, fromBase64, owned, toBase64 } from '../../base/bytes.ts'
 import { type EnsembleId, isEnsembleId, isReplicaId, type ReplicaId } from '../../base/ids.ts'
 import { LIMITS } from '../../base/limits.ts'
@@ -10,29 +14,29 @@ import { entriesBetween, type History } from '../../zab/history.ts'
 import { cutLineage, type EpochStart, type Lineage, withEpoch } from '../../zab/lineage.ts'
 import { decodeConfig, votersOf } from '../../zab/membership.ts'
 
-/** Where a kept log ends. */
+/** The position and state of a server log after a record. Every record carries one. */
 export interface ServerLogEnd {
   readonly ensemble: EnsembleId
-  /** The epoch in which the last record was written, and its beginning (null: not known). */
+  /** The epoch in which the last record was written. `led` is that epoch's start, if known. */
   readonly epoch: number
   readonly led: EpochStart | null
-  /** The epochs of the log that have begun since the record before. Left out in a snapshot. */
+  /** The epochs that have started since the previous record. Omitted in a leader's snapshot. */
   readonly begun?: Lineage
   readonly last: Zxid
   /**
-   * The entries of this record follow this zxid, and what the log had after it is cut off. Left
-   * out: they follow the record before.
+   * The log is truncated to this zxid before this record's entries are appended. If omitted, they
+   * follow the previous record.
    */
   readonly after?: Zxid
-  /** Left out: no witness has written this. */
+  /** Present only if a witness wrote this record. */
   readonly witness?: StoredWitness
 }
 
-/** What a witness must not forget, apart from its log (see witness.ts). */
+/** The durable state of a witness apart from its entries. `accepted` is its accepted epoch. */
 export interface StoredWitness {
   readonly replica: ReplicaId
   readonly accepted: number
-  /** What it knows to be committed; more may be. */
+  /** The last zxid that the witness knows to be committed. Later entries may be committed too. */
   readonly committed: Zxid
   /** The last configuration record of its log: its zxid, and its content in base64. */
   readonly config: readonly [Zxid, string] | null
@@ -40,33 +44,36 @@ export interface StoredWitness {
 }
 
 /**
- * A part of the log that a signaling server keeps: a snapshot, or entries that follow the record
- * before. The page seals it, and does not read it.
+ * One record of a server log: a snapshot, or entries that follow the previous record. The page
+ * encrypts it without parsing its content.
  */
 export interface ServerLogRecord {
   readonly snapshot: boolean
   /** A `ServerLogEnd`, as JSON. */
   readonly end: string
-  /** It would replace what the leader's log lacks (see ReplicaService.setRecordsAside). */
+  /**
+   * True if this snapshot would overwrite data that the leader's log lacks. The page saves a copy
+   * first (`setRecordsAside`).
+   */
   readonly replaces?: boolean
   readonly content: readonly Uint8Array[]
 }
 
-/** The log that a server keeps, as its records give it. */
+/** The log that results from replaying the records of a server log. */
 export interface ServerLogHistory {
   readonly end: ServerLogEnd
   readonly lineage: Lineage
   readonly base: Zxid
   readonly config: Entry | null
-  /** Null: the records have no snapshot, and `base` is in the reader's own log. */
+  /** The snapshot. Null if the records have none; then `base` is in the reader's own log. */
   readonly chunks: readonly Uint8Array[] | null
   readonly entries: readonly Entry[]
 }
 
-/** A record of entries ends when it has this size. */
+/** No more entries are added to a record once it exceeds this size. */
 const RECORD_BYTES = LIMITS.batchBytesMax
 
-/** A record of what was committed after `after`. */
+/** Builds a record of the entries after `after`, up to `end.last` or the size limit. */
 export function entriesRecord(history: History, after: Zxid, end: ServerLogEnd): ServerLogRecord {
   const entries: Entry[] = []
   let bytes = 0
@@ -89,13 +96,13 @@ export interface ServerLogSnapshot {
   readonly entries: readonly Entry[]
 }
 
-/** What stands before and after the chunks in the content of a snapshot record. */
+/** The bytes that precede and follow the chunks in the content of a snapshot record. */
 export interface SnapshotFrame {
   readonly head: Uint8Array
   readonly entries: Uint8Array
 }
 
-/** `chunks`: the lengths of the snapshot's chunks. */
+/** Encodes the frame of a snapshot record. `chunks` holds the length of each chunk. */
 export function snapshotFrame(snapshot: ServerLogSnapshot, chunks: readonly number[]): SnapshotFrame {
   const { lineage, base, config, entries } = snapshot
   const head = new Writer().string(JSON.stringify({ lineage, base, chunks }))
@@ -104,7 +111,7 @@ export function snapshotFrame(snapshot: ServerLogSnapshot, chunks: readonly numb
   return { head: concat([new Writer().int(bytes.length).finish(), bytes]), entries: owned(encodeEntries(entries)) }
 }
 
-/** A record that replaces all before it. */
+/** Builds a snapshot record, which supersedes all earlier records. */
 export function snapshotRecord(end: ServerLogEnd, snapshot: ServerLogSnapshot, replaces: boolean): ServerLogRecord {
   // Each chunk gets a buffer of its own, because the whole buffer is copied to the page.
   const chunks = Array.from(snapshot.chunks, owned)
@@ -115,7 +122,7 @@ export function snapshotRecord(end: ServerLogEnd, snapshot: ServerLogSnapshot, r
   return { snapshot: true, replaces, end: JSON.stringify(end), content: [head, ...chunks, entries] }
 }
 
-/** Throws DecodeError. */
+/** Parses and validates a record's `end`. Throws DecodeError. */
 export function readEnd(text: string): ServerLogEnd {
   const end = JSON.parse(text) as ServerLogEnd
   const { ensemble, epoch, last, witness } = end
@@ -138,9 +145,9 @@ export const configOfServerLog = (entry: Entry | null): StoredWitness['config'] 
   entry && [entry.zxid, toBase64(entry.bytes)]
 
 /**
- * Has this witness the only vote, by its own log? Then nothing that it has is ever cut off. While
- * the vote moves, others may go on without it: a page that has the end of that change, or takes it
- * back.
+ * True if the witness is the only voter, according to its own log. Then none of its entries is ever
+ * truncated. This is false while the vote is moving, because the ensemble may then continue without
+ * the witness: through a page that has the end of that reconfiguration, or reverts it.
  */
 export function isNeeded(witness: StoredWitness): boolean {
   const entry = configOfWitness(witness)
@@ -148,8 +155,8 @@ export function isNeeded(witness: StoredWitness): boolean {
 }
 
 /**
- * How far a kept log is known to be committed. Only the log of a witness may have more: what a
- * leader has proposed.
+ * Returns the last zxid of a server log that is known to be committed. Only a witness's log can
+ * extend beyond that, with entries that a leader has merely proposed.
  */
 export const committedIn = ({ last, witness }: ServerLogEnd): Zxid =>
   witness === undefined || isNeeded(witness) ? last : (Math.min(last, witness.committed) as Zxid)
@@ -158,8 +165,8 @@ export const committedIn = ({ last, witness }: ServerLogEnd): Zxid =>
 export type WholeServerLog = ServerLogHistory & { readonly chunks: readonly Uint8Array[] }
 
 /**
- * Puts the records together, beginning with the last snapshot. `all`: also what a witness does not
- * know to be committed of its last epoch. Throws DecodeError.
+ * Replays the records, starting at the last snapshot. With `all`, the result includes the entries
+ * of the last epoch that a witness does not know to be committed. Throws DecodeError.
  */
 export function readRecords(records: readonly ServerLogRecord[], all = false): WholeServerLog {
   const from = records.findLastIndex(({ snapshot }) => snapshot)
@@ -182,7 +189,7 @@ export function readRecords(records: readonly ServerLogRecord[], all = false): W
 }
 
 /**
- * Puts together the records after the first one, which ends in the reader's own log. `own`: the
+ * Replays the records after the first one, whose end must lie in the reader's own log. `own` is the
  * lineage of that log. Throws DecodeError.
  */
 export function readLastRecords(own: Lineage, records: readonly ServerLogRecord[], all: boolean): ServerLogHistory {
@@ -212,7 +219,7 @@ function extended(start: ServerLogHistory, records: readonly ServerLogRecord[], 
     return zxid
   }, base)
   if (end.last !== (entries.at(-1)?.zxid ?? base)) throw new DecodeError('a kept log that ends elsewhere')
-  // A page enters the epoch with this log, so it must have all that the epoch began with.
+  // A page enters the epoch with this log, so it must keep the epoch's whole initial history.
   const begun = Math.min(end.led?.after ?? end.last, end.last)
   const last = all ? end.last : (Math.max(committedIn(end), begun) as Zxid)
   return { end: { ...end, last }, lineage, base, config, chunks, entries: entries.filter(({ zxid }) => zxid <= last) }

@@ -27,35 +27,43 @@ import {
 } from './records.ts'
 import { type BegunSnapshot, SnapshotEncoder, type SnapshotSource } from './snapshot-source.ts'
 
-/** What a member needs of its replica for the logs that signaling servers keep. */
+/** The calls by which a member reads and writes its replica's log, for the server log. */
 export interface ServerLogReplica extends SnapshotSource {
   /**
-   * The next part of the ensemble's log for a server that keeps it. `end`: where the server's log
-   * ends (null: there is none). `fromSnapshot`: that log is to begin again with a snapshot. Waits
-   * until something is committed that the server lacks. Null: this replica does not lead.
+   * Returns the next record to append to a server log, and waits until something is committed that
+   * it lacks. `end` is that log's end position, or null if it is empty. `fromSnapshot` forces a
+   * snapshot. Resolves with null if this replica does not lead.
    */
   nextRecord(end: string | null, fromSnapshot: boolean): Promise<ServerLogRecord | null>
   /**
-   * Stores a copy of what a server keeps, because the leader's log replaces it there: one of the
-   * two was restored from a backup. The copy is one of `copies`.
+   * Saves a local copy of a server log's tree before the leader's log overwrites it. The two
+   * diverge if either was restored from a backup. `ReplicaService.copies` lists the copy.
    */
   setRecordsAside(records: readonly ServerLogRecord[]): Promise<void>
-  /** Has this replica no leader, and less than a server whose log has this end? */
+  /** True if this replica should catch up from a server log with this end position. */
   lacksRecords(end: string): Promise<boolean>
-  /** Returns the index of the last of these ends up to which this replica has a server's log, or -1. */
+  /**
+   * Returns the index of the last of these end positions that this replica's log contains, or -1.
+   */
   findKnownRecord(ends: readonly string[]): Promise<number>
   /**
-   * Takes over the log that a server keeps. The records begin with a snapshot, or with one that
-   * `findKnownRecord` has named. Then this replica ends, as if the browser had closed its database,
-   * and the next one has that log. False: this replica has a leader, or knows something that the
-   * server lacks. `needsAll`: only the records from the snapshot on will do.
+   * Catches up from a server log. The records start with a snapshot, or with the record that
+   * `findKnownRecord` has selected. On success this replica ends, as if the browser had closed its
+   * database, and its successor starts from the new log. Returns false if this replica has a
+   * leader, or has data that the server lacks. Returns `needsAll` if it needs all records from the
+   * snapshot on.
    */
   takeRecords(records: readonly ServerLogRecord[]): Promise<boolean | 'needsAll'>
 }
 
 /**
- * A replica's side of the log that signaling servers keep for its ensemble. The leader writes it. A
- * replica that finds no leader reads it, because the devices that know more may all be off.
+ * Synchronizes a replica with the server log, the copy of the ensemble's log at a signaling server.
+ * The leader writes that log. A replica that finds no leader reads it, because all devices with
+ * newer data may be off.
+ *
+ * In this file, `kept` is a server log or its end position, and `server` is the replica's state
+ * machine. The witness is the voter whose log is the server log. A lineage lists, for each epoch of
+ * a log, its leader and the zxid after which it began.
  */
 export class ServerLogSync {
   readonly #replica: Replica
@@ -66,12 +74,13 @@ export class ServerLogSync {
   readonly #setAside: () => void
   readonly #encoder: SnapshotEncoder
   readonly #waiting: (() => void)[] = []
-  /** Has this replica ended because it took over the log of a server? */
+  /** True if this replica has ended in order to restart from a server log. */
   hasReplacedLog = false
 
   /**
-   * `server`: the replica's. `newServer` makes an empty one. `setAside` is called when a copy of
-   * the tree was kept, because the ensemble has gone on without a part of it.
+   * `server` is the replica's state machine, and `newServer` creates an empty one. `setAside` is
+   * called when a copy of the tree was saved, because the ensemble has continued without some of
+   * its data.
    */
   constructor(
     replica: Replica,
@@ -90,7 +99,7 @@ export class ServerLogSync {
     this.#encoder = new SnapshotEncoder(server)
   }
 
-  /** The methods for the replica's member. They need no `this`. */
+  /** The methods that the replica's member calls. They can be called unbound. */
   readonly api: ServerLogReplica = {
     nextRecord: (end, fromSnapshot) => this.#next(end, fromSnapshot),
     setRecordsAside: (records) => this.#copy(records),
@@ -113,9 +122,9 @@ export class ServerLogSync {
     return null
   }
 
-  /** Something was committed, or this replica does not lead any more. */
+  /** Must be called when something was committed, or when this replica stops leading. */
   wake(): void {
-    // They go on when the present turn is over.
+    // The waiting calls resume in microtasks, after the current turn of the replica's loop.
     for (const goOn of this.#waiting.splice(0)) goOn()
   }
 
@@ -160,7 +169,7 @@ export class ServerLogSync {
     if (!lacks(peer, this.#ensemble, end)) return false
     const all = witness !== undefined && needs(peer, witness)
     const isWhole = records.some(({ snapshot }) => snapshot)
-    // The replica's log may have changed since it has named the first record.
+    // The replica's log may have changed since `findKnownRecord` selected the first record.
     if (!isWhole && !isPart(peer, readEnd(records[0]?.end ?? ''))) return false
     const kept = isWhole ? readRecords(records, all) : readLastRecords(peer.lineage, records, all)
     if (!isWhole && !canExtend(peer, kept)) return 'needsAll'
@@ -187,7 +196,7 @@ export class ServerLogSync {
       this.#setAside()
     }
     this.hasReplacedLog = true
-    // A page that leads has gone on during the first copy.
+    // A replica that leads may have applied more during the first copy, so it is copied again.
     await this.#replica.endWith(taken.changes, taken.committed, taken.aside ? copy : undefined)
     return true
   }
@@ -197,9 +206,9 @@ const isLeading = ({ role, halted }: Readonly<Peer>): boolean =>
   role.kind === 'leading' && role.phase === 'broadcast' && !halted
 
 /**
- * The leader's next record for a server whose log has this end; null if that has everything. If the
- * server's log is not a part of the leader's, or ends before what memory holds, this is a snapshot;
- * also if the log is to begin `anew`.
+ * Returns the leader's next record for a server log that ends at `kept`, or null if there is
+ * nothing to write now. The record is a snapshot if the server log is not a prefix of the leader's
+ * log, if it ends before the history in memory starts, or if `fromSnapshot` is set.
  */
 export function nextRecord(
   peer: Readonly<Peer>,
@@ -210,7 +219,7 @@ export function nextRecord(
 ): ServerLogRecord | null {
   const { history, lineage, delivered, currentEpoch: epoch } = peer
   const led = lineage.at(-1) ?? null
-  // Until then the log may lack a part of what the epoch began with.
+  // Wait until the epoch's initial history is delivered, or the server log could lack part of it.
   if (led?.after != null && delivered < led.after) return null
   const end: ServerLogEnd = { ensemble, epoch, led, last: delivered }
   const theirs = kept === null ? null : readEnd(kept)
@@ -227,15 +236,16 @@ export function nextRecord(
 }
 
 /**
- * Only a witness that votes may write to its log. It votes by the configuration of this leader; or
- * by its own, and this leader was restored from a time before that.
+ * True if the leader may write to a log that a witness wrote. While a witness is a voter, only it
+ * may write its log. It may be a voter by this leader's configuration, or by its own if this leader
+ * was restored from an older backup.
  */
 const mayReplace = (peer: Readonly<Peer>, kept: ServerLogEnd, witness: StoredWitness): boolean =>
   witness.replica !== witnessOf(configOf(peer.history)) && (!isNeeded(witness) || isPart(peer, kept))
 
 /**
- * Is the server's log a part of the replica's own? Two logs that have the beginning of one epoch in
- * common are equal up to the earlier of their ends of that epoch.
+ * True if the server log is a prefix of the replica's log. Two logs that share the start of an
+ * epoch are equal up to the point where that epoch ends first in either of them.
  */
 export function isPart({ history, lineage }: Readonly<Peer>, { epoch, led, last }: ServerLogEnd): boolean {
   const at = lineage.findIndex((one) => one.epoch === epoch)
@@ -247,24 +257,25 @@ export function isPart({ history, lineage }: Readonly<Peer>, { epoch, led, last 
 }
 
 /**
- * Compares a kept log with the replica's own. It is a part of that, and memory holds what follows;
- * or it ends earlier than memory goes back; or it has something that the own one lacks.
+ * Compares a server log with the replica's log. `part` means that it is a prefix, and the entries
+ * after it are in memory. `older` means that it ends before the history in memory starts. `other`
+ * means that it has something that the replica's log lacks.
  */
 function relationOf(peer: Readonly<Peer>, end: ServerLogEnd, own: EnsembleId) {
   const { history, lineage, currentEpoch } = peer
   const isHeld = holdsZxid(history, end.last)
   if (end.ensemble !== own) return 'other'
   if (isPart(peer, end)) return isHeld ? 'part' : 'older'
-  // Of epochs before an earlier build went on with the log, and before the last 256, only the zxids
-  // can be compared.
+  // The lineage covers neither epochs before an older version wrote the log, nor more than the last
+  // 256. For those, only the zxids can be compared.
   const isUnknown = end.epoch < (lineage[0]?.epoch ?? currentEpoch + 1)
   return isUnknown && (isHeld || end.last <= history.base) ? 'older' : 'other'
 }
 
 /**
- * Has the replica no leader, and does a kept log with this end know more? If every quorum needs the
- * witness whose log it is, no other log can go on. Then this is also true of a leader that was
- * restored from a time before that.
+ * True if the replica has no leader, and a server log with this end is ahead of it. If that log's
+ * witness is the only voter, no other log can continue. Then this is also true for a leader that
+ * was restored from a backup made before the vote moved.
  */
 export function lacks(peer: Readonly<Peer>, own: EnsembleId, kept: ServerLogEnd): boolean {
   const { role, committed, currentEpoch, history } = peer
@@ -277,8 +288,8 @@ export function lacks(peer: Readonly<Peer>, own: EnsembleId, kept: ServerLogEnd)
 }
 
 /**
- * Is there no quorum without this witness, by the replica's own log? Then the replica must have all
- * that the witness has before it can lead, also what was not committed.
+ * True if there is no quorum without this witness, according to the replica's own log. Then the
+ * replica needs all entries of the witness, even uncommitted ones, before it can lead.
  */
 function needs({ history }: Readonly<Peer>, { replica }: StoredWitness): boolean {
   const config = configOf(history)
@@ -286,29 +297,31 @@ function needs({ history }: Readonly<Peer>, { replica }: StoredWitness): boolean
 }
 
 /**
- * Up to where are both logs equal? A witness may have entered an epoch before it had all that this
- * began with.
+ * Returns the last zxid up to which both logs are equal. It is capped at the server log's end,
+ * because a witness may have entered an epoch before it had all of that epoch's initial history.
  */
 function commonWith({ history, lineage }: Readonly<Peer>, { lineage: theirs, end: { last } }: ServerLogHistory): Zxid {
   const parting = partingPoint({ lineage, last: lastZxid(history) }, { lineage: theirs, last }) ?? 0
   return Math.min(parting, last) as Zxid
 }
 
-/** What a replica writes to its disk, and what is known to be committed then. */
+/**
+ * The disk changes by which a replica catches up, and the zxid known to be committed afterwards.
+ */
 interface Taken {
   readonly changes: readonly DurableChange[]
   readonly committed: Zxid
   /**
-   * The replica knows something to be committed that is not in there. A copy of its tree comes
-   * first.
+   * True if the replica has committed entries that the server log lacks. A copy of its tree must be
+   * saved first.
    */
   readonly aside: boolean
 }
 
 /**
- * What a page writes to go on with the log of a witness that every quorum needs. If the page has
- * all of it, it only enters the witness's epoch. `aside`: the page knows something to be committed
- * that is not in there, because one of the two was restored.
+ * Returns the disk changes by which a page continues from the log of a witness that is the only
+ * voter. If the page already has all of that log, it only enters the witness's epoch. `aside` is
+ * set if the page has committed entries that the log lacks, because one of the two was restored.
  */
 function changesToJoin(peer: Readonly<Peer>, kept: ServerLogHistory): Taken {
   const { history, lineage, committed } = peer
@@ -317,7 +330,7 @@ function changesToJoin(peer: Readonly<Peer>, kept: ServerLogHistory): Taken {
   const common = commonWith(peer, kept)
   if (common !== last || led === null || epoch <= peer.currentEpoch || !holdsZxid(history, common))
     return { changes: replacement(peer, kept), committed: shownBy(peer, kept), aside: common < committed }
-  // What only this page has, and does not know to be committed, was given up by a later leader.
+  // Uncommitted entries that only this page has were abandoned by a later leader: truncate them.
   const isCut = committed <= common && common < own
   const entered = withEpoch(lineage, { ...led, after: isCut ? common : own })
   return {
@@ -328,14 +341,14 @@ function changesToJoin(peer: Readonly<Peer>, kept: ServerLogHistory): Taken {
 }
 
 /**
- * How much of a witness's log a page may show before it leads. The witness may have more than its
- * leader has counted so far. That leader may still answer reads, because this page has written
- * nothing yet that would end its witness.
+ * Returns the zxid up to which a page may expose a witness's log to reads before it leads. The
+ * witness may have entries that its leader has not committed yet. That leader may still be serving
+ * reads, because this page has not yet written anything that would fence its witness.
  */
 const shownBy = (peer: Readonly<Peer>, { base, chunks, end }: ServerLogHistory): Zxid =>
   Math.max(chunks === null ? peer.committed : base, end.witness?.committed ?? end.last) as Zxid
 
-/** Enters an epoch of a log with this lineage. */
+/** Returns the disk changes that enter `epoch` and store this lineage. */
 function entering(peer: Readonly<Peer>, epoch: number, lineage: Lineage): readonly DurableChange[] {
   const accepted = Math.max(peer.acceptedEpoch, epoch)
   const next = { ...peer, lineage, knownProgress: new Map(peer.knownProgress), progressUnwritten: true }
@@ -347,8 +360,9 @@ function entering(peer: Readonly<Peer>, epoch: number, lineage: Lineage): readon
 }
 
 /**
- * Can the replica get this log, which lacks its snapshot, by truncating and extending its own? It
- * cannot if one of the two was restored, so that it would have to give up what is committed.
+ * True if the replica can reach this log, which came without its snapshot, by truncating and
+ * extending its own. It cannot if it would have to drop committed entries, as after one of the two
+ * was restored.
  */
 function canExtend(peer: Readonly<Peer>, kept: ServerLogHistory): boolean {
   const common = commonWith(peer, kept)
@@ -358,7 +372,7 @@ function canExtend(peer: Readonly<Peer>, kept: ServerLogHistory): boolean {
   return continues && isLater && common >= Math.min(kept.base, kept.end.last) && holdsZxid(peer.history, common)
 }
 
-/** The changes that make the replica's log equal to this one. */
+/** Returns the disk changes that make the replica's log equal to `kept`. */
 function replacement(peer: Readonly<Peer>, kept: ServerLogHistory): readonly DurableChange[] {
   const { base, config, chunks } = kept
   const from = chunks === null ? commonWith(peer, kept) : base
@@ -372,16 +386,16 @@ function replacement(peer: Readonly<Peer>, kept: ServerLogHistory): readonly Dur
 }
 
 /**
- * What a replica without a leader writes to take over a kept log: the same as after a
- * synchronization with the leader that wrote it, whose followers had promised its epoch and had all
- * of this. So it may vote with it, if it votes. Null: it knows something to be committed that the
- * kept log lacks, and keeps its own.
+ * Returns the disk changes by which a replica without a leader catches up from a server log. They
+ * equal a synchronization with the leader that wrote the log, whose followers had accepted its
+ * epoch and had all of these entries. So a voter may vote with the result. Returns null if the
+ * replica has committed entries that the server log lacks; it then keeps its own log.
  */
 function changesToTake(peer: Readonly<Peer>, kept: ServerLogHistory): Taken | null {
   const { epoch, last } = kept.end
   const common = commonWith(peer, kept)
   if (common < peer.committed) return null
-  // Entries after it may be needed by others, and stay.
+  // If the replica already has all of that log, it keeps its later entries: others may need them.
   const changes = epoch === peer.currentEpoch && common === last ? [] : replacement(peer, kept)
   return { changes, committed: shownBy(peer, kept), aside: false }
 }

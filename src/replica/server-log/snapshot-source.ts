@@ -2,16 +2,21 @@ import { owned } from '../../base/bytes.ts'
 import type { ReplicaServer } from '../../sessions/orders.ts'
 import { type ServerLogRecord, type ServerLogSnapshot, type SnapshotFrame, snapshotFrame } from './records.ts'
 
-/** A snapshot that has been begun, for an upload beside a server log. */
+/**
+ * A snapshot in progress that will compact the server log (the log's copy at a signaling server).
+ */
 export interface BegunSnapshot {
   readonly id: number
-  /** The records to append before the place up to which the snapshot replaces the log. */
+  /** The records to append first, so that the server log reaches the snapshot's position. */
   readonly before: readonly ServerLogRecord[]
-  /** A record without entries, to be appended after that place. Its end is the snapshot's, too. */
+  /** An empty record to append after that position. The snapshot has the same `end`. */
   readonly follower: ServerLogRecord
 }
 
-/** Some chunks of a snapshot. `frame` comes with the last ones, and is null before. */
+/**
+ * Some chunks of a snapshot. `frame`, the record's header and trailer, is null until the last
+ * piece.
+ */
 export interface SnapshotPiece {
   readonly chunks: readonly Uint8Array[]
   readonly frame: SnapshotFrame | null
@@ -22,9 +27,9 @@ export interface SnapshotSource {
   /** Estimates the size of a snapshot of the tree, in bytes. */
   snapshotBytes(): Promise<number>
   /**
-   * Freezes the tree, for a snapshot that equals the server log with this end. `mayExtend`: that log
-   * may first get the committed entries that it lacks. Null: the replica does not lead, or its log
-   * does not match. The caller must fetch all pieces.
+   * Starts a point-in-time snapshot that is equivalent to the server log with this end position.
+   * With `mayExtend`, the committed entries that the log lacks may be appended first. Returns null
+   * if the replica does not lead, or its log does not match. The caller must fetch all pieces.
    */
   beginSnapshot(end: string, mayExtend: boolean): Promise<BegunSnapshot | null>
   nextSnapshotPiece(id: number): Promise<SnapshotPiece>
@@ -32,7 +37,7 @@ export interface SnapshotSource {
 
 /** The number of chunks in a piece. Encoding them delays the replica by some milliseconds. */
 const PIECE_CHUNKS = 2
-/** What a snapshot needs for a node apart from its data, and for an empty tree, in bytes. */
+/** The estimated bytes per node, excluding its data. EMPTY_BYTES is the size of an empty tree. */
 const NODE_BYTES = 110
 const EMPTY_BYTES = 1024
 
@@ -43,12 +48,12 @@ interface Frozen {
   readonly guessed: number
 }
 
-/** Encodes frozen trees piece by piece, and learns from them how large snapshots are. */
+/** Encodes snapshots piece by piece, and calibrates its size estimate with their actual sizes. */
 export class SnapshotEncoder {
   readonly #server: ReplicaServer
   readonly #frozen = new Map<number, Frozen>()
   #lastId = 0
-  /** The size of the last snapshot, divided by what was guessed for it. */
+  /** The actual size of the last snapshot, divided by its uncorrected estimate. */
   #correction = 1
 
   constructor(server: ReplicaServer) {
@@ -59,12 +64,12 @@ export class SnapshotEncoder {
     return this.#guess() * this.#correction
   }
 
-  /** Records the size of a snapshot of the present tree that was encoded elsewhere. */
+  /** Calibrates the estimate with a snapshot of the current tree that was encoded elsewhere. */
   measured({ content }: ServerLogRecord): void {
     this.#correction = content.reduce((sum, { length }) => sum + length, 0) / this.#guess()
   }
 
-  /** Returns the id of the snapshot. */
+  /** Registers a snapshot, and returns the id to pass to `next`. */
   begin(snapshot: ServerLogSnapshot): number {
     const chunks = snapshot.chunks[Symbol.iterator]()
     this.#frozen.set(++this.#lastId, { snapshot, chunks, lengths: [], guessed: this.#guess() })

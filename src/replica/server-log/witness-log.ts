@@ -18,7 +18,9 @@ import {
   snapshotRecord,
 } from './records.ts'
 
-/** The state in which a witness begins. */
+/**
+ * The initial state of a witness. `accepted` is its accepted epoch, and `epoch` its current one.
+ */
 export interface WitnessStart {
   readonly ensemble: EnsembleId
   readonly replica: ReplicaId
@@ -37,17 +39,19 @@ interface Waiting {
   readonly failed: (why: KeeperError) => void
 }
 
-/** What waits for the server, or is on its way there. Its writes end together. */
+/**
+ * Writes that become one record, and complete together. A batch is being filled or is in flight.
+ */
 interface Batch {
   number: number
-  /** All questions up to this one were asked before the batch left. */
+  /** The number of the last `confirm` call that was made before the batch was sent. */
   asked: number
-  /** Has it anything to store? If not, it only confirms. */
+  /** True if the batch has anything to store. Otherwise it only answers `confirm` calls. */
   changes: boolean
   snapshot: ServerLogSnapshot | null
-  /** Where the record before ends. */
+  /** The last zxid of the previous record. */
   readonly from: Zxid
-  /** The entries follow this zxid. Null: they follow the record before. */
+  /** The zxid to truncate the log to before the entries are appended, or null. */
   after: Zxid | null
   entries: Entry[]
   readonly waiting: Waiting[]
@@ -68,18 +72,20 @@ const memoryOf = (lineage: Lineage): readonly PeerProgress[] =>
   [...storedLineage(lineage)].map(([id, led]) => ({ id, ...NOTHING, led }))
 
 /**
- * The log of a witness lies at a signaling server, and the page writes it there: `next` gives it
- * one record after the other. All that was written while the last one was on its way becomes one
- * record, so a crash keeps a prefix of the writes. The end of each record says all that the witness
- * must not forget. Its lineage is not in there, because the page knows it.
+ * The transaction log of the witness, the voter whose log is stored at a signaling server. The page
+ * pulls records with `next`, sends them to the server, and reports them stored with `heard`.
+ *
+ * All writes since the last `next` become one record, so a crash preserves a prefix of the writes.
+ * The `end` of each record holds the witness's durable state. It omits the full lineage (the leader
+ * and start of each epoch), because the page knows that.
  */
 export class WitnessLog implements TxnLog {
   readonly #start: WitnessStart
-  /** These are as the witness has issued them, and not yet at the server. */
+  /** The following fields reflect the witness's writes, including those not yet at the server. */
   #accepted: number
   #epoch: number
   #memory: readonly PeerProgress[]
-  /** The lineage of the log at the server, with what is on its way there. */
+  /** The lineage of the log at the server, including the records in flight. */
   #known: Lineage
   #last: Zxid
   #demoted: boolean
@@ -87,14 +93,14 @@ export class WitnessLog implements TxnLog {
   /** The configuration records of the log since it was opened, and the one before them. */
   #configs: Entry[]
   #batch: Batch
-  /** What is on its way to the server. */
+  /** The batches in flight, oldest first. */
   readonly #sent: Batch[] = []
   #number = 0
-  /** Questions whether this page still is the last writer: see `confirm`. */
+  /** The pending `confirm` calls, numbered in order. `#asked` is the latest number. */
   #questions: (Waiting & { readonly number: number })[] = []
   #asked = 0
   #wake: () => void = () => undefined
-  /** Why nothing is written any more. */
+  /** Once set, all writes fail with this error. */
   #failure: KeeperError | null = null
   onlost: ((why: KeeperError) => void) | null = null
 
@@ -111,7 +117,7 @@ export class WitnessLog implements TxnLog {
     this.#batch = emptyBatch(start.last)
   }
 
-  /** What the witness finds when it starts. */
+  /** Returns the state that the witness's replica starts from. */
   recover(): Recovered {
     const { ensemble, replica, incarnation, accepted, epoch, last, config, demoted } = this.#start
     return {
@@ -138,7 +144,7 @@ export class WitnessLog implements TxnLog {
   write(changes: readonly DurableChange[], { committed }: { readonly committed: Zxid }): Promise<void> {
     if (this.#failure !== null) return Promise.reject(this.#failure)
     this.#committed = committed
-    // What is committed is written with the next change.
+    // A new committed zxid alone causes no record; it is stored with the next change.
     if (changes.length === 0) return Promise.resolve()
     for (const change of changes) this.#change(change)
     return this.#stored()
@@ -156,7 +162,11 @@ export class WitnessLog implements TxnLog {
     })
   }
 
-  /** See ReplicaService.witnessHeard. */
+  /**
+   * Handles an acknowledgment from the server. It completes the batches up to the number `stored`,
+   * and the `confirm` calls up to the number `asked` or made before those batches were sent.
+   * Returns the number of the latest `confirm` call.
+   */
   heard(asked: number, stored = 0): number {
     let answered = asked
     while ((this.#sent[0]?.number ?? Number.POSITIVE_INFINITY) <= stored) {
@@ -168,7 +178,10 @@ export class WitnessLog implements TxnLog {
     return this.#asked
   }
 
-  /** See ReplicaService.nextWrite. */
+  /**
+   * Completes the batches up to the number `stored`, then waits for the next batch to send.
+   * Resolves with null once the log has failed.
+   */
   async next(stored: number): Promise<WitnessWrite | null> {
     this.heard(0, stored)
     while (this.#failure === null) {
@@ -189,15 +202,15 @@ export class WitnessLog implements TxnLog {
   }
 
   /**
-   * Replaces all that is at the server: with the next record, or at once if none waits. `snapshot`
-   * is of the same log as this one, and ends where it ends now.
+   * Makes the next record a snapshot, which replaces the whole log at the server. `snapshot` must
+   * be equivalent to this log, up to its current end.
    */
   replace(snapshot: ServerLogSnapshot): void {
     this.#batch = { ...this.#batch, snapshot, after: null, entries: [] }
     this.#stored().catch(() => undefined)
   }
 
-  /** Ends all writes: the connection is over, or another page has written to the log. */
+  /** Fails all writes, because the connection has closed or another page has written to the log. */
   fail(reason: string): void {
     if (this.#failure !== null) return
     const why = new KeeperError('StorageFailed', reason)
@@ -208,7 +221,7 @@ export class WitnessLog implements TxnLog {
     this.onlost?.(why)
   }
 
-  /** The page's replica has the only tree. */
+  /** Does nothing, because the witness has no tree. Snapshots come from the page's replica. */
   saveSnapshot(): Promise<number> {
     return Promise.resolve(0)
   }
@@ -275,7 +288,8 @@ export class WitnessLog implements TxnLog {
         this.#demoted = change.demoted
         return
       case 'setAside':
-        // The page compares the logs before it runs the witness, so this is the end of that.
+        // The page compares the logs before it runs the witness. If they diverge anyway, the
+        // witness ends.
         throw new KeeperError('StorageFailed', 'another history')
     }
   }

@@ -20,42 +20,44 @@ import { WitnessLog, type WitnessStart } from './witness-log.ts'
 
 export interface WitnessParts {
   readonly ensemble: EnsembleId
-  /** The replica of this worker's own page, and its server. */
+  /** The replica of this worker's page. `server` is its state machine. */
   readonly main: Replica
   readonly server: ReplicaServer
   readonly browser: string
   readonly platform: Platform
 }
 
-/** Links to witnesses are numbered from here. */
+/** The first id of the links to witnesses, far above the ids of other links. */
 const FIRST_LINK_ID = 2 ** 41
 /**
- * A page whose replica does not lead after so many milliseconds and two round trips to the server
- * lets others have the witness.
+ * If the page's replica does not lead within this many milliseconds plus two round trips to the
+ * server, the page releases the witness for other pages.
  */
 const ELECTED_WITHIN_MS = 4000
-/** After its lead has ended, it leaves the witness to other pages for so many milliseconds. */
+/** After losing leadership, a page leaves the witness to other pages for this many milliseconds. */
 const PAUSE_MS = 3000
 
-/** While no `sync` waits, the server is asked only at every other heartbeat. */
+/** While no `sync` is pending, only every other heartbeat is confirmed with the server. */
 const IDLE_CONFIRM_MS = 1.8 * TIMES.heartbeat
 
 interface Run {
   readonly log: WitnessLog
   readonly replica: Replica
-  /** By then the page's replica must lead. */
+  /** The deadline by which the page's replica must lead. */
   readonly electedBy: number
   hasLed: boolean
-  /** `full`: the server has no more room for this log. `leaving`: the leader knows that. */
+  /** `full`: the server has no space left. `leaving`: the witness has asked to give up its vote. */
   room: 'enough' | 'full' | 'leaving'
 }
 
 /**
- * Runs the voter that a signaling server keeps, in the worker of a page that needs its vote. To the
- * ensemble it is one replica that moves from page to page with its log. That is safe because the
- * server takes a record only if it follows the last one: if another page runs the witness too, the
- * first record of that page ends this one. See docs/protocol.md, "The vote at the signaling
- * server".
+ * Runs the witness: a voter that has no tree, and whose log is stored at a signaling server. It
+ * runs in the worker of the page that needs its vote, linked in memory to that page's replica.
+ *
+ * To the ensemble it is one replica that moves from page to page with its log. That is safe because
+ * the server accepts a record only if it follows the last one: if another page also runs the
+ * witness, that page's first record fences this one. See docs/protocol.md, "The vote at the
+ * signaling server".
  */
 export class Witness {
   readonly #parts: WitnessParts
@@ -67,12 +69,15 @@ export class Witness {
     this.#parts = parts
   }
 
-  /** The core's state of the witness that runs here, to read only. */
+  /** The Zab state of the running witness, or null. For reading only. */
   get peer(): Readonly<Peer> | null {
     return this.#run?.replica.peer ?? null
   }
 
-  /** See ReplicaService.runWitness. */
+  /**
+   * Starts the witness from the server log's end position `kept`. Returns false if this page cannot
+   * use it now. Implements ReplicaService.runWitness.
+   */
   start(kept: string | null, roundTrip = 0): boolean {
     const { main, platform, ensemble } = this.#parts
     if (this.#run !== null || kept === null || platform.now() < this.#pausedUntil) return false
@@ -89,7 +94,11 @@ export class Witness {
     return true
   }
 
-  /** See ReplicaService.nextWrite. */
+  /**
+   * Waits for the next write to send to the server, or null once the witness has ended. `room` asks
+   * for a snapshot (`long`), or to move the vote away (`full`). Implements
+   * ReplicaService.nextWrite.
+   */
   async next(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null> {
     const run = this.#run
     if (run === null) return null
@@ -101,12 +110,12 @@ export class Witness {
     return run.log.next(stored)
   }
 
-  /** See ReplicaService.witnessHeard. */
+  /** Passes on an acknowledgment from the server. Implements ReplicaService.witnessHeard. */
   heard(asked: number, stored?: number): number {
     return this.#run?.log.heard(asked, stored) ?? 0
   }
 
-  /** The page's replica has another role, or time has passed. */
+  /** Ends the witness if it is no longer useful here. Called on each role change and each tick. */
   look(): void {
     const { main, platform } = this.#parts
     const run = this.#run
@@ -115,7 +124,8 @@ export class Witness {
     const { kind } = role
     if (kind === 'leading') {
       run.hasLed = true
-      // Only an established leader can give the vote to a page, as when a voter's page is closed.
+      // The vote moves to a page just as when a voter's page closes. That needs an established
+      // leader.
       if (run.room === 'full' && role.phase === 'broadcast') {
         run.room = 'leaving'
         run.replica.leave()
@@ -124,7 +134,7 @@ export class Witness {
       const isOver = witnessOf(configOf(history)) === null && configZxid(history) <= committed
       if (run.room === 'leaving' && isOver) this.end()
     } else if (run.hasLed) {
-      // Other members may go on at once, if there are any.
+      // If other members are linked, let them have the witness first.
       if (main.peer.links.size > 1) this.#pausedUntil = platform.now() + PAUSE_MS
       this.end()
     } else if (kind === 'following') this.end()
@@ -136,7 +146,7 @@ export class Witness {
     if (run === null) return
     this.#run = null
     run.log.fail(reason)
-    // As in a crash: what counts is at the server.
+    // Stop as in a crash: the durable state is at the server.
     void run.replica.endWith([], 0 as Zxid)
   }
 
@@ -171,7 +181,8 @@ export class Witness {
     const confirm = (): Promise<void> => {
       const { role, now } = main.peer
       const isIdle = role.kind === 'leading' && role.syncs.length === 0 && role.late === null
-      // To drop a pong is always safe. The witness's own goodbye travels in one, too.
+      // Rejecting drops the pong, which is always safe. But a leaving witness announces that in a
+      // pong, so none is dropped then.
       if (isIdle && now - confirmedAt < IDLE_CONFIRM_MS && this.#run?.room === 'enough') return Promise.reject()
       confirmedAt = now
       return log.confirm()
@@ -180,8 +191,8 @@ export class Witness {
       {
         id: replica,
         about: { ...both, incarnation, browser: `server ${replica}`, adopted: true },
-        // A pong says that this witness still follows this leader. That is true only if no other
-        // page has run the witness since the leader asked.
+        // A pong asserts that this witness still follows this leader. That holds only if no other
+        // page has run the witness since the ping, so the server must confirm it first.
         mayLeave: (message) => (message.kind === 'pong' ? confirm() : null),
       },
       { id, about: { ...both, incarnation: own, browser } },
@@ -189,7 +200,9 @@ export class Witness {
     )
   }
 
-  /** The server's log is long: the page's tree replaces it, with what follows. */
+  /**
+   * Compacts the server log: a snapshot of the page's tree, plus the later entries, replaces it.
+   */
   #compact({ log }: Run): void {
     const { main, server } = this.#parts
     const { role, delivered, diverged, history } = main.peer
@@ -206,8 +219,8 @@ export class Witness {
 }
 
 /**
- * The state in which the witness begins, from the end of the server's log. Null: this page cannot
- * use it.
+ * Derives the witness's initial state from the end of the server log. Returns null if this page
+ * cannot use the witness.
  */
 function startOf(
   peer: Readonly<Peer>,
@@ -221,7 +234,7 @@ function startOf(
   const leads = role.kind === 'leading' && role.phase === 'broadcast'
   if (kept.ensemble !== ensemble || (voter === null ? !leads : role.kind === 'following')) return null
   if (voter !== null && voter !== witness?.replica) return null
-  // Another page that can win with it would wait for this one.
+  // Do not take the witness without being able to win: that would block a page that can.
   if (voter !== null && role.kind === 'looking' && !wouldWinWith(peer, voter)) return null
   if (!isPart(peer, kept)) return null
   const config = witness === undefined ? configEntryAt(history, last) : configOfWitness(witness)

@@ -12,7 +12,7 @@ import type { Replica } from '../replica.ts'
 export interface AdoptedLog {
   readonly log: TxnLog
   readonly recovered: Recovered
-  /** Closes the log, then releases the lock of the identity, which this worker holds until then. */
+  /** Closes the log, then releases the Web Lock that guards the replica's id. */
   release(): Promise<void>
 }
 
@@ -22,19 +22,20 @@ export interface AdoptionParts {
   readonly main: Replica
   now(): number
   /**
-   * The right to run the replicas of dead tabs, which one tab of this browser has at a time. Null:
-   * another tab has it.
+   * Acquires the right to run the replicas of dead tabs, which only one tab per browser has at a
+   * time. Resolves with null if another tab has it.
    */
   acquireRight(): Promise<{ release(): void } | null>
   /**
-   * Null if the identity is not of this browser, or if a worker holds it: a frozen tab is not dead.
+   * Locks and opens a replica's log. Resolves with null if the log is not in this browser, or if a
+   * worker holds its lock: a frozen tab is not dead.
    */
   claim(replica: ReplicaId): Promise<AdoptedLog | null>
   /** All replicas of the ensemble that have a log in this browser. */
   storedReplicas(): Promise<readonly ReplicaId[]>
   /**
-   * No other tab of this browser runs a replica of the ensemble, or is about to. False if that is
-   * not known.
+   * True if no other tab of this browser runs a replica of the ensemble, or is about to. False if
+   * that is unknown.
    */
   isAlone(): Promise<boolean>
   make(adoptedLog: AdoptedLog, listener: ReplicaListener): Replica
@@ -43,9 +44,9 @@ export interface AdoptionParts {
 interface Adopted {
   readonly replica: Replica
   readonly hello: Hello
-  /** The other ends of its links, without the replicas that were adopted after it. */
+  /** The replicas that it is linked to, excluding those that were adopted after it. */
   readonly linked: Set<ReplicaId>
-  /** Since when its vote is not needed any more, in milliseconds. */
+  /** When its vote stopped being needed, in milliseconds, or null. */
   unneededSince: number | null
 }
 
@@ -57,26 +58,26 @@ const FIRST_LINK_ID = 2 ** 40
  */
 const UNNEEDED_MS = 1000
 /**
- * An adopted replica has links within this worker only. So its vote may be of no use here, while
- * another page of this browser could get a quorum with it. A page that could serve no request for
- * this number of milliseconds therefore gives its adopted votes back, and adopts none for as long.
- * Both take up to 7 s longer, depending on the replica's id, so that the pages take turns.
+ * An adopted replica has links only within this worker. So its vote may be useless here, while
+ * another page of this browser could form a quorum with it. A page that cannot serve requests for
+ * this many milliseconds therefore releases its adopted replicas, and adopts none for equally long.
+ * Up to 7 s are added to both times, depending on the replica's id, so that the pages take turns.
  */
 const UNSERVED_MS = 10_000
 /**
- * A log that could not be read is tried again after this number of milliseconds. The disk may only
- * have been busy; but if the log is damaged, each attempt reads all of it in vain.
+ * An unreadable log is retried after this many milliseconds. The disk may only have been busy, but
+ * if the log is damaged, every attempt wastes a full read.
  */
 const UNREADABLE_MS = 5000
 
 /**
- * Runs the replicas of dead tabs. If a whole browser died with all its voters, and one tab is
- * opened again, that tab alone has no quorum. So it also runs the other voters, with their own
- * logs, until the leader has voted them out.
+ * Runs ("adopts") the replicas of dead tabs. If a browser died with all its voters, and one tab is
+ * reopened, that tab alone has no quorum. So it also runs the other voters from their own logs,
+ * until the leader has removed them from the configuration.
  *
- * That is safe: a claim needs the identity's lock, so the worker that held it is dead, and the
- * replica goes on from its own log. To the ensemble it is the same replica after a restart. It
- * serves no sessions, and hands over if it leads.
+ * This is safe: claiming a replica needs its Web Lock, so the worker that held it is dead, and the
+ * replica continues from its own log. To the ensemble it is the same replica after a restart. An
+ * adopted replica serves no sessions, and hands over leadership if it is elected.
  */
 export class Adoption {
   readonly #parts: AdoptionParts
@@ -86,7 +87,7 @@ export class Adoption {
   #state: Pick<StateChange, 'serving' | 'electorate' | 'joint'> | null = null
   #unservedSince: number | null
   #adoptedAt = 0
-  /** Until then other pages may adopt the votes. */
+  /** This page adopts nothing until this time, so that other pages can. */
   #pausedUntil = 0
   #nextLinkId = FIRST_LINK_ID
   #right: { release(): void } | null = null
@@ -98,14 +99,14 @@ export class Adoption {
     this.#unservedSince = parts.now()
   }
 
-  /** The replica of this worker's own page has a new state. */
+  /** Must be called whenever the state of the page's own replica changes. */
   changed(state: Pick<StateChange, 'serving' | 'electorate' | 'joint'>): void {
     this.#state = state
     if (state.serving) this.#unservedSince = null
     else this.#unservedSince ??= this.#parts.now()
   }
 
-  /** Adopts, links and ends replicas as far as that is due. To be called regularly. */
+  /** Adopts, links and ends replicas as needed. Must be called regularly. */
   async look(): Promise<void> {
     if (this.#busy || this.#closed || this.#state === null) return
     this.#busy = true
@@ -132,9 +133,9 @@ export class Adoption {
   }
 
   /**
-   * How long requests must have failed before votes are adopted, in milliseconds. A page whose own
-   * replica is a voter goes first, because with that vote it may have a quorum, and other members
-   * have links to it.
+   * Returns how long the replica must be unable to serve before it adopts votes, in milliseconds. A
+   * page whose own replica is a voter goes first, because with that vote it may have a quorum, and
+   * other members have links to it.
    */
   #waitingTime(): number {
     const { hello, main } = this.#parts
@@ -149,8 +150,8 @@ export class Adoption {
   }
 
   /**
-   * Are all voters of this browser, and are all their tabs dead? Then there is no member to wait
-   * for.
+   * True if all voters belong to this browser and all other tabs are dead. Then there is no member
+   * to wait for.
    */
   async #areOthersDead(): Promise<boolean> {
     const { main, storedReplicas, isAlone } = this.#parts
@@ -191,8 +192,8 @@ export class Adoption {
   }
 
   /**
-   * Notes when to try a log again. A log of a later build is never tried again, because this page
-   * cannot read it.
+   * Schedules the next attempt to read a log. A log written by a newer version is never retried,
+   * because this page cannot read it.
    */
   #noteFailure(id: ReplicaId, error: unknown): null {
     const final = error instanceof KeeperError && error.code === 'UpdateNeeded'
@@ -219,8 +220,8 @@ export class Adoption {
   }
 
   /**
-   * Links the adopted replicas with this worker's own, and with each other: with five votes, none
-   * of them would have a quorum if it had a link to one other voter only.
+   * Links the adopted replicas to the page's own replica and to each other. With five voters, a
+   * replica that is linked to only one other voter would have no quorum.
    */
   #linkAll(): void {
     const { hello, main } = this.#parts
@@ -248,9 +249,7 @@ export class Adoption {
     }
   }
 
-  /**
-   * Ends the adopted replicas that are no voters any more, once requests are served without them.
-   */
+  /** Ends the adopted replicas that are no longer voters, once requests are served without them. */
   async #endUnneeded(now: number): Promise<void> {
     const state = this.#state
     for (const [id, one] of [...this.#adopted]) {
@@ -261,8 +260,8 @@ export class Adoption {
   }
 
   /**
-   * Gives the adopted votes back if they are of no use here, but only if another page of this
-   * browser can adopt them.
+   * Releases the adopted replicas if they have not led to a quorum here, but only if another page
+   * of this browser can adopt them.
    */
   async #giveBack(now: number): Promise<void> {
     const { hello, main } = this.#parts

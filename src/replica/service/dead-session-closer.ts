@@ -2,9 +2,9 @@ import type { SessionId } from '../../base/ids.ts'
 import type { RunningReplica } from '../api.ts'
 
 /**
- * Has the leader close sessions whose pages are gone for certain, or have another session now. The
- * leader may have died with the page, so the request is repeated until the session is not in the
- * tree any more.
+ * Asks the leader to close sessions whose pages are definitely gone or have opened another session,
+ * without waiting for the session timeout. The leader may have died with the page, so the request
+ * is retried until the session is no longer in the tree.
  */
 export class DeadSessionCloser {
   readonly #replica: Pick<RunningReplica, 'endSession' | 'inspect'>
@@ -18,8 +18,8 @@ export class DeadSessionCloser {
   }
 
   /**
-   * `how`: the tasks that a page ran when it said goodbye are given back; those of a page that
-   * crashed use up one of their crashes.
+   * Requests that a session be closed. If its page closed gracefully (`said goodbye`), its running
+   * tasks are simply requeued. If it crashed, the crash counts towards each task's `maxCrashes`.
    */
   add(session: SessionId, how: 'crashed' | 'said goodbye'): void {
     if (how === 'said goodbye') this.#saidGoodbye(session)
@@ -27,14 +27,14 @@ export class DeadSessionCloser {
     if (this.#serving) this.#replica.endSession(session)
   }
 
-  /** Can the replica handle requests now? */
+  /** Reports whether the replica can serve requests. When it starts to, all requests are resent. */
   serving(yes: boolean): void {
     const again = yes && !this.#serving
     this.#serving = yes
     if (again) for (const session of this.#sessions) this.#replica.endSession(session)
   }
 
-  /** Asks again for the sessions that still exist. To be called regularly. */
+  /** Retries the sessions that still exist. Must be called regularly. */
   repeat(): void {
     if (!this.#serving || this.#sessions.size === 0) return
     const asked = [...this.#sessions]

@@ -12,9 +12,9 @@ import { isNeeded, readRecords, type ServerLogRecord } from '../server-log/recor
 type Now = { readonly now: number; readonly wall: number }
 
 /**
- * Makes the first log under a new secret, from the furthest of this browser's log and the retired
- * logs of signaling servers. Sessions stay and expire, because a page that is cut off may still
- * believe that it holds a lock.
+ * Builds the initial log of the ensemble that `changeSecret` creates. It starts from the most
+ * advanced of this browser's log and the old logs at signaling servers. Sessions are kept and left
+ * to expire, because a partitioned page may still believe that it holds a lock.
  */
 export function makeMovedLog(
   own: Recovered,
@@ -27,7 +27,8 @@ export function makeMovedLog(
   for (const records of logs) {
     if (records.length === 0) continue
     const { base, config: baseConfig, chunks: snapshot, entries, end } = readRecords(records, true)
-    // A witness that is getting the vote may have entered an epoch before it had all of its start.
+    // A witness (a signaling server's voter) that is still acquiring the vote may have entered an
+    // epoch before it had that epoch's whole initial history. That epoch then does not count.
     const isPartial = end.last < (end.led?.after ?? 0) && !(end.witness && isNeeded(end.witness))
     const currentEpoch = isPartial ? epochOf(end.last) : end.epoch
     if ((currentEpoch - best.currentEpoch || end.last - lastOf(best)) > 0)
@@ -40,12 +41,13 @@ export function makeMovedLog(
 const lastOf = ({ entries, base }: Recovered): Zxid => entries.at(-1)?.zxid ?? base
 
 /**
- * Makes the first log of a new ensemble from the log of one that cannot decide anything any more.
- * It takes all entries, whether a quorum is known to have them or not, because the last ones may
- * have been acknowledged. The sessions of the parent end, as if a leader of the next epoch had
- * closed them, because their pages are not in the new ensemble. `child` is the only voter. `server`
- * must be new: it only serves to compute the snapshot. `now`: monotonic milliseconds; `wall`:
- * milliseconds since 1970.
+ * Builds the initial log of a fork: a new ensemble that starts from the log of one that has lost
+ * its quorum. It includes all entries, even those not known to be committed, because the last ones
+ * may have been acknowledged. Unless `keepsSessions` is set, the parent's sessions are closed as if
+ * by a leader of the next epoch, because their pages are not in the new ensemble.
+ *
+ * `child` is the only voter. `server` must be an empty state machine, and is only used to compute
+ * the snapshot. `now` is in monotonic milliseconds, and `wall` in milliseconds since 1970.
  */
 export function makeFirstLog(
   parent: Recovered,

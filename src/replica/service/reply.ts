@@ -1,7 +1,8 @@
 import { type ErrorCode, KeeperError } from '../../base/errors.ts'
 
 /**
- * The result of a call, as data: between the threads an exception would lose its class and code.
+ * The result of an RPC call from a page to its worker, as plain data. A thrown error would lose its
+ * class and code between the threads.
  */
 export type Reply<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: ErrorData }
 
@@ -18,7 +19,7 @@ export type Answering<Service> = {
     : never
 }
 
-/** Makes a Reply of what each call of `service` returns or throws. */
+/** Wraps `service` so that each call resolves with a Reply, whether it returns or throws. */
 export const answering = <Service extends object>(service: Service): Answering<Service> =>
   new Proxy(service, {
     get:
@@ -27,7 +28,7 @@ export const answering = <Service extends object>(service: Service): Answering<S
         reply(() => (service[name as keyof Service] as (...args: unknown[]) => Promise<unknown>)(...args)),
   }) as never
 
-/** Runs `act` at once. */
+/** Runs `act` synchronously, and wraps its result or error. */
 async function reply<T>(act: () => Promise<T>): Promise<Reply<T>> {
   try {
     return { ok: true, value: await act() }

@@ -1,3 +1,6 @@
+// The RPC interface between a page and the Web Worker that runs its replica: calls and events. An
+// identity is a replica id with its log, guarded by a Web Lock. Its incarnation is a number that
+// grows each time a worker claims it. A page "says goodbye" when it announces a graceful shutdown.
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { LinkBinding } from '../../base/link.ts'
 import type { StoredCopy } from '../../storage/copies.ts'
@@ -14,18 +17,19 @@ export interface StartOptions {
   readonly ensemble: string
   readonly voters: 1 | 3 | 5
   readonly create: 'auto' | 'always' | 'never'
-  /** Join this ensemble. Others of the same name are left alone, and none is founded. */
+  /** Join the ensemble with this id. Others with the same name are ignored, and none is created. */
   readonly join?: EnsembleId
   /**
-   * This browser held data of that ensemble a moment ago. If it has none now, `start` is refused
-   * with `NoNode`.
+   * True if this browser had data of the ensemble `join` a moment ago. If the data is gone now,
+   * `start` rejects with `NoNode`.
    */
   readonly known?: boolean
-  /** Do not join that ensemble, but begin a new one with what this browser holds of it. */
+  /** Instead of joining that ensemble, create a new one from this browser's data of it. */
   readonly fork?: boolean
   /**
-   * For a change of the secret: unless this browser has the ensemble `join`, it begins as a fork of
-   * `parent`, from the furthest of this browser's logs and those of signaling servers.
+   * For a change of the secret. Unless this browser already has the ensemble `join`, it is created
+   * as a fork of `parent`, from the most advanced of this browser's logs and the server logs
+   * `logs`.
    */
   readonly move?: {
     readonly parent: EnsembleId
@@ -33,20 +37,22 @@ export interface StartOptions {
     /** Do not refuse with `StillRunning` if other tabs hold logs of the parent. */
     readonly ignoresRunning: boolean
   }
-  /** The page runs on a phone, so that its replica votes only if no other one can. */
+  /** True on a phone. Such a replica votes only if no other one can. */
   readonly phone?: boolean
-  /** See KeeperOpenOptions. */
+  /** Keeps the vote in this browser: the option `keepVote` of KeeperOpenOptions. */
   readonly keepVote?: boolean
-  /** Milliseconds; default: that of TIMES. */
+  /**
+   * How long a leader's page may be hidden before it hands over, in milliseconds. Default: TIMES.
+   */
   readonly handoverAfterHidden?: number
   /**
-   * The key that proves links, 32 bytes. Null: there is no secret, and members may be in other
-   * browsers. Left out: there is none, and all members are in this browser.
+   * The 32-byte key by which both ends of a link prove that they know the secret. Without a secret,
+   * it is null if members may be in other browsers, and omitted if all are in this browser.
    */
   readonly linkKey?: Uint8Array | null
   /**
    * Sessions of earlier pages of this browser, in any ensemble. Those of this ensemble whose lock
-   * is free end before the replica serves any client.
+   * is free are closed before the replica serves any client.
    */
   readonly formerSessions?: readonly FormerSession[]
 }
@@ -55,7 +61,7 @@ export interface StartOptions {
 export interface FormerSession {
   /** The name of the session's lock. */
   readonly lock: string
-  /** Did the page say goodbye? A page that crashed did not. */
+  /** True if the page closed gracefully, and false if it crashed. */
   readonly left: boolean
 }
 
@@ -67,17 +73,17 @@ export interface Started {
   readonly browser: string
   /** The name of the lock that is held until the worker closes or dies. */
   readonly lock: string
-  /** Was the ensemble founded by this call? */
+  /** True if this call created the ensemble. */
   readonly founded: boolean
   /** The log is empty: this replica has received nothing from its ensemble yet. */
   readonly empty: boolean
   /**
-   * Nothing was written in this ensemble yet, so the page may give it up for another one of its
-   * name. That is known if this replica is the only voter; if its log is empty, from the log of
-   * another tab of this browser. Otherwise false.
+   * True if nothing was written in this ensemble yet, so that the page may drop it for another one
+   * with the same name. This is known if this replica is the only voter or, if its log is empty,
+   * from the log of another tab of this browser. False if unknown.
    */
   readonly unused: boolean
-  /** The ensemble that this one was made from. Only the replica that made the fork knows it. */
+  /** The ensemble that this one was forked from. Only the replica that made the fork knows it. */
   readonly forkedFrom: Ancestry | null
   /**
    * The locks of those `formerSessions` whose pages are gone. These sessions have ended by the time
@@ -86,151 +92,159 @@ export interface Started {
   readonly endedSessions: readonly string[]
 }
 
-/** The files that are kept in this browser, for all of its pages. */
+/** The number and size of the task files that this browser stores, for all of its pages. */
 export interface HeldFiles {
   readonly files: number
   readonly bytes: number
 }
 
 /**
- * What a page can ask of its worker, by Comlink (see reply.ts and WorkerHost). `hello` comes first,
- * then `start`. Until that has answered, all other calls but `close` are refused.
+ * The worker's RPC methods, which its page calls through Comlink (see reply.ts and WorkerHost). The
+ * page calls `hello`, then `start`. Until `start` has resolved, all other calls but `close` reject.
  */
 export interface ReplicaService extends ServerLogReplica {
   /**
-   * Answers immediately, to show that the worker runs. `build` is the page's; a worker of another
-   * build refuses with `UpdateNeeded`.
+   * Resolves immediately, to show that the worker runs. `build` is the page's version; a worker
+   * with another version rejects with `UpdateNeeded`.
    */
   hello(build: string): Promise<void>
   /**
-   * Claims an identity and runs its replica. Sends WorkerEvents over the port `events`. To be
-   * called once.
+   * Claims an identity and runs its replica, which sends WorkerEvents over the port `events`. Must
+   * be called only once.
    */
   start(options: StartOptions, events: MessagePort): Promise<Started>
   /**
-   * Hands the worker this side's channels of the link to `peer`, or ports: those through which the
-   * page relays the channels or, within one browser, those to the other worker. `attempt`: the
-   * dialer's number for this attempt to connect.
+   * Passes the worker this side's channels of the link to `peer`. These are data channels, ports
+   * through which the page relays them, or ports to another worker of this browser. `attempt` is
+   * the dialer's number for this connection attempt.
    */
   addLink(peer: ReplicaId, attempt: number, ends: LinkChannels): Promise<void>
   /** Closes the link of this attempt. */
   dropLink(peer: ReplicaId, attempt: number): Promise<void>
   /**
-   * Describes the connection under this attempt, after `addLink`. Where links are proved by a
-   * secret, the handshake waits for this.
+   * Passes the fingerprints of this attempt's connection, after `addLink`. With a secret, the
+   * handshake waits for them, because it binds its proof to the connection.
    */
   bindLink(peer: ReplicaId, attempt: number, binding: LinkBinding): Promise<void>
   /**
-   * Sends a signal, by which pages connect, over the links: to one replica or to all (null), and
-   * one hop further.
+   * Sends a signal over the existing links, to one replica or, if `to` is null, to all. Receivers
+   * forward it one hop further.
    */
   introduce(to: ReplicaId | null, text: string): Promise<void>
   /**
-   * Connects a client: that of this page, or a thin client (`peer`), which keeps its session alive
-   * by its own pings. Frames are ArrayBuffers; null says that the other side has closed. `relayPort` is a thin client's port for channel messages.
+   * Connects a client: this page's own (`page`), or a thin client, a page without a replica
+   * (`peer`), which keeps its session alive with its own pings. Frames are ArrayBuffers, and null
+   * means that the other side has closed. `relayPort` is a thin client's port for channel messages.
    */
   connectClient(port: MessagePort, from: 'page' | 'peer', relayPort?: MessagePort): Promise<void>
   /**
-   * Answers plain reads of this page from what its replica has, without a session. An answer is
-   * null if the read needs a session.
+   * Answers this page's plain reads from the replica's tree, without a session. An answer is null
+   * if the read needs a session.
    */
   answerOffline(packets: readonly Uint8Array[]): Promise<readonly (Uint8Array | null)[]>
-  /** The trees that this browser has set aside, the newest first (see SetAsideStore). */
+  /** Lists the saved copies of diverged trees in this browser, newest first (see SetAsideStore). */
   copies(): Promise<readonly StoredCopy[]>
-  /** Reads from one of them, as `answerOffline` does. */
+  /** Reads from such a copy, like `answerOffline`. */
   answerFromCopy(copy: string, packets: readonly Uint8Array[]): Promise<readonly (Uint8Array | null)[]>
-  /** Deletes one of them. */
+  /** Deletes such a copy. */
   removeCopy(copy: string): Promise<void>
   /** Connects the page to the files of this browser (see files/port.ts). */
   connectFiles(port: MessagePort): Promise<void>
   /**
-   * Connects the page to this replica's channel relay (see channels/endpoint.ts). `session`: its
-   * own, as 16 hexadecimal digits.
+   * Connects the page to this replica's relay for channel messages (see channels/endpoint.ts).
+   * `session` is the page's session, as 16 hexadecimal digits.
    */
   connectRelay(port: MessagePort, session: string): Promise<void>
   /**
-   * Runs the voter that a server keeps, the witness, in this worker, beside the page's own replica.
-   * `end`: where the server's log ends (null: there is none). Until `nextWrite` answers null, no
-   * other call may write to that log. False: the witness is of no use here now. Either its log is
-   * no part of this replica's, so that `nextRecord` or `takeRecords` must come first; or the
-   * replica neither leads nor needs the witness to lead. `roundTrip`: the time to the server and
-   * back, in milliseconds.
+   * Starts the witness, the voter whose log is at a signaling server, beside the page's own
+   * replica. `end` is that log's end position, or null if it is empty. `roundTrip` is the
+   * round-trip time to the server, in milliseconds. Until `nextWrite` returns null, nothing else
+   * may write to that log.
+   *
+   * Returns false if the witness is of no use here now. Either its log is not a prefix of this
+   * replica's, so that `nextRecord` or `takeRecords` must come first; or the replica neither leads
+   * nor needs the witness in order to lead.
    */
   runWitness(end: string | null, roundTrip: number): Promise<boolean>
   /**
-   * Waits for the next thing that the witness needs of its server. `stored`: the number of the last
-   * one that is done; 0: none is. `room`: the server's log is `long`, and should restart with a
-   * snapshot; or it is `full`, and the vote should leave it. Null: the witness has ended.
+   * Waits for the witness's next write to the server log, and returns null once the witness has
+   * ended. `stored` is the number of the last completed write, or 0. `room` reports that the log is
+   * `long` and should be replaced by a snapshot, or that it is `full` and the vote should move
+   * away.
    */
   nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null>
   /**
-   * The server has done all writes up to the number `stored`, while later ones are in flight. Or,
-   * for records that take long to store, it has just taken a part of one: so the witness gets the
-   * confirmations that it had `asked` for when that part left. Answers with the number to give as
-   * `asked` when the next part is taken; 0 for the first one.
+   * Reports that the server has completed all writes up to the number `stored`.
+   *
+   * It is also called for each stored block of a long record, so that the witness's numbered
+   * requests to confirm its lease need not wait for the whole record. It returns the number of the
+   * latest request. `asked` is the number that was returned before this block was sent, or
+   * initially 0; all requests up to it count as confirmed.
    */
   witnessHeard(asked: number, stored?: number): Promise<number>
-  /** Ends the witness: the connection to its server is over, or another page runs it. */
+  /** Ends the witness, because the connection to its server has closed or another page runs it. */
   endWitness(reason: string): Promise<void>
   inspect(): Promise<ReplicaState & { readonly held: HeldFiles }>
   stepDown(reason: string): Promise<void>
   reconfig(voters: readonly ReplicaId[]): Promise<void>
-  /** Is the page hidden now? It counts as visible until it says so. */
+  /** Reports whether the page is hidden. It counts as visible until the first call. */
   pageHidden(hidden: boolean): Promise<void>
-  /** The page or gateway of this replica said goodbye. */
+  /** Reports that the page or gateway of `peer` has announced its shutdown. */
   saidGoodbye(peer: ReplicaId): Promise<void>
   /**
-   * Another page has opened a session (16 hexadecimal digits). If it is a page of this browser, it
-   * holds the session's lock.
+   * Reports that another page has opened a session (16 hexadecimal digits). If that page is in this
+   * browser, it holds the session's lock.
    */
   sessionOpened(session: string): Promise<void>
-  /** This worker's own page holds the lock of this session, so the worker does not watch it. */
+  /**
+   * Reports that this worker's own page holds this session's lock, so the worker need not watch it.
+   */
   holdsSession(session: string): Promise<void>
-  /** The page of this session said goodbye, or has another session now: this one is to end. */
+  /** Closes a session whose page has shut down gracefully, or has opened another session. */
   sessionEnded(session: string): Promise<void>
   /**
-   * This page is being closed, and the worker may be gone before another task runs. So it sends
-   * what the other members need to continue before this returns. `session`: the page's own.
-   * `returns`: the browser may show the page again; the worker ends all the same, and releases its
-   * identity.
+   * Called when the page is closing. The worker may be gone before another task runs, so it
+   * synchronously sends what the other members need to continue. `session` is the page's own.
+   * `returns` is true if the browser may restore the page from the back/forward cache; the worker
+   * still ends, and releases its identity.
    */
   leave(session: string | null, returns: boolean): Promise<void>
   /**
-   * Ends the replica, and deletes its identity and log. The page gives up this ensemble, in which
-   * nothing was written: another one of its name counts, or its founding was not confirmed.
+   * Ends the replica, and deletes its identity and log. The page abandons this unused ensemble,
+   * because another one with the same name takes precedence, or its creation was not confirmed.
    */
   discard(): Promise<void>
   /**
    * Hands over if the replica leads, ends it, and releases its identity, so that another worker can
-   * have it immediately.
+   * claim it immediately.
    */
   close(): Promise<void>
 }
 
 export interface WitnessWrite {
-  /** They count from 1. */
+  /** The sequence number of this write, starting at 1. */
   readonly number: number
   /**
-   * To be added to the server's log. Null: the server is only to confirm that this page still is
-   * the last one that has written to it. It must do that after it was asked.
+   * The record to append to the server log. If null, the page must only ask the server to confirm
+   * that it is still the last writer. An earlier confirmation does not count.
    */
   readonly record: ServerLogRecord | null
 }
 
 /** Sent by the worker's own `postMessage` before `start` has answered. */
 export interface WaitNotice {
-  /** True: another tab of this browser claims a replica first. False: it has done that. */
+  /** True while another tab of this browser is claiming a replica first; false once it is done. */
   readonly waitsForTab?: boolean
   /** How many bytes of this browser's data were read so far. */
   readonly bytesRead?: number
 }
 
-/** What happens in the worker, in order. Sent over one port. */
+/** The events that the worker sends to its page, in order, over one port. */
 export type WorkerEvent =
   /**
-   * Every 250 ms: the clock for the page's links and thin clients, because the page's own timers
-   * are throttled while it is hidden. `hasSibling`: there is a link to another page of this
-   * browser. `hasOther`: there is one to a page of another browser.
+   * Sent every 250 ms. It drives the page's links and thin clients, because a hidden page's own
+   * timers are throttled. `hasSibling` is true if there is a link to another page of this browser,
+   * and `hasOther` if there is one to a page of another browser.
    */
   | { readonly kind: 'tick'; readonly hasSibling?: boolean; readonly hasOther?: boolean }
   | { readonly kind: 'changed'; readonly state: Parameters<ReplicaListener['changed']>[0] }
@@ -243,8 +257,8 @@ export type WorkerEvent =
   | { readonly kind: 'progress'; readonly snapshot: SnapshotProgress }
   | { readonly kind: 'linkOpened'; readonly peer: ReplicaId; readonly attempt: number }
   /**
-   * `refused`: the other side gave an answer that will not soon change. `reason` is for tests: the
-   * page learns of what a user can fix by notices.
+   * `refused` is true if the handshake failed for a reason that a retry will not fix. `reason` is
+   * for tests; problems that a user can fix are reported as notices.
    */
   | {
       readonly kind: 'linkClosed'
@@ -253,19 +267,22 @@ export type WorkerEvent =
       readonly refused: boolean
       readonly reason: string
     }
-  /** The further channels of links are needed to these members, and to no others. */
+  /**
+   * The complete list of members to which links are needed for other purposes than Zab, such as
+   * files.
+   */
   | { readonly kind: 'linksNeeded'; readonly peers: readonly ReplicaId[] }
-  /** A text of another member for this page. It came over the links. */
+  /** A signal of another member for this page, which arrived over the links. */
   | { readonly kind: 'introduced'; readonly text: string }
   /** The lock of this incarnation is free: its worker is gone. */
   | { readonly kind: 'lockFreed'; readonly peer: ReplicaId; readonly incarnation: number }
   /**
-   * The last event of a replica that has replaced its log by the server log. Another worker can
+   * The last event of a replica that has replaced its log with the server log. Another worker can
    * start from that log once this one has released it.
    */
   | { readonly kind: 'logReplaced' }
   /**
-   * The last event otherwise. `databaseClosed`: the browser has closed the log's database. If that
-   * still exists, another worker can continue with it once this one has released it.
+   * The last event in all other cases. `databaseClosed` is true if the browser has closed the log's
+   * database. If that still exists, another worker can use it once this one has released it.
    */
   | { readonly kind: 'ended'; readonly error: ErrorData | null; readonly databaseClosed?: boolean }

@@ -19,7 +19,7 @@ import type { SiblingWatcher } from './sibling-watcher.ts'
 export interface FilesContext {
   readonly ensemble: EnsembleId
   readonly self: ReplicaId
-  /** The ensemble of which this one is a fork. */
+  /** The ensemble that this one was forked from, if any. */
   readonly former: EnsembleId | undefined
   /** The random id of the browser profile. */
   readonly browser: string
@@ -28,14 +28,14 @@ export interface FilesContext {
   readonly post: (event: WorkerEvent) => void
 }
 
-/** An identity that this worker has claimed, with its log open. */
+/** A replica id that this worker has locked, with its log open. */
 export interface ClaimedReplica
   extends Pick<Claim, 'log' | 'recovered' | 'browser' | 'founded' | 'joinsUnused' | 'release' | 'discard'> {
   /** The name of the lock that the worker holds until it closes or dies. */
   readonly lock: string
 }
 
-/** The content of files that this worker keeps, apart from the replica's log. */
+/** The store for the content of task files, which is kept outside the replica's log. */
 export interface TaskFiles {
   /** Answers a page's calls over this port. */
   serve(port: MessagePort): void
@@ -47,7 +47,9 @@ export interface TaskFiles {
 /** What the worker's composition root (workers/replica.ts) provides to the Service. */
 export interface ServiceParts {
   claim(options: StartOptions): Promise<ClaimedReplica>
-  /** Claims the identity of a dead tab; null if that is not possible. */
+  /**
+   * Locks and opens the log of a dead tab's replica. Resolves with null if that is not possible.
+   */
   adopt(options: StartOptions, ensemble: EnsembleId, replica: ReplicaId): Promise<AdoptedLog | null>
   /** The replicas of this ensemble that have a log in this browser. */
   storedReplicas(options: StartOptions, ensemble: EnsembleId): Promise<readonly ReplicaId[]>
@@ -55,19 +57,18 @@ export interface ServiceParts {
   platform(): Platform
   pipe(port: MessagePort): ClientPipe
   readonly locks: LockManager
-  /** Left out if this replica keeps no files. */
+  /** Omitted if this replica stores no task files. */
   files?(context: FilesContext): TaskFiles
   /** Ends this worker. */
   exit(): void
   /**
-   * Called when this replica begins to lead, and when it stops: starts and stops the task
-   * dispatcher.
+   * Called when this replica starts leading, to start the task dispatcher. `notLeading` stops it.
    */
   leading(replica: RunningReplica): void
   notLeading(): void
 }
 
-/** What exists from `start` on. */
+/** The Service's components, which exist once `start` has succeeded. */
 export interface Running {
   readonly ensemble: EnsembleId
   /** Resolves when the browser has closed the log's database. */

@@ -32,7 +32,7 @@ import { after } from './worker-platform.ts'
 
 /** The interval of the event `tick`, in milliseconds. */
 const TICK_MS = 250
-/** How often the locks of this browser are looked through, in milliseconds. */
+/** How often this browser's Web Locks are queried, in milliseconds. */
 const LOCKS_EVERY_MS = 1000
 
 interface Parts extends ServiceParts {
@@ -42,10 +42,17 @@ interface Parts extends ServiceParts {
 const OTHER_HISTORY =
   'the ensemble has gone on from an older copy of its log. What only this page has is kept as a copy, and is not merged.'
 
-/** Runs the replica of one page: starts it, hands it links and clients, and reports to the page. */
+/**
+ * The RPC service in a page's Web Worker. It starts the page's replica, passes it links and
+ * clients, and sends events to the page. ReplicaService documents the methods.
+ *
+ * It also runs the replica's helpers: SiblingWatcher detects dead tabs of this browser, Adoption
+ * runs their replicas while their votes are needed, and Witness runs the voter whose log is at a
+ * signaling server.
+ */
 export class Service implements ReplicaService {
   readonly #parts: Parts
-  /** Null until `start` has the replica. */
+  /** Null until `start` has created the replica. */
   #started: Running | null = null
   #post: (event: WorkerEvent) => void = () => {}
   readonly #stops: (() => void)[] = []
@@ -68,8 +75,8 @@ export class Service implements ReplicaService {
     return this.#run(options, claim, ended)
   }
 
-  // Without an `await` before `add`: it must set the handlers in this task, because frames may
-  // arrive before the next one.
+  // No `await` may precede `add`: it must set the handlers in this task, because frames may arrive
+  // before the next one.
   async addLink(peer: ReplicaId, attempt: number, ends: LinkChannels): Promise<void> {
     this.#running.linkAcceptor.add(peer, attempt, ends)
   }
@@ -91,7 +98,8 @@ export class Service implements ReplicaService {
     const pipe = this.#parts.pipe(port)
     const served =
       relayPort === undefined ? pipe : relay.serveClient(pipe, portByteChannel(relayPort as unknown as Port))
-    // Part of the answer, because a message over a port that has only just arrived may be lost.
+    // The refusal is reported in the RPC reply, because a message on a port that has only just been
+    // transferred may be lost.
     if (!replica.clientConnected(served, { from, address: '' }))
       throw new KeeperError('ConnectionLoss', 'This replica cannot handle requests at the moment.')
   }
@@ -178,7 +186,7 @@ export class Service implements ReplicaService {
   }
 
   async sessionOpened(_session: string): Promise<void> {
-    // The session's lock shows whether that is true.
+    // The argument is not trusted: the locks show which sessions are open in this browser.
     this.#watchSiblings(this.#running.siblings)
   }
 
@@ -198,14 +206,14 @@ export class Service implements ReplicaService {
     siblings.stop()
     relay.close()
     const id = session === null ? null : sessionFromHex(session)
-    // A page that the browser may show again is to find its session. But if another page of this
-    // browser runs, that one sees the session's lock free, and ends the session as after a crash.
-    // Then the page does better to say goodbye, which gives its tasks back.
+    // A page that may be restored from the back/forward cache should keep its session. But another
+    // page of this browser would see the session's lock free, and close it as after a crash. In
+    // that case it is better to close it gracefully, so that its tasks do not count as crashed.
     if (id !== null && (hasSibling(replica, browser) || !returns)) deadSessions.add(id, 'said goodbye')
     replica.leave()
     if (!returns) return
     await release()
-    // After the answer has left.
+    // Exit only after the RPC reply has been sent.
     platform.soon(() => this.#parts.exit())
   }
 
@@ -218,8 +226,8 @@ export class Service implements ReplicaService {
   async close(): Promise<void> {
     if (this.#started === null) return
     await this.#end()
-    // Browsers free the locks of a worker that was terminated only some time later. Until then
-    // the page's next worker would find its log locked.
+    // Release explicitly, because browsers free a terminated worker's locks only after a delay.
+    // Until then the page's next worker would find its log locked.
     await this.#running.release()
   }
 
@@ -235,7 +243,7 @@ export class Service implements ReplicaService {
     claim: Awaited<ReturnType<Parts['claim']>>,
     former: Awaited<ReturnType<typeof abandonedSessions>>,
   ): Started {
-    // No closure may keep the claim itself, because it holds the whole log as it was.
+    // No closure may capture `claim` itself, because it references the whole recovered log.
     const { recovered, browser, lock, closed, release, discard } = claim
     const { ensemble, replica: self, incarnation } = recovered
     const platform = this.#parts.platform()
@@ -271,8 +279,8 @@ export class Service implements ReplicaService {
           return
         }
         replica.peerGone(holder.replica, 'died')
-        // A page that gets this late, for example after it was frozen, may already have a link to
-        // the replica's next incarnation, which is not gone.
+        // The event names the incarnation (the run of that replica). A page that receives it late,
+        // as after being frozen, may already be linked to the next incarnation, which is alive.
         const incarnation = linkAcceptor.incarnationOf(holder.replica)
         if (incarnation !== undefined) this.#post({ kind: 'lockFreed', peer: holder.replica, incarnation })
       },
@@ -352,7 +360,7 @@ export class Service implements ReplicaService {
       platform.every(LOCKS_EVERY_MS, () => {
         siblings.ticked().catch(() => undefined)
         deadSessions.repeat()
-        // A replica that cannot be adopted now may be later.
+        // A failed adoption is retried on a later tick.
         adoption.look().catch(() => undefined)
       }),
     )
@@ -396,7 +404,7 @@ export class Service implements ReplicaService {
       delivered: () => this.#started?.serverLog.wake(),
       progress: (snapshot) => this.#post({ kind: 'progress', snapshot }),
       notice: (code, message, peer = undefined) => {
-        // The replica ends, and the event `ended` says why.
+        // After StorageFailed the replica ends, and the event `ended` carries the error.
         if (code !== 'StorageFailed') this.#post({ kind: 'notice', code, message, peer: peer ?? null })
       },
       ended: (why) => {
@@ -412,7 +420,9 @@ export class Service implements ReplicaService {
     }
   }
 
-  /** If the browser refuses to list its locks, other signs of death remain. */
+  /**
+   * Errors are ignored: if the browser refuses to list its locks, other failure detectors remain.
+   */
   #watchSiblings(siblings: SiblingWatcher): void {
     siblings.look().catch(() => undefined)
   }

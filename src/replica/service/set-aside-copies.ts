@@ -3,14 +3,15 @@ import { Server } from '../../sessions/server.ts'
 import { readCopy, removeCopy, type StoredCopy, storedCopies } from '../../storage/copies.ts'
 
 /**
- * The trees of one ensemble that this browser has set aside, because the ensemble went on without
- * some of what they hold. They are read as a page reads its own data while it waits for a session.
+ * Read access to set-aside copies: snapshots of the tree that this browser saved because the
+ * ensemble continued without some of their data, as after a restore from a backup. They answer the
+ * same sessionless reads as a replica does while its page waits for a session.
  */
 export class SetAsideStore {
   readonly #databases: IDBFactory
   readonly #name: string
   readonly #ensemble: EnsembleId
-  /** The copy that was read last, because a page reads many nodes of one. */
+  /** Caches the copy that was read last, because a page usually reads many nodes of one copy. */
   #open: { readonly id: string; readonly tree: Promise<Server | null> } | null = null
 
   constructor(databases: IDBFactory, name: string, ensemble: EnsembleId) {
@@ -19,14 +20,14 @@ export class SetAsideStore {
     this.#ensemble = ensemble
   }
 
-  /** The newest first. */
+  /** Lists the copies, newest first. */
   list(): Promise<readonly StoredCopy[]> {
     return storedCopies(this.#databases, this.#name, this.#ensemble)
   }
 
   /**
-   * Answers reads from this copy, as `ReplicaServer.answerOffline` does. Null: the packet is no
-   * read that all may make, or the copy was removed.
+   * Answers read requests from a copy, like `ReplicaServer.answerOffline`. An answer is null if the
+   * packet is not a read that anyone may make, or if the copy was removed.
    */
   async answer(id: string, packets: readonly Uint8Array[]): Promise<readonly (Uint8Array | null)[]> {
     if (this.#open?.id !== id) this.#open = { id, tree: this.#read(id) }

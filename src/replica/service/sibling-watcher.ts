@@ -5,8 +5,8 @@ import type { Replica } from '../replica.ts'
 import type { FormerSession } from './service-api.ts'
 
 /**
- * Those of these sessions that are of `ensemble` and whose pages are gone: no page holds their lock
- * or waits for it. None if the browser does not list its locks.
+ * Returns the sessions of `ensemble` whose pages are gone: no page holds or awaits their lock.
+ * Returns none if the browser refuses to list its locks.
  */
 export async function abandonedSessions(
   locks: LockManager,
@@ -23,8 +23,8 @@ export async function abandonedSessions(
 }
 
 /**
- * The locks that live pages and workers hold, or wait for until a watcher releases them. A watcher,
- * which may be frozen, requests a lock in shared mode, and does not count.
+ * Returns the names of the locks that live pages and workers hold or are waiting for. Shared
+ * requests do not count, because they come from watchers, which may be frozen.
  */
 async function takenLocks(locks: LockManager): Promise<ReadonlySet<string | undefined>> {
   const { held = [], pending = [] } = await locks.query()
@@ -32,8 +32,8 @@ async function takenLocks(locks: LockManager): Promise<ReadonlySet<string | unde
 }
 
 /**
- * Does no other worker of this browser run a replica of `ensemble`, and does no page open an
- * ensemble called `name`? False if the browser does not list its locks.
+ * True if no other worker of this browser runs a replica of `ensemble`, and no page is opening an
+ * ensemble called `name`. False if the browser refuses to list its locks.
  */
 export async function isOnlyReplica(
   locks: LockManager,
@@ -50,37 +50,38 @@ export async function isOnlyReplica(
 
 /** A page has two locks: its replica's and its session's. */
 const PAGE_LOCKS = 2
-/** Each page beyond so many makes the pause between regular queries one tick longer. */
+/** Each page beyond this number adds one tick to the interval between regular queries. */
 const FEW_PAGES = 3
 
 export interface SiblingListener {
   /**
-   * This worker was granted the lock. So the worker of that replica is gone for certain, or no page
-   * has that session any more. The session itself may go on.
+   * Called when this worker was granted the lock. So that replica's worker is definitely gone, or
+   * no page holds that session any more. The session itself may still exist.
    */
   died(holder: LivenessLock): void
 }
 
 /**
- * Watches the other replicas and sessions of this browser by the locks that they hold while they
- * live. It notices a crash within about 50 ms, and is never wrong about the holder that it saw. If
- * this worker was frozen, though, another one may run that replica by then. It watches a lock only
- * after it has seen it held, so that a replica that has not begun to live does not count as dead.
+ * Detects the death of this browser's other replicas and pages ("siblings") through the Web Locks
+ * that they hold while alive. It notices a crash within about 50 ms, and is never wrong about the
+ * holder that it saw. If this worker was frozen, though, another worker may run that replica by
+ * then. It watches a lock only after seeing it held, so a replica that is starting is not dead.
  *
- * No lock may be granted to this worker while its page is left. Chromium freezes the worker then,
- * in the middle of a task; if it calls a lock's callback in that state, the whole tab crashes.
+ * No lock may be granted to this worker while its page is being left. Chromium then freezes the
+ * worker in the middle of a task, and the whole tab crashes if a lock's callback runs in that
+ * state.
  */
 export class SiblingWatcher {
   readonly #locks: LockManager
   readonly #ensemble: EnsembleId
   readonly #self: ReplicaId
   readonly #listener: SiblingListener
-  /** By the lock's name. */
+  /** The pending lock requests, by lock name. */
   readonly #watched = new Map<string, AbortController>()
-  /** The lock of the own page's session. */
+  /** The session lock of this worker's own page. */
   #ignored: string | null = null
   #stopped = false
-  /** Since the last regular query. */
+  /** The ticks since the last regular query. */
   #ticks = 0
 
   constructor(locks: LockManager, ensemble: EnsembleId, self: ReplicaId, listener: SiblingListener) {
@@ -91,9 +92,10 @@ export class SiblingWatcher {
   }
 
   /**
-   * To be called regularly, because a query makes the browser drop pages in its back/forward cache,
-   * which would go on holding their locks. One query does that for all workers, and lists what all
-   * of them wait for, so each worker asks less often the more there are.
+   * Must be called regularly, because a lock query makes the browser evict pages from its
+   * back/forward cache, which would otherwise keep their locks. One query does that for all
+   * workers, and lists the requests of all of them, so each worker queries less often the more
+   * there are.
    */
   async ticked(): Promise<void> {
     const pages = this.#watched.size / PAGE_LOCKS
@@ -118,7 +120,9 @@ export class SiblingWatcher {
     }
   }
 
-  /** For the lock of the session that this worker's page has now, and releases when it is left. */
+  /**
+   * Stops watching the session lock of this worker's own page, which is released when that is left.
+   */
   ignore(name: string): void {
     this.#ignored = name
     this.#watched.get(name)?.abort()
@@ -136,24 +140,27 @@ export class SiblingWatcher {
     const done = () => {
       this.#watched.delete(name)
     }
-    // In shared mode, so that all watchers learn of the death at once; and released at once, so
-    // that the next holder does not have to wait.
+    // Request the lock in shared mode, so that all watchers learn of the death together, and
+    // release it immediately, so that the next holder does not have to wait.
     this.#locks.request(name, { mode: 'shared', signal }, done).then(
       async () => {
-        // If this worker was frozen, the lock was granted long ago. A page that came back may hold
-        // it again, and go on with its session.
+        // If this worker was frozen, the lock was granted long ago. A restored page may hold it
+        // again, and continue its session.
         if (holder.kind === 'session' && (await takenLocks(this.#locks).catch(() => null))?.has(name)) return
         if (!this.#stopped) this.#listener.died(holder)
       },
-      // The watcher was stopped, or the browser refuses locks by now: other signs of death remain.
+      // The watcher was stopped, or the browser now refuses locks. Other failure detectors remain.
       done,
     )
   }
 }
 
-/** Has this replica a link to that of a page in such a browser? */
+/**
+ * True if this replica is linked to a page whose browser id satisfies `fits`. Adopted replicas
+ * (those of dead tabs) and gateways (`lasting`) are not pages.
+ */
 export const hasPage = ({ peer }: Replica, fits: (browser: string) => boolean): boolean =>
   [...peer.links.values()].some(({ about }) => about.adopted !== true && about.lasting !== true && fits(about.browser))
 
-/** Has this replica a link to that of another page of this browser? */
+/** True if this replica is linked to another page of this browser. */
 export const hasSibling = (replica: Replica, browser: string): boolean => hasPage(replica, (other) => other === browser)

@@ -3,7 +3,7 @@ import { type TxnBody, txnOf } from '../../jute/txns.ts'
 import type { Recovered } from '../../storage/txn-log.ts'
 import { votersOfEntry } from '../bootstrap.ts'
 
-/** Txns that pages cause just by being open. */
+/** The transactions that pages cause just by being open. */
 const CAUSED_BY_OPENING: ReadonlySet<TxnBody['kind']> = new Set([
   'createSession',
   'moveSession',
@@ -13,9 +13,9 @@ const CAUSED_BY_OPENING: ReadonlySet<TxnBody['kind']> = new Set([
 ])
 
 /**
- * Is this log the whole of an ensemble in which nothing was written? Then nothing is lost if it
- * gives way to another ensemble of the same name. Only the log of a founder that still votes alone
- * can say so, because no other replica can know more.
+ * True if this log proves that nothing was ever written in its ensemble. Such an ensemble can be
+ * dropped without loss in favor of another one with the same name. Only the log of a creator that
+ * is still the only voter can prove this, because no other replica can have more.
  */
 export function isUnused({ replica, snapshot, entries }: Pick<Recovered, 'replica' | 'snapshot' | 'entries'>): boolean {
   if (snapshot.length > 0 || entries.length === 0) return false

@@ -15,13 +15,13 @@ export function workerPlatform(): Platform {
     entropy: (length) => crypto.getRandomValues(new Uint8Array(length)),
     every: (ms, tick) =>
       every(ms, () => {
-        // In WebKit the message of a waiting turn is lost if the process that passes it on ends.
-        // One too many does no harm.
+        // WebKit loses the message for a pending `soon` callback if the process that forwards it
+        // ends. So send another one; an extra message is harmless.
         if (turns.length > 0) port2.postMessage(null)
         tick()
       }),
-    // A message that the worker sends to itself comes after those that already wait, and without a
-    // timer's delay.
+    // A message that the worker posts to itself runs after those already queued, and without a
+    // timer's minimum delay.
     soon: (turn) => {
       turns.push(turn)
       port2.postMessage(null)
@@ -29,12 +29,12 @@ export function workerPlatform(): Platform {
   }
 }
 
-/** Timers whose interval is a multiple of this number of milliseconds ring together. */
+/** Timers whose interval is a multiple of this many milliseconds fire together. */
 const BEAT_MS = 250
 
 /**
- * Timers that wake the worker once for all of them. The first ring of each is on time, and the
- * second one up to BEAT_MS late.
+ * Returns an `every` function that coalesces timers, so that the worker wakes once for all of them.
+ * Each timer fires on time the first time, and up to BEAT_MS late the second time.
  */
 function sharedTimers(): Platform['every'] {
   const listeners = new Set<() => void>()
