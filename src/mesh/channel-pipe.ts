@@ -7,12 +7,13 @@ import { DecodeError } from '../jute/reader.ts'
 const LOW_WATER = LIMITS.linkBufferedBytesMax / 4
 
 /**
- * ZooKeeper's client protocol over an ordered data channel, as over TCP: a stream of packets, each
- * after its 4-byte length. The stream is cut into messages of LIMITS.frameBytesMax, which may end
- * within a packet. For each message that comes, `onframe` gets all packets that it completes, or an
- * empty frame. It also gets an empty frame when a long queue of what was sent gets shorter: both
- * tell that the other side lives. `packetBytesMax`: a longer packet ends the connection, and so
- * does text.
+ * Carries ZooKeeper's client protocol over an ordered data channel, as over TCP: a stream of
+ * packets, each prefixed with its 4-byte length. The stream is split into messages of
+ * LIMITS.frameBytesMax, which may end within a packet.
+ *
+ * For each incoming message, `onframe` receives the packets that it completes, or an empty frame.
+ * It also receives an empty frame when a long send buffer shrinks. Both show that the other side is
+ * alive. A packet longer than `packetBytesMax`, or a text message, closes the connection.
  */
 export function channelPipe(channel: RTCDataChannel, packetBytesMax: number = LIMITS.packetBytesMax): FramePipe {
   const splitter = new PacketSplitter(packetBytesMax)
@@ -21,8 +22,8 @@ export function channelPipe(channel: RTCDataChannel, packetBytesMax: number = LI
   /** For each frame that has not been sent completely, how many of its bytes still wait. */
   const left: number[] = []
   /**
-   * How many bytes the browser's queue held at the last look. A long queue gets shorter only if the
-   * other side receives; a short one leaves in any case.
+   * The channel's `bufferedAmount` at the last check. A long buffer shrinks only if the other side
+   * is receiving, whereas a short one drains in any case.
    */
   let buffered = 0
   let open = true
@@ -61,16 +62,16 @@ export function channelPipe(channel: RTCDataChannel, packetBytesMax: number = LI
       if (!(error instanceof DecodeError)) throw error
       return end(`unreadable: ${error.message}`)
     }
-    // An empty frame, too, tells that the other side lives. Nothing else does while a long packet
-    // arrives.
+    // An empty frame also shows that the other side is alive. It is the only such sign while a long
+    // packet is arriving.
     pipe.onframe?.(batch.length > 0 ? batch.take() : EMPTY)
   }
 
   const pipe: FramePipe = {
     send(frame) {
       if (!open || frame.length === 0) return
-      // The frame that leaves now does not count. It may have the answers to many requests, and
-      // take longer than the time to the next ping.
+      // The frame being sent does not count towards the limit. It may hold the replies to many
+      // requests, and take longer than the time to the next ping.
       if (waitingBytes - (left[0] ?? 0) > LIMITS.linkQueueBytesMax) return end('the other side does not read')
       waitingBytes += frame.length
       left.push(frame.length)

@@ -3,40 +3,42 @@ import type { Negotiation } from '../signaling/signal.ts'
 import type { Fingerprints } from './fingerprints.ts'
 import type { Channels, WorkerEnds } from './transfer-channels.ts'
 
-/** A connection to one member or thin client, while it is being made and while it is open. */
+/** A connection to one member or thin client (a page without a replica), connecting or open. */
 export interface Connection {
-  /** Takes a step of the other side. Never throws. */
+  /**
+   * Handles a negotiation step (offer, answer or ICE candidate) of the other side. Never throws.
+   */
   signal(data: Negotiation): void
   /**
-   * Closes it before it returns, so that it works in `pagehide`; the other side notices
+   * Closes the connection synchronously, so that this works in `pagehide`. The other side notices
    * immediately. No event follows. Idempotent.
    */
   close(): void
 }
 
-/** What the mesh keeps of the link to a member. */
+/** The mesh's state of the link to one member. */
 export interface MemberLink {
   readonly attempt: number
   readonly connection: Connection
-  /** Null for a link by ports, which has no WebRTC connection. */
+  /** Null for a link over MessagePorts within one browser, which has no WebRTC connection. */
   readonly fingerprints: Fingerprints | null
   /** False if the browser cannot transfer channels: then the page relays them to the worker. */
   transferred: boolean
-  /** Has the worker ever finished a handshake over it? */
+  /** True once the worker has completed the handshake over this connection. */
   opened: boolean
 }
 
 export interface ConnectionEvents<C = Channels> {
   /**
-   * Called in the task that makes the channels, because browsers transfer them only there. That may
-   * be after `OpenConnection` has returned. Not called if WebRTC refuses the connection: then only
-   * `onclose` follows.
+   * Called in the task that creates the channels, because browsers allow their transfer only there.
+   * That may be after `OpenConnection` has returned. If WebRTC refuses the connection, only
+   * `onclose` is called.
    */
   readonly onchannels: (channels: C) => void
   readonly onsignal: (data: Negotiation) => void
   /**
-   * Called once when the connection ends, but not after `close`. `again`: the next attempt takes
-   * another route, so the page needs no notice of this one.
+   * Called once when the connection ends, but not after `close`. `again` is true if the failure
+   * needs no notice, as when the next attempt takes another route.
    */
   readonly onclose: (reason: string, again?: boolean) => void
 }
@@ -48,8 +50,8 @@ export type OpenConnection = (
 ) => Connection
 
 /**
- * Makes a connection to this member. Its ends may also be ports, which this thread connects with
- * the other side.
+ * Opens a connection to a member. Its ends may also be MessagePorts, whose traffic this thread
+ * relays to the other side.
  */
 export type OpenMemberConnection = (
   initiator: boolean,
@@ -58,23 +60,23 @@ export type OpenMemberConnection = (
   peer: ReplicaId,
 ) => Connection
 
-/** Some browsers have none, or forbid it. */
+/** True if WebRTC is available. Some browsers lack or disable it. */
 export const hasWebRtc = (): boolean => Reflect.get(globalThis, 'RTCPeerConnection') !== undefined
 
 /**
- * How many steps of the other side an attempt may have. Candidates wait in memory until a
- * description comes, so their number must be bounded.
+ * The maximum number of negotiation steps accepted per attempt. ICE candidates are buffered until a
+ * description arrives, so their number must be bounded.
  */
 export const STEPS_MAX = 256
 
-/**
- * The reason when a connection ends because there is no path to the other side, or none any more.
- */
+/** The close reason if no network path to the other side was found, or the path was lost. */
 export const FAILED = 'the connection failed'
 /** The reason if the other side has closed the connection on purpose. */
 export const CLOSED_BY_PEER = 'the other side closed it'
 
-/** A connection that ends for this reason as soon as the caller has it. */
+/**
+ * Returns a connection that fails with the reason `why`, right after the caller has received it.
+ */
 export function refuse(why: string, { onclose }: Pick<ConnectionEvents, 'onclose'>, again = false): Connection {
   let open = true
   queueMicrotask(() => {

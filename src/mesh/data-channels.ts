@@ -7,7 +7,10 @@ const BULK = { label: 'tabkeeper bulk', id: 101 } as const
 const FILES = { label: 'tabkeeper files', id: 102 } as const
 const TALK = { label: 'tabkeeper talk', id: 103 } as const
 
-/** Makes the channels of a connection. */
+/**
+ * Creates the four data channels of a connection: `control` for protocol messages, `bulk` for large
+ * transfers such as snapshots, `files` for task files, and `talk` for channel messages.
+ */
 export const channelsBy = (
   make: (terms: { readonly label: string; readonly id: number }) => RTCDataChannel,
 ): Channels => ({

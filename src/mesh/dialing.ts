@@ -3,30 +3,30 @@ import type { ReplicaId } from '../base/ids.ts'
 import { DIALING } from './dialing-limits.ts'
 import { type MemberStatus, partnersOf, type Standing, standingOf, votes } from './partners.ts'
 
-/** What Mesh must do, in this order. */
+/** A command that Dialing returns. Mesh must execute the commands in order. */
 export type MeshOrder =
-  /** Announce this member to all. `routine`: only so that they do not forget it. */
+  /** Announce this member to all. `routine` marks a mere keepalive. */
   | { readonly kind: 'announce'; readonly routine?: true }
-  /** Announce it to one member, or to a page that asks which members are here. */
+  /** Announce this member to one member, or to a page that is looking for members. */
   | { readonly kind: 'answer'; readonly to: ReplicaId }
-  /** Ask a member to dial: this one needs a link to it, and it has the larger id. */
+  /** Ask a member to dial, because this one needs a link and the other has the larger id. */
   | { readonly kind: 'askToDial'; readonly to: ReplicaId }
-  /** Tell a member that wants a link that there are too many here. */
+  /** Tell a member that wants a link that this one has too many. */
   | { readonly kind: 'full'; readonly to: ReplicaId }
-  /** Open a connection, as its initiator or as the other side. */
+  /** Open a connection, as its initiator (`dial`) or as the other side (`accept`). */
   | { readonly kind: 'dial' | 'accept'; readonly peer: ReplicaId; readonly attempt: number }
   | { readonly kind: 'close'; readonly peer: ReplicaId; readonly attempt: number; readonly reason: string }
 
 /** The reason when an attempt took longer than `connectWithin`. */
 export const LATE = 'not connected in time'
 
-/** An attempt to connect, or the link that came of it. */
+/** A connection attempt, or the link that resulted from it. */
 interface Link {
   readonly attempt: number
   /** When it began; once it is open, when it opened. */
   since: number
   open: boolean
-  /** This member has dialled, and no step of the other one has come yet. */
+  /** True if this member has dialed, and no negotiation step has come back yet. */
   isUnanswered?: boolean
 }
 
@@ -34,48 +34,52 @@ interface Peer {
   incarnation: number
   heardAt: number
   stands: Standing | null
-  /** See `Candidate` of partners.ts. */
+  /** A random tie-breaker for the choice of partners (see partners.ts). */
   readonly draw: number
-  /** When this member first had a signal of this incarnation. */
+  /** When the first signal of this incarnation arrived. */
   readonly metAt: number
-  /** When it last asked this member to dial, and when this one may ask it again. */
+  /** When the peer last asked this member to dial. `mayAskAt` is when this one may next ask it. */
   askedAt: number
   mayAskAt: number
   answeredAt: number
   link: Link | null
-  /** The highest number of an attempt with this incarnation. Older attempts are over. */
+  /** The highest attempt number used with this incarnation. Lower ones are obsolete. */
   lastAttempt: number
   failures: number
   retryAt: number
 }
 
 /**
- * Decides which members to connect to, and when. Of two members that need a link (see partners.ts)
- * the one with the larger id dials, so that they never dial each other simultaneously. If only the
- * other one needs it, that asks to be dialled. The dialer numbers its attempts upwards from a
- * random number, so that signals to an earlier page of the same replica fit none of them. This
- * class has no clock, no random numbers of its own, and no WebRTC: it takes facts and returns
- * orders.
+ * Decides which members to connect to, and when. It has no clock, no randomness of its own, and no
+ * WebRTC: it takes events and returns commands (MeshOrder), which Mesh executes.
+ *
+ * Of two members that need a link (see partners.ts), the one with the larger id dials, so that they
+ * never dial each other simultaneously. If only the other one needs the link, it asks to be dialed.
+ * Attempts are numbered upwards from a random start, so that signals meant for an earlier page of
+ * the same replica match none of them.
+ *
+ * An incarnation is one run of a replica; its number grows with each restart. `stands` is a
+ * member's role. A relay is an observer that serves other observers.
  */
 export class Dialing {
   readonly #self: ReplicaId
   readonly #random: () => number
   readonly #peers = new Map<ReplicaId, Peer>()
-  /** The last incarnation of each member that is gone. Signals of it are ignored. */
+  /** The last incarnation of each member that is gone. Its signals are ignored. */
   readonly #gone = new Map<ReplicaId, number>()
   #nextAttempt: number
   #announcedAt = 0
   #announcesNow = true
-  /** Between 0.75 and 1.25, so that not all announce themselves together. */
+  /** A jitter factor between 0.75 and 1.25, so that members do not all announce together. */
   #spread = 1
   /**
    * Null until the replica has reported it. Until then this member needs links to all others, as if
    * it voted, but announces itself as an observer.
    */
   #status: MemberStatus | null = null
-  /** Since when the replica serves, or does not. */
+  /** When the replica last started or stopped serving. */
   #since = 0
-  /** Members to which the further channels of a link are needed, as for files. */
+  /** The members to which links are needed for other purposes than Zab, such as files. */
   #neededAlso: ReadonlySet<ReplicaId> = new Set()
 
   /** `random` returns random numbers in [0, 1). */
@@ -85,20 +89,20 @@ export class Dialing {
     this.#nextAttempt = 1 + Math.floor(random() * 2 ** 31)
   }
 
-  /** The replica has a new status. */
+  /** Must be called whenever the replica's status changes. */
   statusChanged(status: MemberStatus, now: number): void {
     const settled = (one: MemberStatus | null): boolean => one?.serving === true
     if (this.#status === null || settled(status) !== settled(this.#status)) this.#since = now
-    // Other members choose their links by this.
+    // A new role is announced, because other members choose their links by it.
     const before = this.role
     this.#status = status
     this.#announcesNow ||= this.role !== before && this.#isNews(before)
   }
 
   /**
-   * Do others need to know immediately that this member has another role than `before`? That an
-   * observer can serve others from now on is news only if few relays are known: a thousand members
-   * that come together find room at them.
+   * True if the change from the role `before` must be announced immediately. Becoming a relay is
+   * urgent only while few relays are known: a thousand members that join together find capacity at
+   * those.
    */
   #isNews(before: Standing): boolean {
     const relays = [...this.#peers.values()].filter(({ stands }) => stands === 'relays').length
@@ -107,8 +111,8 @@ export class Dialing {
   }
 
   /**
-   * Signals may reach other members than before, as after a server was away. So this member tries
-   * again immediately to connect to those that it needs.
+   * Called when signals may reach new members, as after a signaling server has reconnected. This
+   * member then announces itself, and retries the links that it needs without backoff.
    */
   reached(now: number): MeshOrder[] {
     this.#announcesNow = true
@@ -122,8 +126,8 @@ export class Dialing {
   }
 
   /**
-   * Ends an attempt that began `before` this time and has no answer. Its offer was probably lost on
-   * a dead connection to a signaling server.
+   * Aborts an unanswered attempt that started before the time `before`. Its offer was probably lost
+   * on a dead connection to a signaling server.
    */
   #dropIfUnanswered(id: ReplicaId, peer: Peer, before: number, orders: MeshOrder[]): void {
     const { link } = peer
@@ -133,13 +137,16 @@ export class Dialing {
     peer.failures += 1
   }
 
-  /** See `Mesh.votes`. */
+  /**
+   * Returns whether a member votes according to its announcements, or null if it is unknown or
+   * gone.
+   */
   votes(id: ReplicaId): boolean | null {
     const peer = this.#peers.get(id)
     return peer === undefined ? null : votes(peer.stands)
   }
 
-  /** From now on links to these members are needed, besides those that the protocol needs. */
+  /** Sets the members to which links are needed in addition to those that Zab needs. */
   needAlso(peers: readonly ReplicaId[]): void {
     this.#neededAlso = new Set(peers)
   }
@@ -154,8 +161,8 @@ export class Dialing {
   }
 
   /**
-   * A member has announced itself. `asked`: it wants to know which others are here. `called`: it
-   * asks this one to dial.
+   * Handles a member's announcement. `asked` is true if it wants an answer, and `called` if it asks
+   * this member to dial.
    */
   announced(
     from: ReplicaId,
@@ -171,8 +178,9 @@ export class Dialing {
     peer.stands = stands
     if (called) {
       peer.askedAt = now
-      // A member that has got an offer does not ask for one. But a hidden page needs seconds to make
-      // its offer, so this waits longer, and longer again after each failure.
+      // A member that has received an offer does not ask for one, so ours was probably lost. But a
+      // hidden page needs seconds to make its offer, so this timeout is longer, and grows with each
+      // failure.
       const patience = backoff(DIALING.answerWithin, peer.failures + 1, DIALING.connectWithin)
       this.#dropIfUnanswered(from, peer, now - patience, orders)
     }
@@ -187,8 +195,8 @@ export class Dialing {
   }
 
   /**
-   * A step of an attempt has come. Carry out the orders, then give it to the connection of that
-   * attempt, if `current` is true.
+   * Handles an incoming negotiation step. The caller must execute the commands, and then pass the
+   * step to that attempt's connection if `current` returns true.
    */
   stepArrived(from: ReplicaId, incarnation: number, attempt: number, now: number): MeshOrder[] {
     const orders: MeshOrder[] = []
@@ -203,12 +211,12 @@ export class Dialing {
     return orders
   }
 
-  /** Is this the attempt that counts between this member and `peer`? */
+  /** True if this is the current attempt between this member and `peer`. */
   current(peer: ReplicaId, attempt: number): boolean {
     return this.#peers.get(peer)?.link?.attempt === attempt
   }
 
-  /** The link of this attempt is open. */
+  /** Records that the link of this attempt is open. */
   opened(from: ReplicaId, attempt: number, now: number): void {
     const link = this.#peers.get(from)?.link
     if (link?.attempt !== attempt) return
@@ -217,8 +225,8 @@ export class Dialing {
   }
 
   /**
-   * The attempt failed, or its link closed. `refused`: for a reason that will last, so that the
-   * next attempt comes after the longest pause.
+   * Records that the attempt failed or its link closed. If `refused` is true, the cause will
+   * persist, so the next attempt waits for the maximum backoff.
    */
   closed(from: ReplicaId, attempt: number, refused: boolean, now: number): void {
     const peer = this.#peers.get(from)
@@ -227,7 +235,7 @@ export class Dialing {
     this.#failed(peer, refused, now)
   }
 
-  /** This member has too many links for another one, so this one tries others immediately. */
+  /** Handles a member's answer that it has too many links, and tries other members immediately. */
   refused(from: ReplicaId, now: number): MeshOrder[] {
     const peer = this.#peers.get(from)
     if (peer === undefined || peer.link?.open === true) return []
@@ -243,7 +251,7 @@ export class Dialing {
     peer.failures += 1
   }
 
-  /** This incarnation said goodbye, or its lock is free. */
+  /** Records that this incarnation has announced its shutdown, or that its Web Lock is free. */
   gone(from: ReplicaId, incarnation: number, reason: string): MeshOrder[] {
     const peer = this.#peers.get(from)
     // A late signal may be about an earlier incarnation.
@@ -257,7 +265,7 @@ export class Dialing {
     return peer.link === null ? [] : [closing(from, peer.link, reason)]
   }
 
-  /** Has it sent a signal, and is it neither gone nor forgotten? */
+  /** True if the member has sent a signal, and is neither gone nor forgotten. */
   knows(peer: ReplicaId): boolean {
     return this.#peers.has(peer)
   }
@@ -265,8 +273,8 @@ export class Dialing {
   /** To be called every 250 ms. */
   ticked(now: number): MeshOrder[] {
     const orders: MeshOrder[] = []
-    // The interval is reset when the replica is served or no longer served: so observers that have
-    // lost their leader do not all announce themselves together.
+    // The interval restarts when the replica starts or stops serving, so that observers that have
+    // lost their leader do not all announce together.
     if (this.#announcesNow || now >= Math.max(this.#announcedAt, this.#since) + this.#announcePause * this.#spread) {
       const isRoutine = !this.#announcesNow && this.#status?.serving === true && this.connecting(now).length === 0
       orders.push(isRoutine ? { kind: 'announce', routine: true } : { kind: 'announce' })
@@ -294,8 +302,8 @@ export class Dialing {
   }
 
   /**
-   * Does this observer look for a place, without success at all members that it knows? Then it
-   * announces itself, so that others answer that have room.
+   * True if this observer has no member to follow, and its attempts with all chosen ones have
+   * failed. It then announces itself, so that members with capacity answer.
    */
   #foundNoPlace(needed: ReadonlySet<ReplicaId>): boolean {
     if (!this.#observes || this.#status?.serving !== false || needed.size === 0) return false
@@ -307,15 +315,15 @@ export class Dialing {
   }
 
   /**
-   * Did this member want the link to that one? If not, the other one may need it, as an observer
-   * needs its relay, and closes it by itself.
+   * True if the link to `id` was opened at this member's wish. Otherwise the other member may need
+   * it, as an observer needs its relay, and is responsible for closing it.
    */
   #wanted(id: ReplicaId, peer: Peer): boolean {
     return this.#dials(id) ? peer.askedAt < peer.metAt : peer.mayAskAt > peer.metAt
   }
 
   /**
-   * Does this member announce itself so often that others never forget it? Then it answers no
+   * True if this member announces itself so often that others never forget it. It then answers no
    * routine announcement: among thirty tabs, answers would be nine tenths of all signals.
    */
   get staysKnown(): boolean {
@@ -327,7 +335,7 @@ export class Dialing {
     return DIALING.announceEvery * (isSettled ? Math.max(1, this.#peers.size / DIALING.knownEnough) ** 2 : 1)
   }
 
-  /** The members to which a link is needed or begun, and not open yet. */
+  /** Returns the members to which a link is needed or being opened, and is not open yet. */
   connecting(now = this.#since): ReplicaId[] {
     const needed = this.#needed(now)
     return [...this.#peers]
@@ -335,7 +343,7 @@ export class Dialing {
       .map(([id]) => id)
   }
 
-  /** Is a link to this member needed? */
+  /** True if a link to this member is needed. */
   needs(peer: ReplicaId, now: number): boolean {
     return this.#needed(now).has(peer)
   }
@@ -354,19 +362,20 @@ export class Dialing {
   }
 
   /**
-   * Should this member answer an announcement? A voter always does, because observers need voters.
-   * An observer answers members that it needs, and any other one every `answerEvery`, first when it
-   * is new, because it may know no others. Of many observers that are no relays, only some answer.
+   * True if this member should answer an announcement. A voter always does, because observers need
+   * voters. An observer answers the members that it needs. It answers any other member when that is
+   * new, because it may know nobody else, and then every `answerEvery`. Among many observers that
+   * are not relays, only a random few answer.
    */
   #answers(from: ReplicaId, peer: Peer, needed: ReadonlySet<ReplicaId>, now: number): boolean {
     const some = this.role === 'relays' || this.#random() * this.#peers.size < 2 * DIALING.knownEnough
     return !this.#observes || needed.has(from) || (some && now - peer.answeredAt >= DIALING.answerEvery)
   }
 
-  /** Has this lasted for at least `DIALING.steady`? */
+  /** True if at least `DIALING.steady` has passed between `since` and `now`. */
   #steady = (since: number, now: number): boolean => now - since >= DIALING.steady
 
-  /** Are there too many links for one more, which would not be between voters? */
+  /** True if the link limit forbids a link to this member. Links between voters are exempt. */
   #full(id: ReplicaId, peer: Peer): boolean {
     const known = peer.stands !== null || this.#status?.voters.includes(id) !== false
     if (known && votes(peer.stands) && !this.#observes) return false
@@ -376,10 +385,10 @@ export class Dialing {
   }
 
   /**
-   * Forgets an observer without a link, so that voters, relays and those that ask for a link are
-   * known however many observers there are. If there is none, a member that `wants` a link now
-   * takes the place of another one that has none and is no voter, as far as is known. Returns false
-   * if no room was made.
+   * Frees a slot in the table of known members by forgetting an unlinked observer. So voters,
+   * relays and members that ask for a link stay known however many observers there are. If there is
+   * no such observer and the newcomer `wants` a link now, an unlinked member that is not known to
+   * vote is forgotten instead. Returns false if no slot was freed.
    */
   #makeRoom(wants: boolean): boolean {
     let other: ReplicaId | null = null
@@ -392,9 +401,10 @@ export class Dialing {
   }
 
   /**
-   * Returns what is known of the sender of a signal, and resets it for a later incarnation. Null:
-   * the signal does not count, because it is this member's own, its sender is gone or of an earlier
-   * incarnation, or there are too many members and this one does not matter.
+   * Returns the state of a signal's sender, which is reset for a newer incarnation. Returns null if
+   * the signal must be ignored: it is this member's own, its sender is gone or an older
+   * incarnation, or the table is full and no slot is freed. `matters` allows `#makeRoom` to free
+   * one.
    */
   #meet(
     from: ReplicaId,
@@ -438,8 +448,8 @@ export class Dialing {
   #dialIfDue(id: ReplicaId, peer: Peer, needed: ReadonlySet<ReplicaId>, now: number, orders: MeshOrder[]): void {
     if (peer.link !== null || now < peer.retryAt) return
     if (!this.#dials(id)) {
-      // The other one dials by itself if both vote. This replica may learn only later whether it
-      // votes: so it waits before it asks to be dialled.
+      // If both vote, the other member dials unasked. This replica may learn only later whether it
+      // votes, so it waits before it asks to be dialed.
       const waits = !this.#observes && now - peer.metAt < DIALING.askEvery
       if (!needed.has(id) || waits || now < peer.mayAskAt || this.#full(id, peer)) return
       peer.mayAskAt = now + DIALING.askEvery

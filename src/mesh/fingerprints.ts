@@ -1,8 +1,9 @@
 import type { Negotiation } from '../signaling/signal.ts'
 
 /**
- * Collects the certificates' fingerprints of both ends of a connection from their session
- * descriptions. Calls back once, when both are known.
+ * Collects the certificate fingerprints of both ends of a connection from their session
+ * descriptions, and calls back once, when both are known. The link's handshake binds its proof of
+ * the secret to them.
  */
 export class Fingerprints {
   readonly #known: (mine: string, theirs: string) => void
@@ -14,7 +15,7 @@ export class Fingerprints {
     this.#known = known
   }
 
-  /** Are both known? */
+  /** True once both fingerprints are known. */
   get known(): boolean {
     return this.#reported
   }
@@ -37,8 +38,8 @@ export class Fingerprints {
 }
 
 /**
- * All fingerprints in the description, each once: it may name one for the session and one for each
- * media section. Null where it names none.
+ * Returns the distinct fingerprints in a description as one string, or null if it has none. A
+ * description may have one for the session and one for each media section.
  */
 function fingerprint(step: Negotiation): string | null {
   if (step.type === 'candidate') return null

@@ -1,33 +1,39 @@
 import { ElapsedTime } from '../base/elapsed-time.ts'
 
-/** STUN and TURN servers, or a function that gives them, for credentials that expire. */
+/**
+ * The STUN and TURN servers for WebRTC connections: a list, or a function that returns one.
+ *
+ * Use a function for credentials that expire. Its result is cached for a minute. If it throws,
+ * returns no array, or takes longer than 5 seconds, the previous result is used, or no servers if
+ * there is none.
+ */
 export type IceServers = readonly RTCIceServer[] | (() => readonly RTCIceServer[] | Promise<readonly RTCIceServer[]>)
 
 // Times in milliseconds.
 
-/** How long an answer is used, from the call of the function on. */
+/** How long the function's result is cached, counted from the call. */
 const FRESH_MS = 60_000
-/** After how long a function that failed is called again. */
+/** The delay before a function that failed is called again. */
 const RETRY_MS = 5000
-/** How long a connection waits for an answer. */
+/** How long a connection waits for the function's result. */
 const ANSWER_WITHIN = 5000
 
 /**
- * Gives each connection its STUN and TURN servers. A function is called again for the first
- * connection that begins a minute after its last call, or 5 s after it threw or gave no array.
+ * Provides the STUN and TURN servers for each connection. If they come from a function, its result
+ * is cached for a minute. After it threw or returned no array, it is retried after 5 s.
  */
 export class IceSource {
   readonly #servers: IceServers
   readonly #failed: (why: string) => void
-  /** Counts the machine's sleep, in which credentials expire, too. */
+  /** This clock includes the time that the machine sleeps, because credentials expire then too. */
   readonly #elapsed = new ElapsedTime({ now: () => performance.now(), wall: () => Date.now() })
   #latest: readonly RTCIceServer[] = []
   #askAgainAt = Number.NEGATIVE_INFINITY
   #asking: Promise<readonly RTCIceServer[]> | null = null
 
   /**
-   * `failed`: called with the reason when the function throws, gives no array, or does not answer
-   * in time. Its last answer is used then.
+   * `failed` is called with the reason when the function throws, returns no array, or times out.
+   * Its previous result is used then.
    */
   constructor(servers: IceServers, failed: (why: string) => void) {
     this.#servers = servers
@@ -35,8 +41,8 @@ export class IceSource {
   }
 
   /**
-   * Returns a promise if the function has to answer first. It never rejects: without an answer it
-   * resolves with the one before, or with no servers if there was none.
+   * Returns the servers, or a promise if the function must be awaited. The promise never rejects:
+   * on failure it resolves with the previous result, or with no servers if there was none.
    */
   servers(): readonly RTCIceServer[] | Promise<readonly RTCIceServer[]> {
     if (typeof this.#servers !== 'function') return this.#servers

@@ -12,30 +12,30 @@ export interface MeshOptions {
   readonly self: ReplicaId
   readonly incarnation: number
   readonly signaling: MemberSignaling
-  /** Called for each connection, which waits for the answer. Never rejects. */
+  /** Called for each connection, which waits for the result. Must never reject. */
   readonly iceServers: () => readonly RTCIceServer[] | Promise<readonly RTCIceServer[]>
-  /** Null where there is no network: then all links are made by the `exchange`. */
+  /** Null if the ensemble uses no network. Then the `exchange` makes all links. */
   readonly openConnection: OpenMemberConnection | null
-  /** Makes links to pages of this browser without a network. */
+  /** Links pages of this browser over MessagePorts, without a network. */
   readonly exchange?: Exchange | null
   /** Monotonic time in milliseconds. */
   readonly now: () => number
-  /** Random, in [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number
 }
 
 /** The replica for which the mesh makes links, in a page's worker or in the same process. */
 export interface LinkedReplica {
   /**
-   * Gets the ends of an attempt's channels, and does the handshake. Must take them over before it
-   * returns. Rejects if they cannot be taken over.
+   * Receives the channels of a connection attempt, and starts the handshake. It must take them over
+   * synchronously, and rejects if they cannot be taken over.
    */
   readonly addLink: (peer: ReplicaId, attempt: number, ends: WorkerEnds) => Promise<void>
-  /** Ends a link by ports. Needed with an `exchange`. */
+  /** Closes a link over MessagePorts. Required if there is an `exchange`. */
   readonly dropLink?: ((peer: ReplicaId, attempt: number) => unknown) | undefined
   /**
-   * Called after `addLink`, once both sides of the attempt are known. Where there is a secret, the
-   * handshake waits for it.
+   * Called after `addLink`, once the fingerprints of both ends are known. With a secret, the
+   * handshake waits for this, because it binds its proof to the connection.
    */
   readonly bindLink: (peer: ReplicaId, attempt: number, binding: LinkBinding) => unknown
 }
@@ -45,11 +45,11 @@ export interface MeshListener extends LinkedReplica {
   signalled(signal: Extract<Signal, { kind: 'bye' | 'sessionOpened' | 'sessionEnded' | 'stepDown' }>): void
   /** A member of another ensemble of the same name sent a signal. */
   otherEnsemble(ensemble: EnsembleId): void
-  /** `NoPath`: the descriptions of both ends were known here, and yet there was no connection. */
+  /** `NoPath` means that both session descriptions were exchanged, but no connection resulted. */
   notice(code: 'LinkFailed' | 'NoPath', message: string, peer?: ReplicaId): void
 }
 
-/** A signal about something else than connecting, without its head. */
+/** A signal that is not about connecting, without the fields that identify its sender. */
 export type MemberMessage =
   | { readonly kind: 'sessionOpened' | 'sessionEnded'; readonly session: string }
   | { readonly kind: 'stepDown'; readonly to: ReplicaId }

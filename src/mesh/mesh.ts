@@ -17,34 +17,39 @@ import type { MemberStatus } from './partners.ts'
 import type { PortOffer, Taken } from './port-exchange.ts'
 import { transferChannels, type WorkerEnds } from './transfer-channels.ts'
 
-/** The most members that are remembered because there is no path to them. */
+/** The maximum number of members that are remembered as having no network path. */
 const PATHLESS_MAX = 256
 
-/** An attempt that waits for its ICE servers, and the steps of the other side meanwhile. */
+/** An attempt that waits for its ICE servers, with the negotiation steps received meanwhile. */
 type Waiting = { readonly attempt: number; readonly steps: Negotiation[] }
 
 /**
- * Connects this member to others and hands the channels to its replica, in a page's worker or in
- * the same process. It never reads what they carry. It has no timers, because browsers throttle
- * those of hidden pages: the ticks of the page's worker, or of the gateway, drive it.
+ * Connects this member to the others, over WebRTC or, within one browser, over MessagePorts.
+ * Dialing decides which links to open; this class executes its commands ("orders") and hands the
+ * channels to the replica, without reading them. An incarnation is one run of a replica.
+ *
+ * It has no timers, because browsers throttle those of hidden pages: the ticks of the page's
+ * worker, or of the gateway, drive it.
  */
 export class Mesh {
   readonly #options: MeshOptions
   readonly #listener: MeshListener
   readonly #dialing: Dialing
-  /** By member. Browsers close a connection that is garbage, so it must be referenced here. */
+  /** The link to each member. Browsers close an unreferenced connection, so it is held here. */
   readonly #links = new Map<ReplicaId, MemberLink>()
   readonly #waiting = new Map<ReplicaId, Waiting>()
-  /** The offer of a link by ports that is being taken. */
+  /** The offer of a MessagePort link that `#take` is currently handling. */
   #offered: PortOffer | null = null
-  /** Members that did not answer an offer of ports: the next attempt goes over the network. */
+  /** Members that did not answer an offer of MessagePorts. The next attempt uses the network. */
   readonly #silent = new Set<ReplicaId>()
-  /** Connections to members that are gone, in the order in which they close. */
+  /**
+   * Connections to departed members, which stay open briefly for their last messages. Oldest first.
+   */
   readonly #lingering: { readonly connection: Connection; readonly until: number }[] = []
-  /** Members for which the page has had the notice `NoPath`. */
+  /** Members for which the notice `NoPath` has been emitted. */
   readonly #pathless = new Set<ReplicaId>()
   #open = true
-  /** Until this is true, no signal of this member would arrive. */
+  /** True once signaling is joined. Signals sent before that would be lost. */
   #joined = false
 
   constructor(options: MeshOptions, listener: MeshListener) {
@@ -56,7 +61,8 @@ export class Mesh {
 
   async join(): Promise<void> {
     const { signaling, topic, self, ensemble, exchange } = this.#options
-    // First, because other members may offer a link as soon as this one announces itself.
+    // Enter the exchange first, because others may offer a link as soon as this member is
+    // announced.
     await exchange?.enter(ensemble, self)
     if (!this.#open) return
     signaling.onreach = () => this.#carryOut(this.#dialing.reached(this.#options.now()))
@@ -75,7 +81,7 @@ export class Mesh {
     this.#carryOut(this.#dialing.ticked(now))
   }
 
-  /** The replica has a new status. It determines which links are needed. */
+  /** Must be called whenever the replica's status changes. It determines which links are needed. */
   statusChanged(status: MemberStatus): void {
     if (!this.#open) return
     this.#dialing.statusChanged(status, this.#options.now())
@@ -87,7 +93,7 @@ export class Mesh {
     return this.#dialing.votes(peer)
   }
 
-  /** From now on links to these members are needed, besides those that the protocol needs. */
+  /** Sets the members to which links are needed in addition to those that Zab needs. */
   readonly needAlso = (peers: readonly ReplicaId[]): void => {
     this.#dialing.needAlso(peers)
     this.ticked()
@@ -102,19 +108,19 @@ export class Mesh {
     this.#pathless.delete(peer)
   }
 
-  /** The replica's end of the link has closed: this closes the connection. */
+  /** Closes the connection, after the replica's end of the link has closed. */
   linkClosed(peer: ReplicaId, attempt: number, refused: boolean): void {
     if (!this.#dialing.current(peer, attempt)) return
     this.#dialing.closed(peer, attempt, refused, this.#options.now())
     this.#closeConnection(peer, attempt)
   }
 
-  /** This incarnation said goodbye, or its lock is free: its worker is gone. */
+  /** Reports that this incarnation has announced its shutdown, or that its Web Lock is free. */
   gone(peer: ReplicaId, incarnation: number, reason: string): void {
     const link = this.#links.get(peer)
     const orders = this.#dialing.gone(peer, incarnation, reason)
     if (link?.opened === true && orders.length > 0) {
-      // So the order to close it finds no link. It closes later.
+      // Remove the link, so that the order to close it has no effect. It closes after LINGER_MS.
       this.#links.delete(peer)
       this.#lingering.push({ connection: link.connection, until: this.#options.now() + LINGER_MS })
     }
@@ -126,14 +132,15 @@ export class Mesh {
     this.#send({ ...this.#head(), ...message })
   }
 
-  /** Prepares a signal that `tell` will send while the page is being left. */
+  /** Encrypts a signal in advance, so that `tell` can send it synchronously during `pagehide`. */
   prepare(message: { readonly kind: 'sessionEnded'; readonly session: string }): Promise<void> {
     return this.#options.signaling.prepare({ ...this.#head(), ...message })
   }
 
   /**
-   * `connecting`: members to which a link is needed or begun, and not open yet. `transferred`: for
-   * each connection, open or not, whether the worker has its channels without the page's relay.
+   * `connecting` lists the members to which a link is needed or being opened. `transferred` shows
+   * for each connection, open or not, whether the worker owns its channels, or the page relays
+   * them.
    */
   status(): { readonly connecting: readonly ReplicaId[]; readonly transferred: ReadonlyMap<ReplicaId, boolean> } {
     const transferred = new Map([...this.#links].map(([peer, link]) => [peer, link.transferred] as const))
@@ -141,8 +148,8 @@ export class Mesh {
   }
 
   /**
-   * Says goodbye. The connections stay open, for what was sent last, until `close` or the end of
-   * the page.
+   * Announces this member's shutdown. The connections stay open until `close` or the end of the
+   * page, so that the last messages are delivered.
    */
   leave(): void {
     if (!this.#open) return
@@ -151,7 +158,7 @@ export class Mesh {
     this.#sayGoodbye()
   }
 
-  /** Says goodbye and closes every connection before it returns. */
+  /** Announces this member's shutdown, and closes every connection synchronously. */
   close(): void {
     const wasOpen = this.#open
     this.#open = false
@@ -172,7 +179,7 @@ export class Mesh {
     if (!this.#open || signal.from === this.#options.self) return
     if (signal.kind === 'seek') return this.#carryOut([{ kind: 'answer', to: signal.from }])
     if (signal.ensemble !== this.#options.ensemble) {
-      // So that the other side notices immediately, too.
+      // Answer, so that the other side also notices the second ensemble immediately.
       if (signal.kind === 'announce') this.#carryOut([{ kind: 'answer', to: signal.from }])
       if (!('to' in signal) || signal.to === this.#options.self) this.#listener.otherEnsemble(signal.ensemble)
       return
@@ -198,7 +205,7 @@ export class Mesh {
         return
       case 'bye':
         this.gone(signal.from, signal.incarnation, 'it said goodbye')
-        // An earlier incarnation said this, and it came late: the present one stays.
+        // If the member is still known, this was a late `bye` of an earlier incarnation.
         if (this.#dialing.knows(signal.from)) return
         return this.#listener.signalled(signal)
       case 'full':
@@ -255,7 +262,7 @@ export class Mesh {
     void exchange.offer(peer, incarnation, attempt).then((taken) => this.#offerEnded(peer, attempt, taken))
   }
 
-  /** Takes a link that another page of this browser offers, if it is to be taken. */
+  /** Handles a link offered by another page of this browser. Returns whether it was accepted. */
   #take(offer: PortOffer): boolean {
     if (!this.#open) return false
     this.#offered = offer
@@ -275,7 +282,7 @@ export class Mesh {
     else for (const port of Object.values(taken.ends)) port.close()
   }
 
-  /** Hands the worker its ends of a link by ports. Another page's worker has the others. */
+  /** Hands the worker its ends of a MessagePort link. Another page's worker has the other ends. */
   #linkByPorts(peer: ReplicaId, attempt: number, ends: WorkerEnds, dialed: boolean, token: string): void {
     const connection: Connection = { signal: () => undefined, close: () => this.#listener.dropLink?.(peer, attempt) }
     this.#links.set(peer, { attempt, connection, fingerprints: null, transferred: true, opened: false })
@@ -314,9 +321,9 @@ export class Mesh {
       const broke = reason === FAILED
       const letGo = this.#links.get(peer)?.opened === true && (!broke || !this.#dialing.needs(peer, now))
       this.#dialing.closed(peer, attempt, false, now)
-      // Only a connection that failed had no path. If a link had opened, and the other side closed
-      // it, because its page was closed or needs this member no more, that is no failure. Neither is
-      // a refused handshake, whose reason the replica reports.
+      // Only the reason FAILED can mean that there is no path. It is not a failure if the other
+      // side closes an open link, because its page was closed or no longer needs this member.
+      // Neither is a refused handshake, whose reason the replica reports.
       if (!letGo && !again && reason !== CLOSED_BY_PEER && !(broke && this.#noPath(peer, attempt)))
         this.#listener.notice('LinkFailed', `The connection to replica ${peer} ended: ${reason}`, peer)
       this.#closeConnection(peer, attempt)
@@ -356,8 +363,8 @@ export class Mesh {
   }
 
   /**
-   * Did this side know the descriptions of both ends of this attempt, and yet got no connection?
-   * Then this emits the notice `NoPath`: once, until a link to that member opens.
+   * Returns true if this attempt exchanged both session descriptions, but never connected. In that
+   * case it emits the notice `NoPath`, once until a link to that member opens.
    */
   #noPath(peer: ReplicaId, attempt: number): boolean {
     const link = this.#links.get(peer)

@@ -1,20 +1,22 @@
 /**
- * Which members a member needs links to. A voter needs all voters. An observer needs the member
- * that it follows and a spare, and the leader if that has room for all observers or wants this one;
- * while it follows none, it needs more the longer that takes. Where there are many observers, it
- * chooses relays: observers that follow the leader themselves. Pure.
+ * Pure functions that choose the members ("partners") to which a member needs links.
+ *
+ * A voter needs all voters. An observer needs the member that it follows and a spare. It also needs
+ * the leader, if that has capacity for all observers or wants this one. While an observer follows
+ * nobody, it tries more members the longer that lasts. Among many observers, it chooses relays:
+ * observers that serve other observers.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
 import type { MemberRole } from '../signaling/signal.ts'
 
-/** `relays`: it observes, and can serve other observers. */
+/** A member's role. `relays` is an observer that can serve other observers. */
 export type Standing = MemberRole | 'relays'
 
-/** One whose role is not known is treated as a voter. */
+/** True for a voter or leader. A member whose role is unknown is treated as a voter. */
 export const votes = (stands: Standing | null): boolean => stands !== 'observes' && stands !== 'relays'
 
-/** A member's part in its ensemble, as its replica reports it. */
+/** A member's role (`stands`) and position in its ensemble, as its replica reports them. */
 export interface MemberStatus {
   readonly stands: MemberRole
   /** All members that may be needed to elect a leader, by the newest configuration in its log. */
@@ -24,7 +26,7 @@ export interface MemberStatus {
   readonly parent: ReplicaId | null
   /** The leader, if it wants this observer to follow it and there is no link to it yet. */
   readonly wantedBy: ReplicaId | null
-  /** It would take one more observer. */
+  /** True if it has capacity for one more observer. */
   readonly relays?: boolean | undefined
   readonly serving: boolean
 }
@@ -32,7 +34,7 @@ export interface MemberStatus {
 export const standingOf = ({ stands, serving, relays }: MemberStatus): Standing =>
   stands === 'observes' && serving && relays ? 'relays' : stands
 
-/** The status of a replica that has reported this state. */
+/** Derives a member's status from the state that its replica has reported. */
 export function statusOf(
   self: ReplicaId,
   state: Omit<MemberStatus, 'stands' | 'voters'> & { readonly role: string; readonly electorate: readonly ReplicaId[] },
@@ -44,26 +46,26 @@ export function statusOf(
 /** What is known of another member. */
 export interface PartnerCandidate {
   readonly id: ReplicaId
-  /** Null: unknown. It is treated as a voter. */
+  /** The member's role. Null if unknown; it is then treated as a voter. */
   readonly stands: Standing | null
   readonly open: boolean
   readonly failures: number
-  /** Random, so that not all observers choose the same member. */
+  /** A random tie-breaker, so that not all observers choose the same member. */
   readonly draw: number
 }
 
-/** How often an observer that follows no member takes one more voter, in milliseconds. */
+/** How often an observer that follows no member tries one more voter, in milliseconds. */
 const WIDEN_MS = 1000
 
 /**
- * The same where there are many observers. All look for a place at once when the leader ends, and a
- * relay that one of them knows may have no room by now.
+ * The same interval among many observers. They all search together when the leader ends, and a
+ * known relay may be full by now.
  */
 const WIDEN_CROWDED_MS = 400
 
 /**
- * `searched`: for how many milliseconds the replica has not served. It does not matter once it
- * serves and follows a member.
+ * Returns the members to which `me` needs links. `searched` is the time for which the replica has
+ * not been serving, in milliseconds. It is ignored once the replica serves and follows a member.
  */
 export function partnersOf(
   me: MemberStatus,
@@ -84,18 +86,18 @@ export function partnersOf(
   const serving = crowded ? others.filter(({ stands }) => stands !== 'observes') : voting
   // An observer that knows no voter links to other observers: they introduce it to voters.
   const pool = serving.length > 0 ? serving : settled ? [] : others
-  // The leader may not know of an observer that follows a relay. It must, because all votes may be
-  // in one browser, and this observer in another.
+  // Link to the leader, which may not know of an observer that follows a relay. It needs to know,
+  // because all votes may be in one browser, and this observer in another.
   if (settled && !crowded && me.leader !== null) chosen.add(me.leader)
-  // An observer looks for the leader first. But the leader can have few links: where there are many
-  // observers it comes last, and it is never the spare.
+  // An observer normally tries the leader first. But the leader's links are limited, so it comes
+  // last among many observers, and is never the spare.
   const rank = (one: PartnerCandidate): number => Number(leads(one) === crowded)
   const ranked = pool
     .filter((one) => !chosen.has(one.id) && !(settled && leads(one)))
     .sort((a, b) => Number(b.open) - Number(a.open) || a.failures - b.failures || rank(a) - rank(b) || a.draw - b.draw)
   const [first, widen] = crowded ? [2, WIDEN_CROWDED_MS] : [1, WIDEN_MS]
-  // Members with a link have answered by now. If one of them had room, the search would be over, so
-  // they do not count among those that it takes one after the other.
+  // Linked members have answered by now, and the search would be over if one of them had capacity.
+  // So they do not count towards the members that are added over time.
   const linked = ranked.filter(({ open }) => open).length
   const wanted = settled ? 1 : Math.max(first - chosen.size, linked) + Math.floor(searched / widen)
   for (const { id } of ranked.slice(0, Math.max(0, wanted))) chosen.add(id)

@@ -9,26 +9,27 @@ export interface PortOffer {
   readonly from: ReplicaId
   readonly incarnation: number
   readonly attempt: number
-  /** Names this link. Both sides know it, and no page of another origin does. */
+  /** A random id of this link. Both sides know it, and no page of another origin does. */
   readonly token: string
   readonly ends: PortEnds
 }
 
 /**
- * What became of an offer. `unknown`: the other page cannot be reached this way, or did not take
- * the offer; `silent`: it has not answered, and may have taken the offer.
+ * The outcome of an offer: this page's ends if it was accepted. `unknown` means that the other page
+ * is unreachable this way, or declined. `silent` means that it has not answered, and may have
+ * accepted.
  */
 export type Taken = { readonly ends: PortEnds; readonly token: string } | 'unknown' | 'silent'
 
 /** Makes links to other members of the same browser, without a network. */
 export interface Exchange {
-  /** Called for each offer of another page. Returns whether it is taken. */
+  /** Called for each offer of another page. Returns whether the offer is accepted. */
   onoffer: ((offer: PortOffer) => boolean) | null
-  /** Resolves when others can offer links to this member, or when they cannot, or not soon. */
+  /** Registers this member. Resolves when others can offer it links, or on failure or timeout. */
   enter(ensemble: EnsembleId, self: ReplicaId): Promise<unknown>
-  /** Offers a link to another member. `incarnation`: this member's. */
+  /** Offers a link to another member. `incarnation` is this member's own run number. */
   offer(to: ReplicaId, incarnation: number, attempt: number): Promise<Taken>
-  /** To be called every 250 ms: it ends waits that are over. */
+  /** Must be called every 250 ms, to fire the timeouts. */
   ticked(): void
   close(): void
 }
@@ -37,15 +38,15 @@ export interface Exchange {
 
 /** How long a page that joins its ensemble waits for the exchange to start. */
 const ENTER_MS = 500
-/** Where there is no answer by then, the other page or the exchange is frozen or gone. */
+/** The timeout of an offer. After it, the other page or the exchange is frozen or gone. */
 const ANSWER_MS = 500
 /**
- * How often a page asks whether the exchange still runs. The browser may end it together with a
- * page, and no event tells the other pages.
+ * How often a page checks that the exchange is still running. The browser may end it together with
+ * a page, and no event tells the other pages.
  */
 const ASK_MS = 10_000
 
-// One line, so that every bundler sees it.
+// This expression must stay on one line, so that every bundler detects it.
 const start = (): SharedWorker =>
   new SharedWorker(new URL('../../workers/exchange.js', import.meta.url), { type: 'module', name: 'tabkeeper' })
 
@@ -57,15 +58,18 @@ interface Self {
 const nameOf = ({ ensemble, replica }: Self): string => `${ensemble}/${replica}`
 
 /**
- * One page's way to the others of its browser: a SharedWorker hands over the ends of
- * MessageChannels (workers/exchange.ts). Where that worker cannot start, and where it does not know
- * the other page (of another browser, or of an earlier build), offers end as `unknown`.
+ * Links a page to the other pages of its browser. A SharedWorker, the exchange
+ * (workers/exchange.ts), passes the ends of MessageChannels between them. Offers resolve with
+ * `unknown` if that worker cannot start, or does not know the other page because it is in another
+ * browser or runs an older version.
  */
 export class PortExchange implements Exchange {
   onoffer: ((offer: PortOffer) => boolean) | null = null
   readonly #now: () => number
   readonly #answers = new Map<string, (taken: boolean) => void>()
-  /** Waits that `ticked` ends, because the timers of a hidden page fire once a minute. */
+  /**
+   * The pending timeouts. `ticked` fires them, because a hidden page's timers run once a minute.
+   */
   readonly #waits = new Set<{ readonly until: number; readonly end: () => void }>()
   #self: Self | null = null
   #port: MessagePort | null = null
@@ -73,7 +77,7 @@ export class PortExchange implements Exchange {
   #isKnown: Promise<boolean | null> = Promise.resolve(false)
   #askAt = Number.POSITIVE_INFINITY
 
-  /** `now`: monotonic milliseconds. */
+  /** `now` returns monotonic milliseconds. */
   constructor(now: () => number) {
     this.#now = now
     this.#connect()
@@ -100,7 +104,7 @@ export class PortExchange implements Exchange {
     if (taken === true) return { ends, token }
     for (const port of Object.values(ends)) port.close()
     if (taken === false) return 'unknown'
-    // Perhaps the exchange is gone, not the other page.
+    // Check the exchange, because it may be gone rather than the other page.
     this.#ask()
     return 'silent'
   }
@@ -175,7 +179,7 @@ export class PortExchange implements Exchange {
     this.#port?.postMessage(message)
   }
 
-  /** Gives null if `promise` takes longer than `ms`, or if `close` is called before. */
+  /** Resolves like `promise`, or with null after `ms` or when `close` is called. */
   async #within<T>(ms: number, promise: Promise<T>): Promise<T | null> {
     const wait = { until: this.#now() + ms, end: (): void => undefined }
     const late = new Promise<null>((resolve) => {

@@ -1,15 +1,15 @@
 import { LIMITS } from '../base/limits.ts'
 
 /**
- * Passes frames between a data channel that the browser cannot transfer and a worker that has the
- * other end of `port`. When one of them closes, so does the other. Messages on the port (see
- * transport/port-byte-channel.ts): an ArrayBuffer is a frame, a number is how many bytes the other
- * side has taken since it last said so, a string is the reason why it closed.
+ * Relays frames between a data channel that the browser cannot transfer and the worker at the other
+ * end of `port`. When either closes, so does the other. On the port (see
+ * transport/port-byte-channel.ts), an ArrayBuffer is a frame, a number acknowledges that many more
+ * consumed bytes, and a string is a close reason.
  */
 export function relay(channel: RTCDataChannel, port: MessagePort): void {
-  /** Frames from the worker that the channel has not taken yet. */
+  /** The frames from the worker that have not been passed to the channel yet. */
   const waiting: ArrayBuffer[] = []
-  /** How many bytes were posted to the worker that it has not taken yet. */
+  /** The bytes that were posted to the worker and that it has not acknowledged yet. */
   let untaken = 0
   let open = true
 
@@ -33,8 +33,8 @@ export function relay(channel: RTCDataChannel, port: MessagePort): void {
     } catch (error) {
       return end(`data channel cannot send: ${String(error)}`)
     }
-    // Bytes that wait here are not reported as taken. So the worker slows down as it would on the
-    // channel itself.
+    // Bytes that wait here are not acknowledged, so the worker feels the same backpressure as it
+    // would on the channel itself.
     if (passed > 0 && open) port.postMessage(passed)
   }
 
@@ -46,8 +46,8 @@ export function relay(channel: RTCDataChannel, port: MessagePort): void {
   channel.onerror = () => end('data channel error')
   channel.onmessage = ({ data }: MessageEvent<unknown>) => {
     if (!open) return
-    // Frames are binary. Null is no message that the worker knows, so it ends the link as that of a
-    // bad peer.
+    // Frames must be binary. Null is an invalid message for the worker, so it closes the link and
+    // reports a bad peer.
     if (!(data instanceof ArrayBuffer)) return port.postMessage(null)
     const { byteLength } = data
     untaken += byteLength

@@ -13,17 +13,17 @@ import {
 import { channelsBy } from './data-channels.ts'
 
 /**
- * Each time that a page has made this many connections, this module makes Chromium collect those
- * that are closed. Chromium's limit is 500 for each renderer process.
+ * After every so many connections, this module makes Chromium garbage collect the closed ones.
+ * Chromium's limit is 500 per renderer process.
  */
 const FORGET_EVERY = 100
-/** Bytes to allocate outside of the JavaScript heap. Chromium collects garbage because of them. */
+/** The size of an allocation outside the JavaScript heap that makes Chromium collect garbage. */
 const PRESSURE_BYTES = 64 * 2 ** 20
 
 /**
- * Keeps a page below Chromium's limit of connections. Chromium counts a connection until it is
- * collected, not until it is closed, and connections alone do not make it collect garbage: so it
- * refuses the 501st of a page, even if 500 are closed. Allocated memory does make it.
+ * Keeps a page below Chromium's connection limit. Chromium counts a connection until it is garbage
+ * collected, and connections alone do not trigger a collection. So it refuses a page's 501st
+ * connection even if 500 are closed. A large allocation does trigger a collection.
  */
 class ConnectionBudget {
   #made = 0
@@ -47,15 +47,16 @@ class ConnectionBudget {
   }
 }
 
-/** One for the page: all of its ensembles share it. */
+/** All ensembles of a page share this budget. */
 const budget = new ConnectionBudget()
 
+/** Opens a WebRTC connection in a browser. */
 export const openRtcConnection: OpenConnection = (initiator, iceServers, events) =>
   openConnection({ iceServers: [...iceServers] }, initiator, events)
 
 /**
- * The same, but only through TURN servers: the other side learns no address of this one. Without
- * such a server there is no connection.
+ * Opens a WebRTC connection only through TURN servers, so that the other side does not learn this
+ * side's IP address. Without a TURN server it cannot connect.
  */
 export const openRelayedConnection: OpenConnection = (initiator, iceServers, events) =>
   openConnection({ iceServers: [...iceServers], iceTransportPolicy: 'relay' }, initiator, events)
@@ -73,8 +74,8 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
   const end = (reason: string) => {
     if (!open) return
     open = false
-    // simple-peer closes the connection in a microtask, which a page that is being left does not
-    // reach: so this closes it first.
+    // simple-peer closes the connection in a microtask, which never runs in a page that is being
+    // left. So close it here first.
     connection?.close()
     peer.destroy()
     events.onclose(reason)

@@ -1,6 +1,6 @@
 /**
- * What `rtc-connection.ts` uses of simple-peer's browser build; the published types describe the
- * Node entry and want Node's own.
+ * Types for the parts of simple-peer's browser bundle that `rtc-connection.ts` uses. The published
+ * types describe the Node entry point, and depend on Node's types.
  */
 declare module 'simple-peer/simplepeer.min.js' {
   interface SimplePeerOptions {
@@ -10,7 +10,9 @@ declare module 'simple-peer/simplepeer.min.js' {
   }
   export default class SimplePeer {
     constructor(options: SimplePeerOptions)
-    /** Undefined where the browser refused to make one: `error` and `close` follow. */
+    /**
+     * Undefined if the browser refused to create the connection. Then `error` and `close` follow.
+     */
     readonly _pc: RTCPeerConnection | undefined
     readonly destroyed: boolean
     signal(data: object): void

@@ -7,28 +7,28 @@ import { type Connection, type OpenConnection, STEPS_MAX } from './connection.ts
 import { DIALING } from './dialing-limits.ts'
 import type { MeshOptions } from './mesh-api.ts'
 
-/** `topic`: where thin clients send their signals. */
+/** `topic` is the signaling topic for thin clients. */
 export interface AcceptorParts
   extends Pick<MeshOptions, 'topic' | 'ensemble' | 'self' | 'incarnation' | 'signaling' | 'iceServers' | 'now'> {
   readonly openConnection: OpenConnection
   /**
-   * Called with the channel `bulk` of each connection, which carries the files of thin clients,
-   * before it opens. Returns what to call when the connection has ended.
+   * Called with each connection's `bulk` channel, which carries the thin client's files, before it
+   * opens. Returns a function to call when the connection has ended.
    */
   readonly files?: (channel: RTCDataChannel) => () => void
 }
 
-/** A thin client that is connected, or that connects now. */
+/** A thin client that is connected or connecting. */
 interface ClientState {
   readonly attempt: number
   readonly since: number
   connection: Connection | null
-  /** What the client sent before there was a connection. */
+  /** The client's negotiation steps that arrived before the connection was created. */
   readonly steps: Negotiation[]
   open: boolean
   /**
-   * Ends what runs over the channels. When this page closes a connection itself, its channels may
-   * fire no event, so this must be called.
+   * Shuts down the users of the channels. It must be called explicitly, because the channels may
+   * fire no event when this page closes the connection itself.
    */
   endChannels: () => void
 }
@@ -39,10 +39,9 @@ interface ClientState {
 type Admit = (pipe: FramePipe, talk: RTCDataChannel) => void
 
 /**
- * A member's side of the connections to thin clients: pages without a replica. What they send goes
- * to the replica as the packets of a client, or over the second channel to the files, and nowhere
- * else: so none of them becomes a member this way. It has no timers of its own; the worker's ticks
- * drive it.
+ * Accepts WebRTC connections from thin clients, which are pages without a replica. Their data
+ * reaches only the replica's client protocol, the file store and the channel relay, so no thin
+ * client can become a member this way. It has no timers: the worker's ticks drive it.
  */
 export class ThinClientAcceptor {
   readonly #parts: AcceptorParts
@@ -61,7 +60,7 @@ export class ThinClientAcceptor {
     await signaling.join(topic, (signal) => this.#receive(signal), self)
   }
 
-  /** The replica's role has changed. Null: it serves no clients now. */
+  /** Sets the replica's role. Null means that it serves no clients now. */
   roleChanged(role: MemberRole | null): void {
     this.#role = role
   }
@@ -72,7 +71,7 @@ export class ThinClientAcceptor {
       if (!state.open && now - state.since > DIALING.connectWithin) this.#end(client, state)
   }
 
-  /** Closes every connection before it returns. */
+  /** Closes every connection synchronously. */
   close(): void {
     this.#open = false
     for (const [client, state] of this.#clients) this.#end(client, state)
@@ -91,7 +90,9 @@ export class ThinClientAcceptor {
       this.#step(client, signal.attempt, signal.data)
   }
 
-  /** Without this answer the client would take this member for gone, and keep asking. */
+  /**
+   * Reports that this member is full. Otherwise the client would think it gone, and keep asking.
+   */
   #full(client: ReplicaId): void {
     const { ensemble, self, incarnation, signaling } = this.#parts
     signaling.send({ kind: 'full', ensemble, from: self, incarnation, to: client }, client)
@@ -156,7 +157,7 @@ export class ThinClientAcceptor {
   #end(client: ReplicaId, state: ClientState): void {
     if (this.#clients.get(client) === state) this.#clients.delete(client)
     const { connection, endChannels } = state
-    // The end of the pipe calls this again.
+    // Closing the pipe calls this method again, so clear the state first.
     state.connection = null
     state.endChannels = () => undefined
     connection?.close()

@@ -8,31 +8,33 @@ import { channelPipe } from './channel-pipe.ts'
 import type { Connection, OpenConnection } from './connection.ts'
 import type { MeshOptions } from './mesh-api.ts'
 
-/** `topic`: where thin clients send their signals. `self`: a random id for this page. */
+/** `topic` is the signaling topic for thin clients. `self` is a random id for this page. */
 export interface ConnectorParts extends Pick<MeshOptions, 'topic' | 'self' | 'signaling' | 'iceServers' | 'random'> {
   readonly openConnection: OpenConnection
-  /** Connect only to members of this one; null: of the first that answers. */
+  /** The ensemble to connect to. If null, it is that of the first member that answers. */
   readonly ensemble: EnsembleId | null
-  /** Starts a timer, in milliseconds, and returns what stops it. */
+  /** Starts a timer, in milliseconds, and returns a function that cancels it. */
   readonly after: (ms: number, then: () => void) => () => void
-  /** Called with the second channel of each connection that has opened. */
+  /** Called with the `bulk` data channel, which carries files, of each connection that opens. */
   readonly files?: (channel: RTCDataChannel) => void
-  /** The same, with the channel for what pages say to each other. */
+  /** Called with the `talk` data channel, which carries channel messages between pages. */
   readonly talk?: (channel: RTCDataChannel) => void
 }
 
-/** Times are milliseconds. */
+/** All times are in milliseconds. */
 const CALL = {
-  /** How often the question is repeated: a signaling server may still be connecting. */
+  /**
+   * How often the `seek` signal is repeated, because a signaling server may still be connecting.
+   */
   seekEvery: 500,
-  /** How long it asks if no member answers. */
+  /** How long the search lasts if no member answers. */
   seekFor: 3000,
   /**
-   * How long to wait for more answers after the first one: else the fastest member would get all
-   * clients.
+   * How long to wait for more answers after the first one. Otherwise the fastest member would get
+   * all clients.
    */
   gather: 150,
-  /** The same, while none of those that have answered has a place. */
+  /** The same wait, while all members that have answered are full. */
   gatherPlaces: 1000,
   /** How long the connection to the chosen member may take. */
   connectWithin: 5000,
@@ -41,8 +43,8 @@ const CALL = {
 type Step = (attempt: number, step: Negotiation) => void
 
 /**
- * Connects a page without a replica to a member that serves it, and at the next `connect`, when
- * that member is gone, to another one.
+ * Connects a thin client, a page without a replica, to a randomly chosen member over WebRTC. When
+ * that member is gone, the next `connect` fails over to another one.
  */
 export class ThinClientConnector {
   readonly #parts: ConnectorParts
@@ -51,8 +53,8 @@ export class ThinClientConnector {
   #answered: ((member: ReplicaId, full: boolean) => void) | null = null
   #partner: { readonly member: ReplicaId; readonly step: Step; readonly full: () => void } | null = null
   /**
-   * The member of the last connection that opened, and those that were tried since: others are
-   * tried first.
+   * The member of the last successful connection, and those tried since. Other members are
+   * preferred.
    */
   readonly #tried = new Set<ReplicaId>()
   #hangUp: (() => void) | null = null
@@ -63,12 +65,12 @@ export class ThinClientConnector {
     this.#attempt = Math.floor(parts.random() * 2 ** 31)
   }
 
-  /** Null: no member has answered yet. */
+  /** The ensemble's id, or null if none was given and no member has answered yet. */
   get ensemble(): EnsembleId | null {
     return this.#ensemble
   }
 
-  /** The member to which this page is connected, or connects now. */
+  /** The member to which this page is connected or connecting. */
   get member(): ReplicaId | null {
     return this.#partner?.member ?? null
   }
@@ -79,9 +81,9 @@ export class ThinClientConnector {
   }
 
   /**
-   * Closes the connection that there is, and makes another one. Rejects if no member answers, or if
-   * the chosen one cannot be reached or has no place any more: call it again then.
-   * Rejects with `TooManySessions` if none of the members that answer has a place.
+   * Closes the current connection, and opens a new one. Rejects if no member answers, or if the
+   * chosen one is unreachable or has become full; the caller should then retry. Rejects with
+   * `TooManySessions` if all members that answer are full.
    */
   async connect(): Promise<FramePipe> {
     this.#hangUp?.()
@@ -100,7 +102,7 @@ export class ThinClientConnector {
     return this.#dial(member, await this.#parts.iceServers())
   }
 
-  /** Closes the connection: its `onclose` is called. */
+  /** Closes the current connection, which calls the `onclose` of its pipe. */
   hangUp(): void {
     this.#hangUp?.()
   }
@@ -196,7 +198,7 @@ export class ThinClientConnector {
     if (!('to' in signal) || signal.to !== this.#parts.self) return
     if (signal.kind === 'here' || signal.kind === 'full') {
       const full = signal.kind === 'full'
-      // The member has given its place to another client meanwhile.
+      // The chosen member has given its last slot to another client meanwhile.
       if (full && signal.from === this.#partner?.member) return this.#partner.full()
       if (this.#answered === null) return
       if (!full) this.#ensemble ??= signal.ensemble

@@ -10,10 +10,10 @@ export type Channels = Required<LinkEnds<RTCDataChannel>>
 export type WorkerEnds = LinkEnds<RTCDataChannel | MessagePort>
 
 /**
- * Gives new channels to the worker: the channels themselves, or, where the browser cannot transfer
- * them, ports through which the page relays them. Call it in the task that made the channels,
- * because browsers refuse to transfer them later. `deliver` must post them before it returns.
- * Ports go to the worker as they are, and count as relayed.
+ * Hands new data channels to the replica's worker. If the browser cannot transfer them, the worker
+ * gets MessagePorts through which the page relays them. Must be called in the task that created the
+ * channels, because browsers refuse to transfer them later. `deliver` must post them synchronously.
+ * Ends that are already ports are passed unchanged, and count as relayed.
  */
 export async function transferChannels(
   channels: WorkerEnds,
@@ -27,7 +27,7 @@ export async function transferChannels(
     await deliver(channels)
     return 'transferred'
   } catch (error) {
-    // The browser refused before it transferred any: the page still has the channels.
+    // On DataCloneError nothing was transferred, so the page still owns the channels.
     if (!(error instanceof DOMException && error.name === 'DataCloneError')) throw error
   }
   const { control, bulk, files, talk } = channels
@@ -37,7 +37,7 @@ export async function transferChannels(
 
 const areChannels = (ends: WorkerEnds): ends is Channels => 'readyState' in ends.control
 
-/** The port by which another thread uses the channel; what comes waits there. */
+/** Returns a port through which another thread can use the channel. It buffers incoming frames. */
 export function relayed(channel: RTCDataChannel): MessagePort {
   const { port1, port2 } = new MessageChannel()
   relay(channel, port1)

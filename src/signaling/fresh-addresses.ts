@@ -1,21 +1,24 @@
 import { backoff } from '../base/backoff.ts'
 import { CONNECTION, type ConnectionParts, type ServerSocket, type SocketEnd } from './server-connection.ts'
 
-/** Returns the addresses of the signaling servers, as for a token that expires. */
+/**
+ * Returns the current addresses of the signaling servers, for example with a fresh access token.
+ */
 export type AddressSource = () => readonly string[] | Promise<readonly string[]>
 
 const CONNECTING = 0
 const CLOSED = 3
 
-/** An address without its query and its user, which may hold a token. */
+/** Strips the query and the credentials, which may contain a token, from an address. */
 export function withoutQuery(address: string): string {
   const { protocol, host, pathname } = new URL(address)
   return `${protocol}//${host}${pathname}`
 }
 
 /**
- * Asks the application for an address before each connection. The first answer fixes the list of
- * servers, each of which is known by its address without the query.
+ * Supports a function as the `signaling` option: it is called for a fresh address before each
+ * connection. Its first result fixes the list of servers, which are identified by their addresses
+ * without the query.
  */
 export class FreshAddresses {
   readonly #source: AddressSource
@@ -24,14 +27,16 @@ export class FreshAddresses {
   #hasFailed = false
   #isEnded = false
 
-  /** `failed` is called once until the function works again. */
+  /**
+   * `failed` is called for the first failure of the function, and not again until it has succeeded.
+   */
   constructor(source: AddressSource, parts: ConnectionParts, failed: (message: string) => void) {
     this.#source = source
     this.#parts = parts
     this.#failed = failed
   }
 
-  /** Calls `found` with the servers when the function first works, which may be never. */
+  /** Retries the function with backoff until it succeeds, then calls `found` with the servers. */
   async start(found: (servers: readonly string[]) => void): Promise<void> {
     const { after, random } = this.#parts
     for (let failures = 0; !this.#isEnded; failures++) {
@@ -46,7 +51,7 @@ export class FreshAddresses {
   connect(server: string): ServerSocket {
     const socket = new LateSocket()
     void this.#ask().then((addresses) => {
-      // An application that has moved its only server is followed.
+      // If the function returns a single address, use it even if it differs: the server has moved.
       const [only] = addresses?.length === 1 ? addresses : []
       const address = addresses?.find((one) => withoutQuery(one) === server) ?? only
       socket.open(address === undefined ? null : () => this.#parts.connect(address))
@@ -81,7 +86,9 @@ export class FreshAddresses {
   }
 }
 
-/** A socket whose address is not known yet. */
+/**
+ * A socket that can be returned before its address is known. It delegates to the real one later.
+ */
 class LateSocket implements ServerSocket {
   onopen: ((event: never) => void) | null = null
   onmessage: ((event: never) => void) | null = null
@@ -95,7 +102,7 @@ class LateSocket implements ServerSocket {
     return this.#socket?.readyState ?? (this.#isClosed ? CLOSED : CONNECTING)
   }
 
-  /** Null: there is no address. */
+  /** Opens the real socket. If `connect` is null, there is no address, and this socket closes. */
   open(connect: (() => ServerSocket) | null): void {
     const closed = (event: SocketEnd): void => {
       this.#isClosed = true
@@ -104,7 +111,7 @@ class LateSocket implements ServerSocket {
     try {
       this.#socket = this.#isClosed ? null : (connect?.() ?? null)
     } catch {
-      // The browser refuses the address, which the owner sees as a connection that has failed.
+      // The browser refuses the address. The owner sees that as a failed connection.
     }
     const socket = this.#socket
     if (socket === null) return closed({})

@@ -3,10 +3,13 @@ import { parseEnvelope } from './parse-signal.ts'
 import type { Envelope } from './signal.ts'
 import type { Signaling } from './signaling.ts'
 
-/** Signaling over links that are open already: members pass signals on to each other. */
+/**
+ * A signaling transport over links that are already open: members forward signals for each other.
+ * The replica's Introducer does the forwarding.
+ */
 export class Introductions implements Signaling {
   onreach: (() => void) | null = null
-  /** Sends a text over the links, to one member or to all (null). Set by the member. */
+  /** Sends a text over the links, to one member or, if `to` is null, to all. Member sets this. */
   say: (to: ReplicaId | null, text: string) => void = () => {}
   #receive: ((signal: Envelope) => void) | null = null
 
@@ -22,13 +25,13 @@ export class Introductions implements Signaling {
     this.#receive = null
   }
 
-  /** A member passed this text on. */
+  /** Handles a signal that another member has forwarded. */
   received(text: string): void {
     const signal = parseEnvelope(parse(text))
     if (signal !== null) this.#receive?.(signal)
   }
 
-  /** A link has opened, and there was none: members can be reached now. */
+  /** Must be called when the first link opens, because members are reachable from then on. */
   reached(): void {
     this.onreach?.()
   }

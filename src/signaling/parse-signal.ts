@@ -1,30 +1,33 @@
+// Validates incoming signals, which are untrusted, and converts outgoing ones to their wire format.
 import { isEnsembleId, isReplicaId } from '../base/ids.ts'
 import type { Candidate, Envelope, MemberRole, Negotiation, Signal } from './signal.ts'
 
 /**
- * A session description of a connection with data channels has 500 characters; one that has all
- * candidates in it, some thousands.
+ * A session description for data channels has about 500 characters, or a few thousand if it
+ * includes all ICE candidates.
  */
 const SDP_LENGTH_MAX = 64 * 1024
 const CANDIDATE_LENGTH_MAX = 4096
-/** Of any sealed signal, in base64 characters. The longest are session descriptions. */
+/**
+ * The maximum length of an encrypted signal, in base64 characters. Descriptions are the longest.
+ */
 export const BOX_LENGTH_MAX = 60_000
 
 /**
- * How a step of the type `socket` begins when it is sent: it travels as a candidate. Earlier builds
- * keep a candidate until a description comes, which it never does. Of a type that they do not know,
- * some would say that its sender lacks the secret.
+ * A negotiation step of the type `socket` is sent as an ICE candidate with this prefix, for
+ * compatibility. Older versions harmlessly buffer a candidate until a description arrives, which
+ * never happens. For an unknown type, some would report that the sender lacks the secret.
  */
 const SOCKET = 'tabkeeper socket\n'
 
-/** The signal as it is sent. `parseSignal` reads that. */
+/** Converts a signal to its wire format, which `parseSignal` reads. */
 export function forWire(signal: Signal): Signal {
   if (signal.kind !== 'signal' || signal.data.type !== 'socket') return signal
   const candidate: Candidate = { candidate: SOCKET + signal.data.sdp, sdpMid: null, sdpMLineIndex: null }
   return { ...signal, data: { type: 'candidate', candidate } }
 }
 
-/** The envelope that `value` is, or null: see `parseSignal`. */
+/** Validates a plain signal, an encrypted signal or a knock. Returns null if `value` is invalid. */
 export function parseEnvelope(value: unknown): Envelope | null {
   if (!isRecord(value)) return null
   const { kind, from, to, box, tag } = value
@@ -35,8 +38,8 @@ export function parseEnvelope(value: unknown): Envelope | null {
 }
 
 /**
- * The signal that `value` is, or null. It never throws: any process may send anything here. Unknown
- * fields are left out.
+ * Validates a signal, and returns it without unknown fields, or null if it is invalid. It never
+ * throws, because any process may send anything.
  */
 export function parseSignal(value: unknown): Signal | null {
   if (!isRecord(value)) return null
@@ -78,7 +81,7 @@ export function parseSignal(value: unknown): Signal | null {
   }
 }
 
-/** Earlier builds leave `stands` out. Null: this build does not know the role. */
+/** Older versions omit `stands`, the sender's role. Returns null for an unknown role. */
 function parseRole({
   stands,
   relays,
@@ -92,8 +95,8 @@ function parseRole({
 }
 
 /**
- * The step of a WebRTC negotiation that `value` is, or null. Fields that only some browsers add to
- * candidates are left out.
+ * Validates a negotiation step, and returns null if it is invalid. Fields that only some browsers
+ * add to ICE candidates are dropped.
  */
 export function parseNegotiation(value: unknown): Negotiation | null {
   if (!isRecord(value)) return null

@@ -4,8 +4,8 @@ import type { Signal } from './signal.ts'
 import type { MemberSignaling, Signaling } from './signaling.ts'
 
 /**
- * Sends signals as they are, for an ensemble without a secret: every process that the medium
- * reaches can read them, and may be a member.
+ * Sends signals unencrypted, for an ensemble without a secret. Every process that the underlying
+ * transport (`medium`) reaches can read them, and may become a member.
  */
 export class PlainSignaling implements MemberSignaling {
   onreach: (() => void) | null = null

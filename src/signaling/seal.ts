@@ -14,27 +14,25 @@ export interface SealParts {
 
 export type Opened =
   | { readonly kind: 'signal'; readonly signal: Signal }
-  /** Sent by this replica, or for another one, or for an earlier life of this one. */
+  /** Sent by this replica, or addressed to another replica or to an earlier page of this one. */
   | { readonly kind: 'notOurs' }
-  /** It came before, or is too old to tell, or is from an earlier incarnation of its sender. */
+  /** A duplicate, too old for the replay window, or from an earlier incarnation of its sender. */
   | { readonly kind: 'replayed' }
-  /**
-   * Made with the secret, but this build does not know such a signal: a later one may have sent it.
-   */
+  /** Authentic, but not a signal that this version knows. A newer version may have sent it. */
   | { readonly kind: 'unknown' }
-  /** Not made with the secret, or made for another topic, sender or receiver. */
+  /** Not encrypted with the secret, or encrypted for another topic, sender or receiver. */
   | { readonly kind: 'forged' }
 
 /**
- * Signals that stay true for ever. Receiving them twice does no harm, so they have no number and
- * can be sealed long before they are sent.
+ * The signals that stay true forever. They are idempotent, so they have no sequence number, and can
+ * be encrypted long before they are sent.
  */
 const LASTING: ReadonlySet<string> = new Set(['bye', 'sessionEnded'] satisfies Signal['kind'][])
 
 const NONCE_BYTES = 12
 /** How many senders are remembered. */
 const PEERS_MAX = 4096
-/** How many numbers, up to the highest one, are remembered. */
+/** The size of the replay window: how many sequence numbers, up to the highest, are remembered. */
 const WINDOW = 512
 
 interface PeerRun {
@@ -44,12 +42,12 @@ interface PeerRun {
 }
 
 /**
- * Seals and opens signals (AES-256-GCM, with a new nonce each). A seal binds topic, sender and
- * receiver. Sealed with the signal are:
- * - the *life* of the sender, a random id of its page;
- * - the number of the signal in that life, so that no signal counts twice;
- * - where it is for one receiver, the life of that, so that a signal to an earlier page of a
- *   replica does not count for a later one.
+ * Encrypts ("seals") and decrypts ("opens") signals, with AES-256-GCM and a random nonce each.
+ * Topic, sender and receiver are authenticated. Against replays, each signal also contains:
+ * - `life`, a random id of the sender's current page;
+ * - `n`, its sequence number within that `life`, so that no signal is accepted twice;
+ * - `toLife`, the receiver's `life` if there is one receiver, so that a signal to an earlier page
+ *   of a replica is not accepted by a later one.
  */
 export class Seal {
   readonly #parts: SealParts
@@ -63,8 +61,8 @@ export class Seal {
   }
 
   /**
-   * Null: no signal of the receiver has come yet, so its life is unknown, and it would take
-   * nothing.
+   * Encrypts a signal. Returns null if no signal of the receiver has arrived yet, because its
+   * `life` is then unknown, and it would reject the signal.
    */
   async seal(signal: Signal): Promise<SealedSignal | null> {
     const { key, self: from, subtle, random } = this.#parts
@@ -94,7 +92,7 @@ export class Seal {
     return this.#check(value, from, to)
   }
 
-  /** A process with the secret sealed this. */
+  /** Validates a decrypted signal, and checks that it is not a replay. */
   #check(value: unknown, from: ReplicaId, to: ReplicaId | null): Opened {
     const inside = inner(value)
     const signal = parseSignal(inside?.signal)
@@ -111,7 +109,7 @@ export class Seal {
         ? known
         : { incarnation: signal.incarnation, life: inside.life, seen: new ReplayWindow() }
     if (inside.n > 0 && !peer.seen.isNew(inside.n)) return { kind: 'replayed' }
-    // Moves it to the end: the peer that was silent for longest is forgotten first.
+    // Move the peer to the end of the map, so that the least recently heard one is evicted first.
     this.#peers.delete(from)
     this.#peers.set(from, peer)
     const oldest = this.#peers.keys().next()
@@ -140,14 +138,14 @@ function inner(value: unknown): Inner | null {
 }
 
 /**
- * Tells which numbers of a rising sequence are new, whatever their order. Each is new once. Those
- * that are `WINDOW` or more below the highest one are not.
+ * A sliding window that detects replayed sequence numbers, which may arrive in any order. Each
+ * number is new once. Numbers that are `WINDOW` or more below the highest one are never new.
  */
 export class ReplayWindow {
   readonly #slots = new Uint32Array(WINDOW)
   #highest = 0
 
-  /** `n`: from 1 to 2^32 - 1. */
+  /** Records `n`, from 1 to 2^32 - 1, and returns whether it is new. */
   isNew(n: number): boolean {
     if (n <= this.#highest - WINDOW || this.#slots[n % WINDOW] === n) return false
     this.#slots[n % WINDOW] = n

@@ -6,8 +6,8 @@ import type { MemberSignaling, Signaling } from './signaling.ts'
 import { uncaught } from './uncaught.ts'
 
 /**
- * Sends signals sealed with the secret, and opens those that come. Their order stays, although
- * sealing takes time; only prepared signals may overtake others.
+ * Wraps a transport (`medium`) so that signals are encrypted ("sealed") with the ensemble's secret.
+ * Their order is preserved although encryption is asynchronous; only prepared signals may overtake.
  */
 export class SealedSignaling implements MemberSignaling {
   onreach: (() => void) | null = null
@@ -15,10 +15,10 @@ export class SealedSignaling implements MemberSignaling {
   readonly #parts: Pick<SealParts, 'key' | 'subtle' | 'random'>
   readonly #forged: () => void
   #joined: { readonly seal: Seal; out: Promise<void>; in: Promise<void> } | null = null
-  /** Signals that were sealed in advance, by their JSON. */
+  /** The signals that `prepare` has encrypted in advance, by their JSON. */
   readonly #prepared = new Map<string, SealedSignal>()
 
-  /** `forged`: called for each signal that was not sealed with the secret. */
+  /** `forged` is called for each incoming signal that was not encrypted with the secret. */
   constructor(medium: Signaling, parts: Pick<SealParts, 'key' | 'subtle' | 'random'>, forged: () => void) {
     this.#medium = medium
     this.#parts = parts
@@ -35,7 +35,7 @@ export class SealedSignaling implements MemberSignaling {
       topic,
       (value) => {
         const envelope = parseEnvelope(value)
-        // Members seal all their signals.
+        // Members encrypt all their signals, so anything else is forged.
         if (envelope?.kind !== 'sealed') return this.#forged()
         joined.in = next(joined.in, async () => {
           const opened = await seal.open(envelope)
@@ -74,8 +74,5 @@ export class SealedSignaling implements MemberSignaling {
   }
 }
 
-/**
- * Runs `act` after `before`. What it throws is reported as uncaught, and does not stop the acts
- * after it.
- */
+/** Chains `act` after `before`. An error is reported as uncaught, and does not break the chain. */
 const next = (before: Promise<void>, act: () => Promise<void>): Promise<void> => before.then(act).catch(uncaught)

@@ -5,34 +5,34 @@ import { toHex, utf8 } from '../base/bytes.ts'
  */
 export interface SecretKeys {
   /**
-   * The secret itself: the bytes that were given, or the 32 bytes that a password became. All other
-   * keys follow from it and the name.
+   * The master key: the bytes that were given, or the 32 bytes derived from a password. All other
+   * keys are derived from it and the name.
    */
   readonly root: Uint8Array<ArrayBuffer>
-  /** Where members send their signals. It tells nothing about name or secret. */
+  /** The topic on which members exchange signals. It reveals neither the name nor the secret. */
   readonly topic: string
-  /** AES-GCM, not extractable. */
+  /** Encrypts signals. AES-GCM, not extractable. */
   readonly signals: CryptoKey
-  /** AES-GCM, not extractable: seals what signaling servers keep. */
+  /** Encrypts the log that signaling servers store. AES-GCM, not extractable. */
   readonly log: CryptoKey
-  /** By it the two ends of a new link prove that they know the secret. */
+  /** The key by which the two ends of a new link prove that they know the secret. */
   readonly link: Uint8Array<ArrayBuffer>
   /**
-   * A process that has it can be a client and no more, because none of the others follows from it.
-   * 32 bytes.
+   * The 32-byte key for thin clients. Its holder can only be a client, because none of the other
+   * keys can be derived from it.
    */
   readonly client: Uint8Array<ArrayBuffer>
-  /** Public: by it members see that their secrets differ. */
+  /** A public fingerprint of the secret, by which members detect that their secrets differ. */
   readonly tag: string
 }
 
-/** Makes each guess at a password cost some tenths of a second. */
+/** The PBKDF2 iterations. They make each password guess cost some tenths of a second. */
 const ITERATIONS = 600_000
 
 /**
- * Derives the keys. `secret`: a password, which goes through PBKDF2 first (some tenths of a
- * second), or random bytes (16 at least), which are used as they are. Each key is HKDF-SHA-256 of
- * that, with the ensemble's name as salt and a label of its own.
+ * Derives the keys. `secret` is a password, which goes through PBKDF2 first (some tenths of a
+ * second), or at least 16 random bytes, which are used as they are. Each key is derived from the
+ * result by HKDF-SHA-256, with the ensemble's name as salt and its own label.
  */
 export async function deriveSecretKeys(
   secret: string | Uint8Array,
@@ -63,9 +63,9 @@ export async function deriveSecretKeys(
 }
 
 /**
- * Derives the keys by which thin clients and members find each other, from the `client` key of the
- * ensemble. The name is another one than the ensemble's: so a process that uses its client key as a
- * secret finds no members.
+ * Derives the keys by which thin clients and members find each other, from the ensemble's `client`
+ * key. It uses a different name than the ensemble's, so that a process that passes its client key
+ * as a secret finds no members.
  */
 export const deriveClientKeys = (client: Uint8Array, name: string, subtle: SubtleCrypto): Promise<SecretKeys> =>
   deriveSecretKeys(client, `clients of\n${name}`, subtle)

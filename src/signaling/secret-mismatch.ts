@@ -7,28 +7,28 @@ export interface MismatchParts {
   readonly signaling: Signaling
   readonly topic: string
   readonly self: ReplicaId
-  /** Of this process's own secret; null where it has none. */
+  /** The public fingerprint of this process's secret, or null if it has none. */
   readonly tag: string | null
   /** Monotonic milliseconds. */
   readonly now: () => number
 }
 
 const NO_TAG = '0'.repeat(32)
-/** Knocks are answered this often at most, in milliseconds, however many come. */
+/** The minimum interval between answers to knocks, in milliseconds. */
 const ANSWER_EVERY = 2000
 
 /**
- * Notices processes that use the same ensemble's name with another secret. Members find each other
- * in a topic that follows from the secret, so without this those with a wrong one would wait in
- * silence. Here each sends a knock with the public tag of its secret. Any process can forge a
- * knock, so it is a reason to warn the user and for nothing else.
+ * Detects processes that use the same ensemble name with another secret. Members meet on a topic
+ * derived from the secret, so a process with a wrong one would otherwise wait silently. Each
+ * process therefore broadcasts a "knock" with its secret's public tag, on a topic derived from the
+ * name alone. Anyone can forge a knock, so it proves nothing and only serves to warn the user.
  */
 export class SecretMismatchDetector {
   readonly #parts: MismatchParts
   readonly #mismatch: () => void
   #answeredAt = Number.NEGATIVE_INFINITY
 
-  /** `mismatch`: called for each knock of a process with another secret, or without one. */
+  /** `mismatch` is called for each knock of a process with another secret, or without one. */
   constructor(parts: MismatchParts, mismatch: () => void) {
     this.#parts = parts
     this.#mismatch = mismatch

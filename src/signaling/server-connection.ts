@@ -5,7 +5,7 @@ export interface SocketEnd {
   readonly reason?: string
 }
 
-/** The part of a WebSocket that is used: the browser's, or one from a package. */
+/** The subset of WebSocket that is used. The browser's class and those of packages satisfy it. */
 export interface ServerSocket {
   readonly readyState: number
   binaryType: string
@@ -20,9 +20,9 @@ export interface ServerSocket {
 export interface ConnectionParts {
   /** May throw where the platform refuses the address. */
   readonly connect: (url: string) => ServerSocket
-  /** Starts a timer, and returns what stops it. */
+  /** Starts a timer, and returns a function that cancels it. */
   readonly after: (ms: number, then: () => void) => () => void
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly random: () => number
   /** Monotonic milliseconds. Default: `performance.now`. */
   readonly now?: () => number
@@ -31,24 +31,24 @@ export interface ConnectionParts {
 /** Times in milliseconds. */
 export const CONNECTION = {
   /**
-   * The longest pause after the first failure. It doubles with each further one, up to
-   * `backoffMax`. The pause itself is random, between 0 and that.
+   * The backoff after the first failure. It doubles with each further one, up to `backoffMax`. The
+   * actual pause is random, between 0 and the backoff.
    */
   backoffMin: 500,
   backoffMax: 30_000,
-  /** The same while the page can write nothing without the server. */
+  /** The maximum backoff while the page cannot write without the server. */
   backoffHurried: 4000,
-  /** A connection that has not opened by then is given up. */
+  /** The timeout for opening a connection. */
   openWithin: 10_000,
   /** How often the server is pinged. It must have sent something before the next ping. */
   pingEvery: 25_000,
-  /** The same while the page can write nothing without the server. Two round trips come on top. */
+  /** The ping interval while the page cannot write without the server, plus two round trips. */
   pingHurried: 3000,
 } as const
 
 /** Longer messages are ignored, in characters. */
 const MESSAGE_LENGTH_MAX = 128 * 1024
-/** A pong that has taken longer than this many milliseconds was held up by an outage. */
+/** The cap on a measured round trip, in milliseconds. A slower pong was delayed by an outage. */
 const ROUND_TRIP_MAX = 5000
 const CONNECTING = 0
 const OPEN = 1
@@ -56,20 +56,21 @@ const OPEN = 1
 /** A server closes a connection with this code if it refuses it. */
 const TRY_LATER = 1013
 
-/** Why the server has refused a connection that ended so. Null: it has not. */
+/** Returns the server's reason if this close event is a refusal, and null otherwise. */
 export const refusalOf = ({ code, reason }: SocketEnd = {}): string | null => (code === TRY_LATER && reason) || null
 
 export interface ConnectionListener {
   opened(): void
-  /** The server refuses this connection, and says why. Called once until it accepts one. */
+  /** The server has refused the connection. Not called again until it has accepted one. */
   refused(reason: string): void
-  /** A JSON object, of unknown fields. */
+  /** Receives each JSON object from the server. Its fields are not validated. */
   received(message: { readonly [field: string]: unknown }): void
 }
 
 /**
- * A connection to one signaling server. When it breaks it connects again by itself, after a random
- * pause, until `end`.
+ * A WebSocket connection to one signaling server. It detects a dead connection by pings, and
+ * reconnects with randomized exponential backoff until `end` is called. The server's pong lists the
+ * features that it offers.
  */
 export class ServerConnection {
   readonly url: string
@@ -79,9 +80,9 @@ export class ServerConnection {
   #stopTimer: () => void = () => {}
   #failures = 0
   #answered = true
-  /** When the oldest ping without a pong has left, or null. */
+  /** When the oldest unanswered ping was sent, or null. */
   #pingedAt: number | null = null
-  /** Has the server answered no ping of this connection yet? */
+  /** True until the first pong arrives on this connection. */
   #isNew = true
   /** How long the last pong, or else the last opening, has taken, in milliseconds. */
   roundTrip = 0
@@ -104,43 +105,43 @@ export class ServerConnection {
     return this.#socket?.readyState === OPEN
   }
 
-  /** Does the server, or the browser, still let it wait? */
+  /** True while the WebSocket is still opening. */
   get connecting(): boolean {
     return this.#socket?.readyState === CONNECTING
   }
 
-  /** Is the first connection still on its way to the answer that says what the server offers? */
+  /** True while the first pong, which lists the server's features, is still expected soon. */
   get greeting(): boolean {
     return this.#isNew && (this.open || (this.connecting && this.#failures === 0))
   }
 
-  /** Is it connected with a server that carries links between members? */
+  /** True if connected to a server that relays links between members. */
   get links(): boolean {
     return this.open && this.#links
   }
 
-  /** Is it connected with a server that keeps the logs of ensembles? */
+  /** True if connected to a server that stores the logs of ensembles. */
   get keeps(): boolean {
     return this.open && this.#keeps
   }
 
-  /** Is it connected with a server that can retire topics? */
+  /** True if connected to a server that can retire topics, which a change of the secret needs. */
   get retires(): boolean {
     return this.open && this.#retires
   }
 
-  /** Why the server refuses this connection. Null: it accepts it, or has not answered. */
+  /** Why the server refuses this connection. Null if it accepts it, or has not answered. */
   get refusal(): string | null {
     return this.#refusal
   }
 
-  /** Can the page write nothing without this server? */
+  /** Set to true while the page cannot write without this server. It shortens backoff and pings. */
   set hurry(hurry: boolean) {
     const isNew = hurry && !this.#hurry
     this.#hurry = hurry
-    // It may have half a minute to wait.
+    // Reschedule the reconnection, which may be up to half a minute away.
     if (isNew && this.#socket === null) this.#again()
-    // A router may have forgotten the connection, which only a missing pong shows.
+    // Ping now: a router may have dropped the connection, which only a missing pong reveals.
     else if (isNew && this.#socket !== null && this.open) this.#ping(this.#socket)
   }
 
@@ -149,7 +150,7 @@ export class ServerConnection {
     if (this.open) this.#socket?.send(JSON.stringify(message))
   }
 
-  /** Ends it for good. What was sent before still arrives. */
+  /** Closes the connection permanently. Messages that were already sent are still delivered. */
   end(): void {
     this.#ended = true
     this.#drop()

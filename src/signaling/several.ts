@@ -3,17 +3,17 @@ import type { Envelope } from './signal.ts'
 import type { Signaling } from './signaling.ts'
 import { attempt } from './uncaught.ts'
 
-/** How many steps of negotiations are remembered, so that each is passed on once. */
+/** How many negotiation steps are remembered for deduplication. */
 const REMEMBERED = 1024
 
-/** Several media, used as one. */
+/** Combines several signaling transports ("media") into one, which sends and receives on all. */
 export class SeveralSignalings implements Signaling {
   onreach: (() => void) | null = null
   readonly #media: readonly Signaling[]
   readonly #passed = new Set<string>()
   /**
-   * The media that have joined. The others are not used yet: an application's own may not expect
-   * it. Null before `join` and after `leave`.
+   * The transports that have finished joining. The others are not used yet, because an
+   * application's own transport may not expect that. Null before `join` and after `leave`.
    */
   #ready: Set<Signaling> | null = null
 
@@ -23,7 +23,8 @@ export class SeveralSignalings implements Signaling {
 
   async join(topic: string, onSignal: (signal: Envelope) => void, self: ReplicaId): Promise<void> {
     const receive = (signal: Envelope): void => {
-      // Other signals may come twice: they say the same again, or are sealed and numbered.
+      // Only negotiation steps need deduplication. Other signals are idempotent, or are encrypted
+      // and have a sequence number.
       if (signal.kind !== 'signal' || this.#isNew(JSON.stringify(signal))) onSignal(signal)
     }
     for (const medium of this.#media) medium.onreach = () => this.onreach?.()
@@ -32,13 +33,13 @@ export class SeveralSignalings implements Signaling {
     let joined = false
     const joining = this.#media.map(async (medium) => {
       await medium.join(topic, receive, self)
-      // `leave` was called before this one had joined, and may have done nothing to it.
+      // `leave` was called while this transport was joining, and may have had no effect on it.
       if (this.#ready === null) return attempt(() => medium.leave())
       ready.add(medium)
       if (joined && this.#ready === ready) this.onreach?.()
     })
-    // One medium is enough. Others may wait for a server that is away: `onreach` tells when they
-    // are ready.
+    // One transport is enough. Others may be waiting for an unreachable server; `onreach` is called
+    // when they are ready.
     await Promise.any(joining).catch(({ errors }: AggregateError) => {
       throw errors[0]
     })

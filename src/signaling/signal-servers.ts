@@ -8,39 +8,39 @@ import type { Signaling } from './signaling.ts'
 /** A message to or from a server. */
 type Message = { readonly [field: string]: unknown }
 
-/** What a server answers to a page that wants to found an ensemble. */
+/** A signaling server's answer to a page that wants to create ("found") an ensemble. */
 export type Answer =
-  /** `lease`: how long the page has to confirm, in milliseconds. */
+  /** The page may create it, and must confirm that within `lease` milliseconds. */
   | { readonly kind: 'granted'; readonly lease: number }
   /**
-   * `reason`: `young` (the server has just started), `leased` (another page founds now), `founded`
-   * (there is an ensemble), or `full` (the server cannot remember another one).
-   * `retryAfter`: milliseconds.
+   * The page should retry after `retryAfter` milliseconds. `reason` is `young` (the server has just
+   * started), `leased` (another page is creating it), `founded` (it exists), or `full` (the server
+   * cannot remember another ensemble).
    */
   | { readonly kind: 'denied'; readonly reason: string; readonly retryAfter: number }
   | { readonly kind: 'confirmed' }
   /**
-   * `founded`: there is another ensemble. Else the grant is over, or the server cannot remember
-   * this one.
+   * The confirmation failed. If `founded` is true, another ensemble exists. Otherwise the lease has
+   * expired, or the server cannot remember this ensemble.
    */
   | { readonly kind: 'refused'; readonly founded: boolean }
-  /** There is no connection or no answer in time, or the server does not know founding. */
+  /** There is no connection, the request timed out, or the server does not support it. */
   | { readonly kind: 'silence' }
 
 export interface ServerStatus {
   readonly url: string
   readonly open: boolean
   readonly connecting: boolean
-  /** Why the server refuses this page. Null: it accepts it, or has not answered. */
+  /** Why the server refuses this page. Null if it accepts it, or has not answered. */
   readonly refused: string | null
-  /** More than one store has answered at this address. */
+  /** Set if servers with different log stores have answered at this address. */
   readonly hasTwoStores?: true
 }
 
-/** What is wrong with a server: it refuses this page for this reason, or has two stores (null). */
+/** Reports that a server refuses this page for `reason` or, if that is null, has two stores. */
 export type ServerTrouble = (url: string, reason: string | null) => void
 
-/** Called for each signal, once for every server that it comes over. */
+/** Called for each signal, once per server that delivers it. */
 type Receive = (signal: Envelope) => void
 
 interface Question {
@@ -48,7 +48,7 @@ interface Question {
   readonly topic: string
   readonly claim: string | null
   readonly types: readonly unknown[]
-  /** Null: there is no answer. */
+  /** Called with the answer, or with null on timeout or shutdown. */
   readonly answer: (answer: Message | null) => void
 }
 
@@ -56,23 +56,24 @@ interface Question {
 const ANSWER_WITHIN = 3000
 const RETRY_AFTER_MAX = 60_000
 /**
- * How often the first server is reminded of an ensemble. It forgets one after a week without that,
- * and a page may be open for longer.
+ * How often the first server is reminded that an ensemble exists. It forgets one after a week
+ * without a reminder, and a page may be open for longer.
  */
 const REMIND_EVERY = 3_600_000
 
 /**
- * The signaling servers of a member, all used at once, with one connection each. They speak the
- * y-webrtc protocol, and one thing more: they decide which page may found an ensemble. Only the
- * first of the sorted addresses is asked that, so that all pages ask the same server.
+ * A member's connections to its signaling servers, which are all used concurrently. They speak the
+ * publish/subscribe protocol of y-webrtc, with extensions. In particular, they decide which page
+ * may create an ensemble. Only the first server in sorted order is asked that, so that all pages
+ * ask the same one.
  */
 export class SignalServers {
   #connections: readonly ServerConnection[] = []
   readonly #parts: ConnectionParts
   readonly #trouble: ServerTrouble
-  /** The id of the store that has answered at each address. Null: several have. */
+  /** The id of the log store that has answered at each address, or null if several have. */
   readonly #stores = new Map<string, string | null>()
-  /** The reasons for which further connections were refused. Each is reported once. */
+  /** The reasons why additional sockets were refused. Each is reported once. */
   readonly #refusals = new Set<string>()
   #hurry = false
   readonly #topics = new Map<string, Set<Receive>>()
@@ -86,17 +87,17 @@ export class SignalServers {
   #stopReminding: () => void = () => {}
   #ended = false
   #firstOpened: () => void = () => {}
-  /** Called when a server reports that a topic of this page was retired. */
+  /** Called when a server reports that a change of the secret has retired a topic of this page. */
   onretired: (topic: unknown) => void = () => {}
   /**
-   * Resolves when the first of the sorted addresses is connected, which decides on founding. That
+   * Resolves when the first server in sorted order, which decides on creation, is connected. That
    * may never happen.
    */
   readonly firstOpen = new Promise<void>((resolve) => {
     this.#firstOpened = resolve
   })
 
-  /** `urls`: `ws:` or `wss:` addresses. With none, `start` must give them later. */
+  /** `urls` are `ws:` or `wss:` addresses. If there are none yet, pass them to `start` later. */
   constructor(urls: readonly string[], parts: ConnectionParts, trouble: ServerTrouble = () => undefined) {
     this.#parts = parts
     this.#trouble = trouble
@@ -126,7 +127,9 @@ export class SignalServers {
     }))
   }
 
-  /** A server has named its store. Older ones name none. */
+  /**
+   * Records the id of a server's log store, and reports if it changes. Older servers send no id.
+   */
   metStore(url: string, id: unknown): void {
     const known = this.#stores.get(url)
     if (typeof id !== 'string' || known === id || known === null) return
@@ -134,22 +137,22 @@ export class SignalServers {
     if (known !== undefined) this.#trouble(url, null)
   }
 
-  /** Is a server connected that carries links between members? */
+  /** True if a connected server relays links between members. */
   get links(): boolean {
     return this.#connections.some(({ links }) => links)
   }
 
-  /** Makes one more connection to each server that carries links. The caller closes them. */
+  /** Opens an additional socket to each server that relays links. The caller closes them. */
   linkSockets(): ServerSocket[] {
     return this.#connections.filter(({ links }) => links).map(({ url }) => this.socket(url))
   }
 
-  /** The addresses of those that are connected and keep the logs of ensembles. */
+  /** The addresses of the connected servers that store the logs of ensembles. */
   get keepers(): readonly string[] {
     return this.#connections.filter(({ keeps }) => keeps).map(({ url }) => url)
   }
 
-  /** The addresses of those that are connected and can retire topics. */
+  /** The addresses of the connected servers that can retire topics. */
   get retirers(): readonly string[] {
     return this.#connections.filter(({ retires }) => retires).map(({ url }) => url)
   }
@@ -158,7 +161,7 @@ export class SignalServers {
     return this.#ended
   }
 
-  /** Is the first answer of a server, which says what it offers, still on its way? */
+  /** True while a server's first answer, which lists its features, is still expected. */
   get greeting(): boolean {
     return this.#connections.some(({ greeting }) => greeting)
   }
@@ -168,13 +171,15 @@ export class SignalServers {
     return Math.max(0, ...this.#connections.map(({ roundTrip }) => roundTrip))
   }
 
-  /** Is this page waiting for a server? Then it connects again within seconds. */
+  /**
+   * Set to true while this page cannot write without a server. It then reconnects within seconds.
+   */
   set hurry(hurry: boolean) {
     this.#hurry = hurry
     for (const connection of this.#connections) connection.hurry = hurry
   }
 
-  /** Makes one more connection to this server. The caller closes it. */
+  /** Opens an additional socket to this server. The caller closes it. */
   socket(url: string): ServerSocket {
     const socket = this.#parts.connect(url)
     socket.addEventListener?.('close', (end) => {
@@ -187,41 +192,46 @@ export class SignalServers {
   }
 
   /**
-   * One more Signaling over the same connections. `join` resolves at once; `onreach` is called when
-   * a server is connected.
+   * Creates a Signaling over these connections. Its `join` resolves immediately, and `onreach` is
+   * called whenever a server connects.
    */
   signaling(): Signaling {
     return new ServersSignaling(this)
   }
 
-  /** Asks whether this page may found an ensemble. `claim`: 32 random hexadecimal digits. */
+  /** Asks whether this page may create an ensemble. `claim` is 32 random hexadecimal digits. */
   async mayFound(topic: string, claim: string): Promise<Answer> {
     return answerOf(await this.#ask({ type: 'found', topic, claim }, ['grant', 'deny']))
   }
 
   /**
-   * Reports that this page has founded an ensemble, durably. `ensemble`: its mark, 32 hexadecimal
-   * digits that the server compares. `claim`: as in `mayFound`; null for an ensemble that this
-   * browser already had.
+   * Confirms that this page has durably created an ensemble. `ensemble` is the hash of its id, 32
+   * hexadecimal digits that the server compares. `claim` is the one passed to `mayFound`, or null
+   * for an ensemble that this browser already had.
    */
   async confirm(topic: string, claim: string | null, ensemble: string): Promise<Answer> {
     return answerOf(await this.#ask({ type: 'founded', topic, claim, ensemble }, ['confirmed', 'refused']))
   }
 
-  /** Asks one server to retire a topic for the log `next`. Undefined: it must be asked again. */
+  /**
+   * Asks one server to retire a topic in favor of the log `next`. Resolves with undefined if the
+   * request must be retried.
+   */
   async retire(url: string, topic: string, next: string): Promise<Exclude<RetireOutcome, 'failed'> | undefined> {
     const to = this.#connections.find((one) => one.url === url)
     const answer = await this.#ask({ type: 'retire', topic, next, claim: next }, ['retirement'], to)
     return (['retired', 'replaced', 'taken'] as const).find((one) => one === answer?.['outcome'])
   }
 
-  /** Reports that this ensemble exists: now, and again before the server forgets it. */
+  /**
+   * Reports that this ensemble exists, now and periodically, so that the server does not forget it.
+   */
   report(topic: string, ensemble: string): void {
     this.#known.set(topic, ensemble)
     this.#remind()
   }
 
-  /** Ends all connections for good. */
+  /** Closes all connections permanently. */
   end(): void {
     this.#ended = true
     this.#stopReminding()
@@ -315,8 +325,8 @@ function answerOf(message: Message | null): Answer {
 const isTime = (value: unknown): value is number => typeof value === 'number' && value >= 0
 
 /**
- * One Signaling over all servers. Each replica also subscribes to a topic of its own, so that
- * signals for it go to no other.
+ * A Signaling over all servers. Each replica also subscribes to a topic of its own, so that signals
+ * addressed to it reach no other replica.
  */
 class ServersSignaling implements Signaling {
   onreach: (() => void) | null = null

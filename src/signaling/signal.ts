@@ -1,103 +1,115 @@
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 
 /**
- * A step by which two ends make a connection. WebRTC has session descriptions and candidates.
- * `socket`: the description of an end that connects through a signaling server.
+ * One step in negotiating a connection: a WebRTC session description (`offer`, `answer`) or an ICE
+ * candidate. The type `socket` describes an end of a link that a signaling server relays.
  */
 export type Negotiation =
   | { readonly type: 'offer' | 'answer' | 'socket'; readonly sdp: string }
   | { readonly type: 'candidate'; readonly candidate: Candidate }
 
+/** A WebRTC ICE candidate, as plain data. */
 export interface Candidate {
+  /** The candidate line, as in `RTCIceCandidate.candidate`. */
   readonly candidate: string
+  /** The id of the media section that the candidate belongs to, or null. */
   readonly sdpMid: string | null
+  /** The index of that media section in the session description, or null. */
   readonly sdpMLineIndex: number | null
 }
 
-/** Every signal names its ensemble, its sender and the sender's incarnation. */
+/** The fields that every signal has. */
 export interface SignalHead {
+  /** The id of the sender's ensemble. All zeros if the sender has none yet. */
   readonly ensemble: EnsembleId
+  /** The id of the sending replica, or a random id if the sender has no replica. */
   readonly from: ReplicaId
+  /** A number that grows with each restart of the sending replica. 0 if the sender has none. */
   readonly incarnation: number
 }
 
 /** A member's role: it leads, it votes, or it does neither. Signals name it in `stands`. */
 export type MemberRole = 'leads' | 'votes' | 'observes'
 
-/** What an announcement says of its sender. Earlier builds do not say it, or leave out a part. */
+/** The sender's role in an announcement. Older versions omit some or all of it. */
 interface Standing {
+  /** Whether the sender leads, votes or only observes. */
   readonly stands?: MemberRole
-  /** It follows the leader itself, and can serve observers. Only where it observes. */
+  /** Set if the sender is an observer that can serve other observers. */
   readonly relays?: true
 }
 
 /**
- * What the members of one topic (the name under which they meet) send each other. Plain data: it
- * survives structured clone and JSON.
+ * A message that the pages of an ensemble exchange through {@link Signaling}, to find and connect
+ * to each other. It is plain data, which survives structured clone and JSON.
  */
 export type Signal = SignalHead &
   /**
-   * To all: the sender is a member. One that has no link to it may answer `here`. Sent only while
-   * the sender holds the lock of its identity. `routine`: the sender is served and lacks no link,
-   * so members that announce themselves often enough need not answer.
+   * A broadcast that the sender is a member. A member without a link to it may answer `here`. It is
+   * sent only while the sender holds its replica's lock. `routine` means that the sender is serving
+   * and lacks no link, so members that announce themselves often enough need not answer.
    */
   (
     | ({ readonly kind: 'announce'; readonly routine?: true } & Standing)
     /**
-     * The sender is a member. Answers `announce` or `seek`, or is sent unasked with `call`: the
-     * sender needs a link to the receiver, which has the larger id of the two and so has to dial.
+     * The answer of a member to `announce` or `seek`. With `call`, it is instead a request to dial:
+     * the sender needs a link, and the receiver has the larger id.
      */
     | ({ readonly kind: 'here'; readonly to: ReplicaId; readonly call?: true } & Standing)
     /**
-     * A question of a page that is no member: which members are here? `from` is a random id, the
-     * ensemble is NO_ENSEMBLE.
+     * A broadcast by a page that is not a member, asking members to answer `here`. `from` is a
+     * random id, and `ensemble` is all zeros.
      */
     | { readonly kind: 'seek' }
-    /** To a page that wants a link: the sender has no place for another one. */
+    /** Tells a page that wants a link that the sender has no capacity for another one. */
     | { readonly kind: 'full'; readonly to: ReplicaId }
     /**
-     * One step of connecting. `attempt`: the dialer's number for this attempt. Steps of other
-     * attempts are ignored.
+     * One step in negotiating a connection. `attempt` is the dialer's number for this attempt.
+     * Steps of other attempts are ignored.
      */
     | { readonly kind: 'signal'; readonly to: ReplicaId; readonly attempt: number; readonly data: Negotiation }
-    /** The sender is gone: this incarnation sends nothing any more. */
+    /** The sender is shutting down, and this incarnation will send nothing more. */
     | { readonly kind: 'bye' }
     /** A page's session (16 hexadecimal digits) began, or ended with its page. */
     | { readonly kind: 'sessionOpened' | 'sessionEnded'; readonly session: string }
-    /** Asks the receiver to hand over the lead, if it has it. */
+    /** Asks the receiver to hand over leadership, if it leads. */
     | { readonly kind: 'stepDown'; readonly to: ReplicaId }
   )
 
 /**
- * Signals that stay true for ever. So they can be encrypted in advance, for `pagehide`, which
- * leaves no time for it.
+ * The shutdown signals. They stay true forever, so they can be encrypted in advance for `pagehide`,
+ * which leaves no time for that.
  */
 export type Goodbye = SignalHead &
   ({ readonly kind: 'bye' } | { readonly kind: 'sessionEnded'; readonly session: string })
 
-/** The ensemble in signals of pages that are in none yet. */
+/** The ensemble id in the signals of pages that have not joined one yet. */
 export const NO_ENSEMBLE = '0'.repeat(32) as EnsembleId
 
-/** A signal that only processes with the secret can make and read. */
+/** An encrypted {@link Signal}. Only processes that know the secret can create or read it. */
 export interface SealedSignal {
+  /** Identifies the envelope as an encrypted signal. */
   readonly kind: 'sealed'
+  /** The sender's id. */
   readonly from: ReplicaId
-  /** Null: for all. */
+  /** The receiver's id, or null for a broadcast. */
   readonly to: ReplicaId | null
-  /** Base64: a nonce of 12 bytes, and the output of AES-GCM. */
+  /** A 12-byte nonce followed by the AES-GCM ciphertext, in base64. */
   readonly box: string
 }
 
 /**
- * Sent to all that know the ensemble's name, so that pages with different secrets notice each
- * other.
+ * An unencrypted probe that is sent to all who know the ensemble's name, so that pages with
+ * different secrets detect each other.
  */
 export interface Knock {
+  /** Identifies the envelope as a probe. */
   readonly kind: 'knock'
+  /** The sender's id. */
   readonly from: ReplicaId
-  /** 32 hexadecimal digits, derived from the secret; zeros for none. */
+  /** A public fingerprint of the secret, as 32 hexadecimal digits. All zeros without a secret. */
   readonly tag: string
 }
 
-/** What the interface `Signaling` carries. */
+/** Any message that a {@link Signaling} transport carries. It is plain, JSON-serializable data. */
 export type Envelope = Signal | SealedSignal | Knock

@@ -2,37 +2,40 @@ import type { ReplicaId } from '../base/ids.ts'
 import type { Envelope, Goodbye, Signal } from './signal.ts'
 
 /**
- * How the members of an ensemble find each other before they are linked. It introduces them, and
- * carries some news, such as goodbyes: no consensus traffic passes here. It may lose, repeat and
- * reorder signals, and other processes may write to it. `E`: what it carries. One that an
- * application makes carries whatever it is given, as plain data.
+ * A publish/subscribe transport by which the members of an ensemble find each other before they are
+ * linked. Implement it to use your own messaging in place of a signaling server.
+ *
+ * It carries announcements, connection offers and a few events such as shutdowns, but no consensus
+ * traffic. It may lose, duplicate and reorder signals, and other processes may write to it. `E` is
+ * the message type; an implementation should pass messages on unchanged, as plain data.
  */
 export interface Signaling<E = Envelope> {
   /**
-   * Starts to receive the signals of a topic: those for all, and those for `self`. The caller's own
-   * signals do not come back. `onSignal` checks what it is given. Resolves when `send` reaches the
-   * others in the topic.
+   * Subscribes to a topic, and calls `onSignal` for each broadcast and each signal addressed to
+   * `self`. The caller's own signals must not be echoed. `onSignal` validates its argument.
+   * Resolves once `send` reaches the other subscribers.
    */
   join(topic: string, onSignal: (signal: E) => void, self: ReplicaId): Promise<void>
   /**
-   * Sends to all in the topic, or, where the medium can address them, to one replica (all others
-   * ignore its signals). Never throws.
+   * Sends a signal to all subscribers of the topic. If `to` is set and the transport supports
+   * addressing, it may send only to that replica; all others would ignore the signal. Must not
+   * throw.
    */
   send(signal: E, to?: ReplicaId): void
   /**
-   * Leaves the topic: receives and sends nothing afterwards. Idempotent; another `join` may follow.
-   * Never throws.
+   * Unsubscribes. Nothing is received or sent afterwards, until the next `join`. Must be
+   * idempotent, and must not throw.
    */
   leave(): void
   /**
-   * Set by the caller of `join`. Call it when `send` may reach others than before, as after a
-   * reconnection.
+   * A callback that the caller of `join` sets. Call it when `send` may reach subscribers that it
+   * did not reach before, as after a reconnection.
    */
   onreach?: (() => void) | null
 }
 
-/** What a member uses: it takes and gives plain signals, however they are sent. */
+/** The signaling that a member uses. It exposes plain signals, even if they travel encrypted. */
 export interface MemberSignaling extends Signaling<Signal> {
-  /** Prepares a signal that may be sent in `pagehide`, when there is no time to seal it. */
+  /** Encrypts a signal in advance, so that it can be sent synchronously during `pagehide`. */
   prepare(signal: Goodbye): Promise<void>
 }
