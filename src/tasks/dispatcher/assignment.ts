@@ -1,3 +1,6 @@
+// Matches ready tasks with workers, one batch at a time; DispatcherState calls it. An assignment
+// creates a *lease*, the znode that gives one attempt of a task to one worker. A *demand* is the
+// set of waiting tasks that can go to the same workers.
 import type { TaskFacts } from '../task-facts.ts'
 import { canDo, chooseWorker, distanceOf, type WorkerLoad } from './choose-worker.ts'
 import type { Forecast, Timeline } from './forecast.ts'
@@ -8,8 +11,8 @@ import type { TaskIndex } from './task-index.ts'
 import type { WorkerIndex } from './worker-index.ts'
 
 /**
- * A lease to create, with the versions of the record and of the worker's node that its transaction
- * checks.
+ * A lease to create. Its transaction checks that the task's and the worker's znodes still have
+ * these versions.
  */
 export interface Assign {
   readonly id: string
@@ -17,11 +20,14 @@ export interface Assign {
   readonly attempt: number
   readonly taskVersion: number
   readonly workerVersion: number
-  /** The worker has no free slot yet. */
+  /** True if the worker has no free slot yet. */
   readonly isPrefetched: boolean
 }
 
-/** What assignments depend on. `now`: milliseconds on the leader's clock. */
+/**
+ * The dispatcher state that assignment reads and updates. `now` is in milliseconds on the leader's
+ * clock.
+ */
 export interface AssignParts {
   readonly tasks: TaskIndex
   readonly workers: WorkerIndex
@@ -32,14 +38,18 @@ export interface AssignParts {
   readonly now: number
   /** Called with each assignment, before the next one is chosen. */
   readonly onAssign: (assign: Assign) => void
-  /** Called with a time at which to assign again. Null: this dispatcher has no such timer. */
+  /**
+   * Requests another assignment pass at the given time. Null if this dispatcher has no such timer.
+   */
   readonly wakeAt: ((at: number) => void) | null
 }
 
 interface Strategy {
   readonly isPrefetched: boolean
   readonly hasRoom: () => boolean
-  /** The worker for the first task of a demand; null: the demand has to wait. */
+  /**
+   * Returns the id of the worker for the demand's first task, or null if the demand has to wait.
+   */
   readonly choose: (task: TaskFacts, demand: DemandQueue) => string | null
 }
 
@@ -49,25 +59,27 @@ interface Candidate {
 }
 
 /**
- * How many assignments one transaction has at most: enough to spread its cost, and few enough that
- * a refusal undoes little.
+ * The maximum number of assignments in one transaction: enough to amortize its cost, and few enough
+ * that little is lost if it is refused.
  */
 const ASSIGN_BATCH = 32
 
 /**
- * Milliseconds for which a task waits for another worker than the one where it has just failed. If
- * the others are busy for longer, it goes to the same one again.
+ * For this many milliseconds, a retry avoids the worker on which the task just failed. If the other
+ * workers stay busy for longer, the same worker gets it again.
  */
 const AVOID_FOR = 10_000
 
 /**
- * True in the browser that has got the copy. The one that has added the task has tasks of its own.
+ * True if the worker's browser received the second copy of the task's files. The browser that added
+ * the task also has them, but does not count here because it has tasks of its own.
  */
 const hasFiles = (worker: WorkerLoad, { near }: TaskFacts): boolean => distanceOf(worker, near) === 0
 
 /**
- * Delay scheduling: a new task waits for a busy worker that has its files, for as long as it would
- * take to send them to another one. Otherwise that one would miss its own task in turn.
+ * Delay scheduling: returns true if a new task should wait for a busy worker that already has its
+ * files. It waits for as long as a transfer to another worker would take. Otherwise that other
+ * worker would in turn be busy when a task for its own files arrives.
  */
 function waitsForHolder({ workers, now, wakeAt }: AssignParts, task: TaskFacts, demand: DemandQueue): boolean {
   if (wakeAt === null || now >= task.nearUntil) return false
@@ -123,8 +135,8 @@ export function prefetch(parts: AssignParts): readonly Assign[] {
 }
 
 /**
- * Takes waiting tasks by the turns of the groups, then by priority, then in the order in which they
- * were added. A task that gets no worker holds up the tasks with the same demand, and no others.
+ * Assigns up to ASSIGN_BATCH tasks, ordered by the groups' fair-share turns, then by priority, then
+ * by age. A task that finds no worker blocks only the tasks with the same demand.
  */
 function assignBatch({ tasks, workers, onAssign }: AssignParts, { isPrefetched, hasRoom, choose }: Strategy): Assign[] {
   const assigns: Assign[] = []
@@ -143,8 +155,8 @@ function assignBatch({ tasks, workers, onAssign }: AssignParts, { isPrefetched, 
     const task = ready.next(demand)
     if (task === null) continue
     if (demand.top() !== first) {
-      // Its group has started a task with another demand meanwhile, or may start no more. Another
-      // demand may be next.
+      // The demand's first task has changed: its group has meanwhile started a task of another
+      // demand, or reached a limit. Requeue the demand, because another one may be next.
       addCandidate(demand)
       continue
     }

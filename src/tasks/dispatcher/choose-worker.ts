@@ -3,28 +3,29 @@ import type { Labels } from '../names.ts'
 import { isUnfit, type UnfitWorker } from '../records/unfit.ts'
 import type { Failures } from './failures.ts'
 
-/** What the choice of a worker depends on. */
+/** The properties of a worker that `chooseWorker` considers. `wid` is the worker's id. */
 export interface WorkerLoad {
   readonly wid: string
   readonly slots: number
   readonly labels: Labels
   readonly names: ReadonlySet<string>
-  /** See WorkerRecord. */
+  /** Incremented by the worker when it wants to retry tasks that it temporarily could not run. */
   readonly edition: number
   readonly browser?: string | undefined
-  /** Leases in its mailbox. */
+  /** The number of tasks assigned to it. */
   readonly used: number
   /** Its measured speed: 1 is the mean of all workers, 2 is twice as fast. */
   readonly speed: number
-  /** By the name of the tasks; missing where none has failed. */
+  /** Recent failures by task name. Names without a failure have no entry. */
   readonly failures: ReadonlyMap<string, Pick<Failures, 'row' | 'restsUntil'>>
   /**
-   * The number of the latest assignment that it got. The worker that has waited longest has the
+   * The sequence number of its latest assignment. The worker that has waited longest has the
    * smallest.
    */
   readonly served: number
 }
 
+/** What a task requires of a worker: a handler for `name`, and the labels in `requires`. */
 export interface Demand {
   readonly name: string
   readonly requires: Labels
@@ -32,32 +33,35 @@ export interface Demand {
   readonly unfit: readonly UnfitWorker[]
 }
 
-/** Has the worker the handler and the labels? */
+/** True if the worker has the required handler and labels. */
 export const isSuitable = (
   worker: Pick<WorkerLoad, 'names' | 'labels'>,
   demand: Pick<Demand, 'name' | 'requires'>,
 ): boolean =>
   worker.names.has(demand.name) && Object.entries(demand.requires).every(([key, label]) => worker.labels[key] === label)
 
-/** Can the worker do the task, as far as is known, when it has a free slot? */
+/** True if the worker can run the task once it has a free slot, as far as the dispatcher knows. */
 export const canDo = (worker: WorkerLoad, demand: Demand): boolean =>
   worker.slots > 0 && isSuitable(worker, demand) && !isUnfit(demand.unfit, worker.wid, worker)
 
-/** What else matters of the task. */
+/** Preferences that influence which suitable worker is chosen. */
 interface Wishes {
-  /** '': none. */
+  /** The task's affinity key; '' for none. */
   readonly affinity?: string
   /** The browsers that have the task's files, the preferred one first. */
   readonly near?: readonly string[] | undefined
-  /** The worker that gets the task only if there is no other one; '': none. */
+  /** The id of a worker that gets the task only if no other worker can run it; '' for none. */
   readonly avoid?: string
   /** Milliseconds on the leader's clock. */
   readonly now?: number
-  /** True for a worker that is not to get the task although it has a free slot. */
+  /** Returns true for a worker that must be skipped even if it has a free slot. */
   readonly skips?: (worker: WorkerLoad) => boolean
 }
 
-/** Lower for a worker that has the task's files; infinite for one that must fetch them. */
+/**
+ * Returns the position of the worker's browser in `near`, or Infinity if it must fetch the task's
+ * files.
+ */
 export function distanceOf({ browser }: Pick<WorkerLoad, 'browser'>, near: Wishes['near']): number {
   const at = browser === undefined ? -1 : (near?.indexOf(browser) ?? -1)
   return at < 0 ? Number.POSITIVE_INFINITY : at
@@ -65,19 +69,20 @@ export function distanceOf({ browser }: Pick<WorkerLoad, 'browser'>, near: Wishe
 
 const NO_FAILURES = { row: 0, restsUntil: 0 }
 
-/**
- * Where more suitable workers than this are free, only so many are compared. So thousands of them
- * do not make the choice slow.
- */
+/** At most this many free workers are compared, so that the choice stays fast with thousands. */
 const COMPARED_MAX = 64
 
 /**
- * The worker for a task, or null if none is free. Tasks of one `affinity` go to the suitable worker
- * with the highest hash of affinity and worker (rendezvous hashing). Other tasks, and those for
- * which that worker has no free slot, go to a worker that has their files, else to the one with the
- * most free slots, weighted by speed and by failures in a row, and among equals to the one that has
- * waited longest. A worker that rests after its failures, or that the task avoids, gets it only if
- * there is no other one, be that free or not. `open`: at least those of the workers that have a
+ * Returns the best worker for a task, or null if none is free. In order of preference:
+ *
+ * 1. For a task with an `affinity`, the suitable worker with the highest hash of affinity and
+ *    worker id (rendezvous hashing), if it has a free slot.
+ * 2. A worker that has the task's files.
+ * 3. The worker with the most free slots, weighted by speed and consecutive failures. Among equals,
+ *    the one that has waited longest.
+ *
+ * A worker that is avoided, or that *rests* (is in a cooldown after repeated failures), is chosen
+ * only if no other worker, free or busy, can run the task. `open` must include all workers with a
  * free slot.
  */
 export function chooseWorker<W extends WorkerLoad>(
@@ -89,7 +94,7 @@ export function chooseWorker<W extends WorkerLoad>(
   const failuresOf = ({ failures }: W) => failures.get(demand.name) ?? NO_FAILURES
   const isLast = (worker: W): boolean => {
     const { restsUntil } = failuresOf(worker)
-    // After a rest it gets one task at a time, until it has done one.
+    // After a cooldown, the worker gets one task at a time until one succeeds.
     return worker.wid === avoid || restsUntil > now || (restsUntil > 0 && worker.used > 0)
   }
   let best: W | null = null

@@ -7,19 +7,23 @@ import { Heap } from './heap.ts'
  */
 type EndingKind = 'Timeout' | 'Expired' | 'DependencyFailed' | 'Replaced'
 
+/** An order for the dispatcher to end the task `id`, or its current attempt. */
 export interface Ending {
   readonly id: string
-  /** The lease that is deleted with it; null: the task does not run. */
+  /** The lease to delete in the same transaction; null if the task is not running. */
   readonly lease: TaskLease | null
   readonly kind: EndingKind
   /**
-   * For DependencyFailed: which task has not succeeded, and how it ended. For Replaced: the id of
-   * the newer task. Else ''.
+   * For DependencyFailed, the dependency's id and how it ended. For Replaced, the id of the newer
+   * task. Otherwise ''.
    */
   readonly detail: string
 }
 
-/** Milliseconds that a worker has to end a timed-out attempt itself. A frozen worker does not. */
+/**
+ * Milliseconds for which the dispatcher lets a worker end a timed-out attempt itself. A frozen
+ * worker cannot.
+ */
 const TIMEOUT_GRACE = 2000
 
 interface Entry {
@@ -29,27 +33,27 @@ interface Entry {
 }
 
 /**
- * With fewer entries it is not worth looking for those that have become void. Most do, because most
- * tasks end long before their time.
+ * The smallest heap that is swept for stale entries. Most entries become stale, because most tasks
+ * end long before their deadline.
  */
 const SWEEP_MIN = 1024
 
 /**
- * What the dispatcher will have to end, and when. The keys contain the time, because another task
- * may get the same id later.
+ * A priority queue of attempt timeouts and task expiries. Entry keys include the time, because a
+ * later task may reuse an id.
  */
 export class Deadlines {
   readonly #isOpen: (ending: Ending) => boolean
   #sweepAt = SWEEP_MIN
   readonly #heap = new Heap<Entry>((a, b) => a.at < b.at)
   /**
-   * The keys of the heap's entries. A record may be read many times, and must not add its deadline
-   * again.
+   * The keys of the heap's entries, so that reading a record again does not add its deadline twice.
    */
   readonly #keys = new Set<string>()
 
   /**
-   * `isOpen`: has the task, or its attempt, not ended yet? `take` may also return some that have.
+   * `isOpen` returns true while the task or attempt has not ended. It is only used for sweeps, so
+   * `take` may return entries that have already ended.
    */
   constructor(isOpen: (ending: Ending) => boolean) {
     this.#isOpen = isOpen

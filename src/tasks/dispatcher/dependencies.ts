@@ -1,35 +1,41 @@
 import type { RecordState } from '../records/task-record.ts'
 
-/** Whether a task may run, as far as the tasks that it waits for are concerned. */
+/** Whether a task's dependencies allow it to run. */
 export type Readiness =
   | { readonly kind: 'ready' }
   /**
-   * `unknown`: the tasks among them whose records must be read. `last`: the last one that is open.
+   * `unknown` lists the dependencies whose records must be read. `last` is the last dependency that
+   * has not ended.
    */
   | { readonly kind: 'blocked'; readonly unknown: readonly string[]; readonly last: string }
   | { readonly kind: 'failed'; readonly dependency: string; readonly how: string }
 
 interface Waiter {
   readonly id: string
-  /** The tasks that it waits for now. */
+  /** The dependencies that it currently waits for. */
   readonly after: readonly string[]
   /** The tasks whose results its attempts may read. They are kept until it has ended. */
   readonly uses: readonly string[]
   readonly onDepFail: 'fail' | 'run'
 }
 
-/** Which task waits for which, and goes on using its result in all its attempts. */
+/**
+ * The dispatcher's dependency graph. A task *uses* each of its dependencies until it has ended
+ * itself, because any of its attempts may read their results. Used tasks must not be deleted.
+ */
 export class Dependencies {
-  /** The tasks that have not ended, by the task that they use. */
+  /** Maps a dependency's id to the unfinished tasks that use it. */
   readonly #users = new Map<string, Set<string>>()
   readonly #uses = new Map<string, readonly string[]>()
   /**
-   * Tasks that others use and that do not exist, for example because they were deleted before
-   * this dispatcher knew of them.
+   * Dependencies that do not exist, for example because they were deleted before this dispatcher
+   * started.
    */
   readonly #missing = new Set<string>()
 
-  /** Notes which tasks this one uses. Returns those that no task uses any more. */
+  /**
+   * Records which tasks this task uses. Returns the ids of tasks that have lost their last user.
+   */
   put({ id, uses }: Waiter): readonly string[] {
     if (uses.length === 0) return this.remove(id)
     if (this.#uses.has(id)) return []
@@ -42,7 +48,7 @@ export class Dependencies {
     return []
   }
 
-  /** This task uses none any more. Returns those that no task uses any more. */
+  /** Removes this task as a user. Returns the ids of tasks that have lost their last user. */
   remove(id: string): readonly string[] {
     const free: string[] = []
     for (const dependency of this.#uses.get(id) ?? []) {
@@ -65,7 +71,7 @@ export class Dependencies {
     return this.#users.has(id)
   }
 
-  /** The task does not exist. */
+  /** Records that the task does not exist, so its dependents stop waiting for it. */
   missing(id: string): void {
     if (this.#users.has(id)) this.#missing.add(id)
   }

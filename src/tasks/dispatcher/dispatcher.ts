@@ -1,13 +1,14 @@
-/*
- * Assigns the waiting tasks of all queues to workers, and ends those that take too long.
+/**
+ * Assigns the waiting tasks of all queues to workers, and ends tasks that take too long.
  *
- * Begin here. A Dispatcher finds the queues and has a QueueDispatcher for each
- * (queue-dispatcher.ts), which is elected for a term. What to do is decided by state.ts, which is
- * pure: facts go in, orders come out. term.ts commits them, as steps of ../transitions.ts.
+ * Start here. A Dispatcher discovers the queues and creates a QueueDispatcher for each
+ * (queue-dispatcher.ts), which is elected for a *term*. state.ts makes the decisions without any
+ * I/O: it takes *facts* (changes of znodes, and the time) and returns *orders* (writes to make).
+ * term.ts commits the orders with the transactions in ../transitions.ts.
  *
- * A new task comes in by `take`, and is assigned within that call: prepared-facts.ts reports it to
- * state.ts, and `nextAssigns` says which lease to create. The main loop of QueueDispatcher does the
- * rest, and assigns what was delayed or refused.
+ * A new task arrives through `take` and is assigned within that call: prepared-facts.ts reports it
+ * to state.ts, and `nextAssigns` returns the lease (the znode that assigns it) to create. The main
+ * loop of QueueDispatcher does everything else, including delayed and refused assignments.
  */
 import { hasCode } from '../../base/errors.ts'
 import type { PreparedChange } from '../../base/prepared-change.ts'
@@ -24,44 +25,44 @@ import { QueueDispatcher } from './queue-dispatcher.ts'
 
 export interface DispatcherOptions {
   /**
-   * How many ended tasks each queue keeps. Older ones are deleted, though not within ten seconds of
-   * their end. Default: the latest 1000, and those of the last five minutes while all together have
-   * at most 32 MiB. Failed tasks are not counted, and have a limit of their own: `keepFailed` of
-   * the queue's configuration.
+   * How many ended tasks each queue keeps. Older ones are deleted, but not within ten seconds of
+   * their end. Default: the latest 1000, plus those of the last five minutes while the total is at
+   * most 32 MiB. Failed tasks have a separate limit, `keepFailed` in the queue's configuration.
    */
   readonly keep?: number
   /**
-   * Takes over from the dispatcher that is in charge now, instead of waiting for its end. For the
-   * dispatcher in the leader's process, which sees every change first. Default false.
+   * Takes over from the current dispatcher instead of waiting for it to end. Used by the dispatcher
+   * in the leader's process, which sees every change first. Default false.
    */
   readonly depose?: boolean
   /**
-   * Called with errors that should not happen, such as a missing permission. Dispatching continues,
-   * unless `ended` resolves. By default the console names each of them once.
+   * Called with unexpected errors, such as a missing permission. Dispatching continues unless
+   * `ended` resolves. By default each error is logged to the console once.
    */
   readonly onProblem?: (problem: unknown) => void
 }
 
 /**
- * How many queues are loaded concurrently. In the leader's process all of them share one round of
- * the ensemble. A ZooKeeper server would close the connection if it were asked for too much.
+ * How many queues are loaded concurrently. In the leader's process (START_CONCURRENCY), they all
+ * share one commit round. Elsewhere (READ_CONCURRENCY) the limit is low, because a ZooKeeper server
+ * closes a connection that requests too much.
  */
 const START_CONCURRENCY = 32
 const READ_CONCURRENCY = 4
 
-/** The pause before the dispatcher tries again to create its node, in milliseconds. */
+/** The delay before `#announce` retries, in milliseconds. */
 const ANNOUNCE_RETRY_MS = 500
 
 const warnOfProblem = (problem: unknown): void =>
   warnOnce(`tasks may have to wait, because their dispatcher has a problem: ${String(problem)}`)
 
-/** `keep`: null if it was left out. */
+/** The options with their defaults. `keep` is null if it was omitted. */
 export type CheckedOptions = Required<Omit<DispatcherOptions, 'keep'>> & { readonly keep: number | null }
 
 /**
- * Assigns tasks to workers, for all queues. It works as an ordinary client with a session of its
- * own. Several dispatchers may run; each queue has one in charge. If two believe that they are, the
- * fence refuses what the older one writes: that costs time, and does no harm.
+ * Assigns tasks to workers, for all queues. It is an ordinary client with its own session. Several
+ * dispatchers may run, but each queue elects one. If two believe that they are in charge, the older
+ * one's writes fail their fencing check, which costs time but does no harm.
  */
 export class Dispatcher {
   readonly #context: DispatcherContext
@@ -71,9 +72,9 @@ export class Dispatcher {
   readonly #stop = new AbortController()
   #resolveEnded: () => void = () => {}
   /**
-   * Resolves when this dispatcher has ended: after `stop`, because its session is over, because the
-   * replica in its process no longer leads, or after an error in following the changes. To
-   * continue, start another one with another client.
+   * Resolves when this dispatcher has ended: after `stop`, when its session is over, when the
+   * replica in its process no longer leads, or after an error while following changes. To continue,
+   * start a new dispatcher with a new client.
    */
   readonly ended: Promise<void>
 
@@ -91,8 +92,8 @@ export class Dispatcher {
   }
 
   /**
-   * Resolves when it follows all changes of the queues. It continues until `stop`, or until its
-   * session is over.
+   * Starts dispatching, and resolves once all changes of the queues are being followed. Dispatching
+   * continues until `stop` or the end of the session.
    */
   async start(): Promise<void> {
     const { signal } = this.#stop
@@ -110,9 +111,9 @@ export class Dispatcher {
       missed: () => this.#reload().catch(this.#fail),
       failed: this.#fail,
     })
-    // All that the leader prepared before this check has been applied when the check is answered,
-    // whether the node exists or not. So `#discover` finds the queues that were made before
-    // `followPrepared`.
+    // This check is a barrier: once it is answered, whether the node exists or not, everything that
+    // the leader prepared earlier has been applied. So `#discover` finds all queues that were
+    // created before `followPrepared`.
     const check: Op = { op: 'check', path: QUEUES_ROOT, version: -1 }
     await untilAnswered(client, () => client.multi([check])).catch((error) => {
       if (!hasCode(error, 'NoNode')) throw error
@@ -120,7 +121,7 @@ export class Dispatcher {
     return this.#discover()
   }
 
-  /** Starts, and resolves when it has ended. An error at the start ends it, too. */
+  /** Starts the dispatcher and resolves when it has ended. An error during startup also ends it. */
   async run(): Promise<void> {
     await this.start().catch(this.#fail)
     await this.ended
@@ -132,7 +133,7 @@ export class Dispatcher {
     this.stop().catch(onProblem)
   }
 
-  /** Resolves when nothing more is written. Idempotent. */
+  /** Stops dispatching, and resolves when no more writes will be made. Idempotent. */
   async stop(): Promise<void> {
     this.#stop.abort()
     await Promise.all([...this.#queues.values()].map((queue) => queue.stop()))
@@ -152,16 +153,16 @@ export class Dispatcher {
         from = to
       }
     } catch (error) {
-      // This runs within a turn of the replica, which must continue. The next dispatcher reads what
-      // this one has missed.
+      // This code runs inside the replica's loop, so it must not throw. The next dispatcher reads
+      // the changes that this one missed.
       this.#fail(error)
     }
     return hasAssigned
   }
 
   /**
-   * Creates the node by which pages see that the leader's process dispatches. Pages of the previous
-   * release run their own quick tasks only then.
+   * Creates the znode that announces a dispatcher in the leader's process. Pages of the previous
+   * release run their own short tasks directly only while it exists.
    */
   async #announce(): Promise<void> {
     const { client, clock } = this.#context
@@ -178,17 +179,20 @@ export class Dispatcher {
     }
   }
 
-  /** Changes may be missing. */
+  /** Reloads all queues, because changes may have been missed. */
   async #reload(): Promise<void> {
     for (const queue of this.#queues.values()) queue.endTerm()
     await this.#discover()
   }
 
-  /** Begins with the queues that have workers: in the others no task waits for this dispatcher. */
+  /**
+   * Starts a QueueDispatcher for each existing queue. Queues with workers come first, because the
+   * others could not run tasks anyway.
+   */
   async #discover(): Promise<void> {
     const { client, nodeAt } = this.#context
     const names = (await childrenOf(client, QUEUES_ROOT)).filter(isWord)
-    // In the leader's process each queue knows by itself whether it is urgent.
+    // In the leader's process, each QueueDispatcher determines its own urgency.
     if (nodeAt !== undefined) return names.forEach((name) => void this.#queue(name))
     const later: string[] = []
     const workersOf = (at: number) => new QueuePaths(names[at] as string).workers

@@ -1,7 +1,7 @@
 import type { TaskFacts } from '../task-facts.ts'
 import { Heap } from './heap.ts'
 
-/** An ended task. Void once it has changed. */
+/** An ended task. `isLive` turns false once the task changes, which makes the entry stale. */
 export interface EndedEntry {
   readonly facts: TaskFacts
   readonly isLive: () => boolean
@@ -9,31 +9,31 @@ export interface EndedEntry {
 
 /** Which ended tasks a queue keeps. Times are in milliseconds on the leader's clock. */
 export interface Retention {
-  /** The latest ones, by their number. */
+  /** The number of most recently ended tasks to keep. */
   readonly keep: number
-  /** In addition those that have ended after this time, while all together have at most `bytes`. */
+  /** Tasks that ended after this time are also kept, while the total size is at most `bytes`. */
   readonly recent: number
   readonly bytes: number
-  /** But none that has ended before this time. */
+  /** Tasks that ended before this time are deleted regardless of `keep` and `recent`. */
   readonly old: number
-  /** All that have ended after this time stay, whatever else is said. */
+  /** Tasks that ended after this time are always kept. This overrides all other fields. */
   readonly before: number
 }
 
 /**
- * Ended tasks in the order in which they ended. Some are *needed* although the queue need not keep
- * them: another task uses them, they have a lease, or their `keptUntil` has not come. These do not
- * count, and are not looked at again and again.
+ * Decides which ended tasks to delete, oldest first. A task beyond the retention limits may still
+ * be *needed*: another task uses its result, it has a lease, or its `keptUntil` is in the future.
+ * Needed tasks are set aside, so they neither count towards the limits nor are checked repeatedly.
  */
 export class EndedTasks {
   readonly #inOrder = new Heap<EndedEntry>((a, b) => a.facts.mzxid < b.facts.mzxid)
   readonly #needed = new Map<string, EndedEntry>()
-  /** Those that are needed until their `keptUntil`. */
+  /** The tasks that are needed until their `keptUntil`. */
   readonly #kept = new Heap<TaskFacts>((a, b) => a.keptUntil < b.keptUntil)
   #count = 0
   #bytes = 0
 
-  /** How many count towards the number that the queue keeps. */
+  /** The number of tasks that count towards `Retention.keep`. */
   get size(): number {
     return this.#count - this.#needed.size
   }
@@ -44,13 +44,13 @@ export class EndedTasks {
     this.#inOrder.push(entry)
   }
 
-  /** The task waits again, or was deleted. */
+  /** Removes a task that was retried or deleted. */
   remove({ id, bytes }: TaskFacts): void {
     this.#count--
     if (!this.#needed.delete(id)) this.#bytes -= bytes
   }
 
-  /** The task may no longer be needed, and can be deleted as any other. */
+  /** Makes a task that may no longer be needed eligible for deletion again. */
   release(id: string): void {
     const entry = this.#needed.get(id)
     if (entry === undefined) return
@@ -59,7 +59,7 @@ export class EndedTasks {
     this.#inOrder.push(entry)
   }
 
-  /** Releases those whose `keptUntil` has come. */
+  /** Releases the tasks whose `keptUntil` has passed. */
   promote(now: number): void {
     for (let first = this.#kept.peek(); first !== undefined && first.keptUntil <= now; first = this.#kept.peek()) {
       this.#kept.pop()
@@ -67,7 +67,7 @@ export class EndedTasks {
     }
   }
 
-  /** The next task to delete, or null. The caller must remove it. */
+  /** Returns the next task to delete, or null. The caller must `remove` it. */
   next(retention: Retention, now: number, isNeeded: (id: string) => boolean): TaskFacts | null {
     const { keep, recent, bytes, old, before } = retention
     for (let first = this.#inOrder.peek(); first !== undefined; first = this.#inOrder.peek()) {

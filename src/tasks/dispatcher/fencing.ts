@@ -1,3 +1,7 @@
+// Election and fencing of a queue's dispatcher. The dispatcher in charge owns the ephemeral znode
+// `lead`. Each election increments the version of the znode `ctl`, and that version is the number
+// of the *term*. Every later transaction begins with the *fence*, a check of this version, so a
+// deposed dispatcher cannot write.
 import { equalBytes, utf8 } from '../../base/bytes.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { Op, ZnodeClient } from '../../client/api.ts'
@@ -10,13 +14,14 @@ import * as transitions from '../transitions.ts'
 import { failedOp } from '../transitions.ts'
 
 /**
- * Tries once to become the dispatcher of a queue. Resolves with the number of the term, which is
- * the new version of `ctl`. Resolves with null if that failed: another dispatcher is in charge, a
- * node is missing, the write was lost with the connection, or the `lead` node of an earlier term of
- * this session was in the way, which is deleted then. `nonce` is written to `ctl`: if the reply is
- * lost, that shows the outcome. The `lead` node would not be enough, because it does not tell the
- * number of the term, which every later write must check. `depose`: take over from the dispatcher
- * in charge, if there is one, instead of waiting for its end.
+ * Tries once to become the dispatcher of a queue, and resolves with the term number. Resolves with
+ * null if another dispatcher is in charge, a node is missing, the write was lost with the
+ * connection, or a `lead` node from an earlier term of this session was in the way (it is then
+ * deleted).
+ *
+ * `nonce` is written to `ctl`, so that the outcome can be read back after a lost reply. The `lead`
+ * node would not suffice, because it does not reveal the term number. With `depose`, this takes
+ * over from the current dispatcher instead of waiting for it to end.
  */
 export async function tryElect(
   client: ZnodeClient,
@@ -49,7 +54,7 @@ export async function resign(client: ZnodeClient, paths: QueuePaths): Promise<vo
     const ctl = await untilAnswered(client, () => client.getData(paths.ctl))
     const lead = await untilAnswered(client, () => client.exists(paths.lead))
     if (lead?.ephemeralOwner !== client.sessionId) return
-    // Every later dispatcher has raised the version of `ctl`. So this can only delete the node of
+    // Every later election increments the version of `ctl`, so this can only delete the node of
     // this session's own term.
     await untilAnswered(client, () => client.multi(transitions.resign(paths, ctl.stat.version)))
   } catch (error) {
@@ -58,19 +63,20 @@ export async function resign(client: ZnodeClient, paths: QueuePaths): Promise<vo
 }
 
 /**
- * This term is over. Either another dispatcher has raised the version of `ctl`, and nothing of this
- * term can commit any more; or the connection was lost before the reply to a write, so the state no
- * longer shows what is committed. The next term reads everything anew.
+ * Signals that the term is over. Either another dispatcher was elected, so nothing from this term
+ * can commit, or the connection was lost before a write was answered, so the in-memory state may
+ * differ from what is committed. The next term reloads everything.
  */
 export class TermOverError extends Error {}
 
 const endingClients = new WeakSet<ZnodeClient>()
 
 /**
- * Ends the client's session with its connection, for a dispatcher in the leader's process. When
- * that connection is lost, the replica no longer leads, and what it had prepared may never be
- * committed. The client would send the writes that follow from it again, perhaps to another leader.
- * There a record may have got the same version by another change, so that its check would pass.
+ * Closes the client's session when its connection is lost. Used for a dispatcher in the leader's
+ * process, where a lost connection means that the replica no longer leads and its prepared changes
+ * may never commit. The client would otherwise resend writes that were based on those changes,
+ * perhaps to a new leader. There a different change may have given a record the same version, so
+ * the version check would wrongly pass.
  */
 function endWithConnection(client: ZnodeClient): void {
   if (endingClients.has(client)) return
@@ -81,15 +87,15 @@ function endWithConnection(client: ZnodeClient): void {
 }
 
 /**
- * Reads and writes for a dispatcher in one term. A transaction must begin with the fence, as all
- * steps of a dispatcher in transitions.ts do: if that first operation fails, the term is over.
+ * The dispatcher's reads and writes during one term. Every transaction must begin with the fence,
+ * as the dispatcher's steps in transitions.ts do. If that first operation fails, the term is over.
  */
 export class TermClient {
   readonly #context: DispatcherContext
   readonly #fence: Op
   /**
-   * Does the ensemble's leader run in the same process? Not where ZooKeeper servers serve the
-   * pages: there a page dispatches.
+   * True if the ensemble's leader runs in this process. False if the pages use ZooKeeper servers,
+   * in which case one of the pages dispatches.
    */
   readonly isInLeadersProcess: boolean
 
@@ -101,16 +107,18 @@ export class TermClient {
   }
 
   /**
-   * In the leader's process the dispatcher's state is ahead of what can be read. This resolves once
-   * all that the leader has prepared before the call is applied: it commits a transaction that only
-   * has the fence, and transactions are applied in order. Elsewhere the state only has what is
-   * applied, and there is nothing to wait for.
+   * Resolves once everything that the leader prepared before this call has been applied. In the
+   * leader's process, the dispatcher's state is ahead of what reads return, so this commits a
+   * fence-only transaction as a barrier. Elsewhere the state only has applied changes, and there is
+   * nothing to wait for.
    */
   async untilApplied(): Promise<void> {
     if (this.isInLeadersProcess) await this.commit([this.#fence])
   }
 
-  /** The node, or null if it does not exist. Repeats the read until there is an answer. */
+  /**
+   * Reads a node, retrying until it gets an answer. Resolves with null if the node does not exist.
+   */
   async get(path: string): Promise<NodeData | null> {
     const { client, nodeAt } = this.#context
     return nodeAt === undefined ? readNode(client, path) : nodeAt(path)
@@ -122,9 +130,9 @@ export class TermClient {
   }
 
   /**
-   * Commits operations that begin with the fence. Resolves with null, or with the index of the
-   * operation that was refused. Throws TermOverError, or the error that says why the dispatcher
-   * cannot write: its session is over, or there is no room or no permission.
+   * Commits operations that begin with the fence. Resolves with null on success, or with the index
+   * of the refused operation. Throws TermOverError, or the error that keeps the dispatcher from
+   * writing: an ended session, QuotaExceeded or NoAuth.
    */
   async commit(ops: readonly Op[]): Promise<number | null> {
     try {
@@ -132,8 +140,8 @@ export class TermClient {
       return null
     } catch (error) {
       if (hasCode(error, 'ConnectionLoss')) throw new TermOverError()
-      // Not an index: the dispatcher's state responds to that with other orders, and these would
-      // fail in the same way.
+      // Throw instead of returning an index: the state would react to an index with new orders,
+      // which would fail in the same way.
       if (hasCode(error, 'QuotaExceeded', 'NoAuth')) throw error
       const failed = failedOp(error)
       if (failed === null) throw error
@@ -143,8 +151,8 @@ export class TermClient {
   }
 
   /**
-   * For writes that the queue can do without. If there is no room or no permission, nothing is
-   * written, and this does not throw. Resolves with true if the operations were committed.
+   * Commits a write that the queue can do without, so QuotaExceeded and NoAuth are not thrown.
+   * Resolves with true if the operations were committed.
    */
   async commitOptional(ops: readonly Op[]): Promise<boolean> {
     try {

@@ -3,16 +3,16 @@ import { gainsByPrefetch, PREFETCH_WAIT_MAX, type WorkerPace, type WorkerRecord 
 import { Heap } from './heap.ts'
 
 /**
- * A prefetched lease is to arrive early by this share of the task's duration and the lag, but by at
- * most so many milliseconds.
+ * The safety margin by which a prefetched lease should arrive early: this fraction of the task's
+ * duration plus the lag, but at most MARGIN_MAX milliseconds.
  */
 const MARGIN_SHARE = 0.25
 const MARGIN_MAX = 400
-/** How many leases a worker has beyond its slots, at most. */
+/** The maximum number of leases that a worker holds beyond its slots. */
 const PREFETCHED_MAX = 256
 /**
- * Milliseconds, beyond the worker's lag, after which the dispatcher recalls a prefetched lease. A
- * worker that responds has started it or given it back by then.
+ * The dispatcher recalls a prefetched lease after this many milliseconds plus the worker's lag. A
+ * responsive worker has started or returned it by then.
  */
 const RECALL_AFTER: number = PREFETCH_WAIT_MAX + 300
 
@@ -20,7 +20,7 @@ const NEVER = Number.POSITIVE_INFINITY
 
 export interface ForecastRun {
   readonly lease: TaskLease
-  /** When the dispatcher has learnt of its start, or would at the earliest. */
+  /** When the dispatcher learned that the run started, or the earliest time at which it could. */
   startsAt: number
 }
 
@@ -28,25 +28,30 @@ export interface ForecastRun {
 export interface Timeline {
   readonly wid: string
   record: Pick<WorkerRecord, 'slots' | 'pace' | 'speculative'>
-  /** Its leases by task, in the order in which they were given. */
+  /** The worker's leases by task id, in the order of assignment. */
   readonly runs: Map<string, ForecastRun>
-  /** A prefetched lease has come back, and no run has ended since. It gets no further one. */
+  /**
+   * True if a prefetched lease came back unstarted and no run has ended since. Prefetch is then
+   * suspended.
+   */
   isStalled: boolean
-  /** When it is to get its next prefetched lease. */
+  /** When the worker should get its next prefetched lease. */
   dueAt: number
 }
 
-/** The tasks that a worker with this pace does in a millisecond and slot. */
+/** The throughput of one slot at this pace, in tasks per millisecond. */
 const rateOf = (pace: WorkerPace | undefined): number => (pace === undefined ? 0 : 1 / pace.duration)
 
 /**
- * Predicts when each worker will have a free slot, by the pace that it publishes. All times are
- * those at which the dispatcher learns of an event, in milliseconds on the leader's clock.
+ * Plans prefetching: assigning a task (as a *lease*) to a busy worker just before it has a free
+ * slot. The prediction uses the *pace* that each worker publishes: its typical handler `duration`
+ * and its `lag`, the time for a write and file transfers. All times are those at which the
+ * dispatcher learns of an event, in milliseconds on the leader's clock.
  */
 export class Forecast {
-  /** The workers that are to get a prefetched lease now, those that have waited longest first. */
+  /** The workers that should get a prefetched lease now, the longest-waiting first. */
   readonly due = new Set<Timeline>()
-  /** The workers that take part in speculation. */
+  /** The workers that have opted in to speculative execution. */
   readonly speculative = new Set<Timeline>()
   readonly #lines = new Map<string, Timeline>()
   readonly #later = new Heap<{ readonly line: Timeline; readonly at: number }>((a, b) => a.at < b.at)
@@ -69,7 +74,7 @@ export class Forecast {
     return this.#later.peek()?.at ?? NEVER
   }
 
-  /** The mean number of tasks that a slot does in a millisecond; 0: unknown. */
+  /** The mean throughput of a slot over all workers, in tasks per millisecond; 0 if unknown. */
   get meanRate(): number {
     return this.#paced === 0 ? 0 : this.#rates / this.#paced
   }
@@ -106,7 +111,7 @@ export class Forecast {
     this.#plan(line)
   }
 
-  /** The worker has started a prefetched lease. */
+  /** Records that the worker has started a prefetched lease. */
   started({ wid, id }: TaskLease): void {
     this.#prefetched.delete(id)
     const line = this.#lines.get(wid)
@@ -116,7 +121,7 @@ export class Forecast {
     this.#plan(line)
   }
 
-  /** `hasExisted` is false if the assignment was refused. */
+  /** Removes a lease. `hasExisted` is false if its assignment was refused. */
   leaseGone({ wid, id }: TaskLease, hasExisted: boolean): void {
     const wasPrefetched = this.#prefetched.delete(id)
     const line = this.#lines.get(wid)
@@ -145,14 +150,14 @@ export class Forecast {
   }
 
   /**
-   * The prefetched leases to recall now, and when to look again. A lease that is still here after
-   * another RECALL_AFTER is returned again.
+   * Returns the prefetched leases to recall now, and when to check again. A lease that still exists
+   * after another RECALL_AFTER is returned again.
    */
   takeRecalls(): { readonly leases: readonly TaskLease[]; readonly nextAt: number } {
     const leases: TaskLease[] = []
     let nextAt = NEVER
     for (const { lease, since } of this.#prefetched.values()) {
-      // The leases behind this one are younger.
+      // The map is ordered by age, so no later lease is due either.
       if (since + RECALL_AFTER > this.#now) {
         nextAt = Math.min(nextAt, since + RECALL_AFTER)
         break
@@ -169,7 +174,10 @@ export class Forecast {
   }
 }
 
-/** When a busy worker is to get one more lease: a lag and a margin before a slot is free for it. */
+/**
+ * Returns when a busy worker should get another lease: one lag plus a margin before a slot is free
+ * for it.
+ */
 function dueAt({ record: { slots, pace }, runs, isStalled }: Timeline): number {
   const ahead = runs.size - slots
   if (pace === undefined || !gainsByPrefetch(pace) || isStalled) return NEVER
@@ -177,7 +185,7 @@ function dueAt({ record: { slots, pace }, runs, isStalled }: Timeline): number {
   const { duration, lag } = pace
   const lead = lag + Math.min(MARGIN_MAX, MARGIN_SHARE * (duration + lag))
   const queued = Math.floor(ahead / slots) * duration
-  // However late its runs are, a worker gets no more than it can do within the lead time.
+  // Even if its runs are overdue, a worker gets no more tasks than it can run within the lead time.
   if (queued > lead) return NEVER
   let skip = ahead % slots
   for (const { startsAt } of runs.values()) if (skip-- === 0) return Math.ceil(startsAt + duration + queued - lead)

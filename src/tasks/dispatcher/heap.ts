@@ -1,7 +1,6 @@
 /**
- * A priority queue: `peek` returns the first item by `before`. Items that arrive in their order, as
- * most tasks do, go into a sorted list, where each costs the same however many there are. The
- * others go into a binary heap.
+ * A priority queue, ordered by `before`. Items that arrive in order, as most tasks do, are appended
+ * to a sorted list in O(1). The others go into a binary heap.
  */
 export class Heap<T> {
   readonly #before: (a: T, b: T) => boolean

@@ -6,7 +6,7 @@ import { randomFraction } from '../../recipes/context.ts'
 import type { AppliedNode, QueueContext } from '../queue-context.ts'
 import { Dispatcher } from './dispatcher.ts'
 
-/** Milliseconds after which another dispatcher follows one that has ended by itself. */
+/** The delay before a dispatcher that ended unexpectedly is restarted, in milliseconds. */
 const RESTART_MS = 500
 
 /** The replica in the same process. */
@@ -17,10 +17,10 @@ interface LeaderReplica {
 }
 
 /**
- * The task dispatcher in the process of the ensemble's leader, which is a page's worker or a
- * server. It gets each change when the leader prepares it, so that a task is assigned within the
- * proposal that adds it. The dispatcher writes as an ordinary client of its own replica. When
- * another replica leads, the dispatcher in that process takes over.
+ * Runs the task dispatcher in the process of the ensemble's leader: a page's Web Worker or a
+ * gateway. The dispatcher sees each change as soon as the leader prepares it, so a task is assigned
+ * in the same proposal that adds it. It writes as an ordinary client of the local replica. When
+ * another replica becomes leader, the dispatcher in that process takes over.
  */
 export class LeadersDispatcher {
   readonly #context: Omit<QueueContext, 'client' | 'page'>
@@ -50,8 +50,8 @@ export class LeadersDispatcher {
       await client.close()
     }
     this.#stop = stop
-    // The dispatcher ends with its session. While this replica leads, another one follows after a
-    // pause.
+    // The dispatcher ends with its session. Restart it after a delay while this replica still
+    // leads.
     void dispatcher.run().then(() => {
       if (this.#stop !== stop) return
       clock.after(RESTART_MS, () => {

@@ -1,13 +1,18 @@
 import type { TaskLease } from '../queue-paths.ts'
 
-/** The leases that exist, and those that need an order. */
+/**
+ * The dispatcher's index of a queue's leases. A lease is the znode that assigns one attempt of a
+ * task to a worker (`wid`), and lives under that worker's *mailbox* znode. The index also collects
+ * the cleanup that the dispatcher has to commit, which the `take…` methods drain.
+ */
 export class LeaseIndex {
   readonly #byTask = new Map<string, TaskLease>()
-  /** By task: when its lease was first seen, in milliseconds on the leader's clock. */
+  /** When each task's lease was first seen, in milliseconds on the leader's clock. */
   readonly #since = new Map<string, number>()
   readonly #byWorker = new Map<string, Set<string>>()
   /**
-   * Ids of tasks that need an order: the lease belongs to a dead worker, or its worker must stop.
+   * Ids of tasks whose lease must be revoked because its worker is dead (`#orphans`), or whose
+   * worker must be told to stop (`#stops`).
    */
   readonly #orphans = new Set<string>()
   readonly #stops = new Set<string>()
@@ -23,7 +28,8 @@ export class LeaseIndex {
   }
 
   /**
-   * When the task's lease was first seen, in milliseconds on the leader's clock; 0: it has none.
+   * Returns when the task's lease was first seen, in milliseconds on the leader's clock; 0 if it
+   * has none.
    */
   since(id: string): number {
     return this.#since.get(id) ?? 0
@@ -38,7 +44,7 @@ export class LeaseIndex {
     if (!isWorkerAlive) this.#orphans.add(lease.id)
   }
 
-  /** A prefetched lease has started. Its time counts from now. */
+  /** Records that a prefetched lease has started. Its timeout counts from now. */
   started(id: string, now: number): void {
     this.#since.set(id, now)
   }
@@ -67,11 +73,12 @@ export class LeaseIndex {
     this.#deadMailboxes.delete(wid)
   }
 
-  /** The task has ended. If there is still a lease, its worker must stop. */
+  /** Records that the task has ended. If it still has a lease, its worker must stop. */
   ended(id: string): void {
     if (this.#byTask.has(id)) this.#stops.add(id)
   }
 
+  /** Queues a revocation or stop again after its commit failed, if the lease still exists. */
   orderAgain(lease: TaskLease, isWorkerAlive: boolean, hasEnded: boolean): void {
     const known = this.#byTask.get(lease.id)
     if (known?.attempt !== lease.attempt || known.wid !== lease.wid) return
@@ -83,7 +90,7 @@ export class LeaseIndex {
     return this.#take(this.#orphans)
   }
 
-  /** Leases of dead workers are left out: they are revoked instead. */
+  /** Returns the leases whose workers must stop. Leases of dead workers are revoked instead. */
   takeStops(): readonly TaskLease[] {
     return this.#take(this.#stops).filter((lease) => !this.#deadMailboxes.has(lease.wid))
   }
@@ -98,7 +105,10 @@ export class LeaseIndex {
     return taken
   }
 
-  /** Mailboxes to delete: they belong to dead workers and have no leases. Each is returned once. */
+  /**
+   * Returns the mailboxes to delete: those of dead workers that have no leases. Each is returned
+   * once.
+   */
   takeEmpty(): readonly string[] {
     const empty: string[] = []
     for (const wid of this.#deadMailboxes) if (!this.#byWorker.has(wid)) empty.push(wid)

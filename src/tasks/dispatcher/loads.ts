@@ -4,9 +4,9 @@ interface Waiting {
 }
 
 /**
- * Lets a new dispatcher take up its queues a few at a time. All at once would hold up the leader's
- * thread for seconds, and tasks could begin only after the last queue. Queues that are urgent by
- * then come first, the others in the order in which they ask.
+ * Limits how many queues a new dispatcher loads concurrently. Loading all of them together would
+ * block the leader's thread for seconds, and no task could start before the last queue was loaded.
+ * Queues that are urgent when a place frees up go first, and the others in FIFO order.
  */
 export class Loads {
   readonly #concurrency: number
@@ -17,7 +17,7 @@ export class Loads {
     this.#concurrency = concurrency
   }
 
-  /** Calls `load` when it is its turn. Settles as `load` does. */
+  /** Calls `load` once the limit allows it, and returns its result. */
   async run<T>(load: () => Promise<T>, isUrgent: () => boolean): Promise<T> {
     if (this.#running < this.#concurrency) this.#running++
     else await new Promise<void>((begin) => this.#waiting.push({ isUrgent, begin }))

@@ -8,19 +8,20 @@ import type { QueueContext } from '../queue-context.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { watchQueues } from './watch-queues.ts'
 
-/** Milliseconds after which a page whose dispatcher was ended by an error stands in line again. */
+/** Milliseconds after which a page whose dispatcher failed joins the election again. */
 const RESTART_AFTER = 5000
 
-/** Where pages stand in line to dispatch. */
+/** The lock that elects the dispatching page. Pages queue up as its children. */
 const LINE = '/tk/dispatchers'
 
 /**
- * Dispatches tasks in this page when it is its turn, in one session after another. For clients of
- * ZooKeeper servers, because those servers run no dispatcher. The function that this returns ends
- * it, and resolves when nothing more is written. Its place in line goes with the session.
+ * Runs the task dispatcher in this page whenever the page holds the dispatcher lock, across
+ * sessions. This is for clients of ZooKeeper servers, which run no dispatcher themselves. The
+ * returned function stops dispatching, and resolves when no more writes will be made. The page's
+ * lock node is deleted with its session.
  *
- * A dispatcher is told of every change in every queue. So only the first page in line has one: with
- * thousands of pages a task would otherwise cost thousands of messages.
+ * A dispatcher watches every change in every queue, so only the lock holder runs one. With
+ * thousands of pages, each task would otherwise cost thousands of messages.
  */
 export function dispatch(context: QueueContext): () => Promise<void> {
   const stop = new AbortController()
@@ -29,7 +30,7 @@ export function dispatch(context: QueueContext): () => Promise<void> {
   const runInSession = async (session: QueueContext): Promise<void> => {
     const { client, random, clock } = session
     while (!signal.aborted) {
-      // Where a page may not stand in line, it dispatches all the same.
+      // If the page cannot create its lock node, it dispatches without the lock.
       const place = await enterQueue(client, random, LINE, 'exclusive', null, signal).catch((error: unknown) => {
         if (hasCode(error, 'NoAuth', 'QuotaExceeded')) return null
         throw error
@@ -40,13 +41,14 @@ export function dispatch(context: QueueContext): () => Promise<void> {
         dispatcher = new Dispatcher(watchQueues(session))
         await dispatcher.run()
       } catch (error) {
-        // Another client has deleted its place.
+        // NoNode means that another client deleted this page's lock node.
         if (!hasCode(error, 'NoNode')) throw error
       }
       const end = sessionEnd(client)
       if (end !== null) throw end
       if (signal.aborted) return
-      // An error has ended it. Another page may do better; but this one may be the only one.
+      // The dispatcher failed. Release the lock so that another page can try, and rejoin later in
+      // case this page is the only one.
       if (place !== null) await deleteEphemeral(client, place)
       await sleep(clock, RESTART_AFTER, signal)
     }

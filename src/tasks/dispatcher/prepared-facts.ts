@@ -7,25 +7,29 @@ import { doneFacts, factsOf } from '../task-facts.ts'
 import { isPrefetched } from '../transitions.ts'
 import type { DispatcherState } from './state.ts'
 
-/** Every record of a completed task begins so, after four bytes with the length of its header. */
+/**
+ * The prefix of a completed task's record, after the four length bytes. Matching it avoids a full
+ * decode.
+ */
 const DONE = utf8('{"v":1,"state":"done",')
 const HEADER_AT = 4
 
 /**
- * Keeps a dispatcher's state up to date from the changes of its queue, in their order and almost
- * without reads.
+ * Translates a queue's znode changes, in order, into calls of DispatcherState (*facts*), with
+ * almost no reads. In the leader's process the changes are *prepared*: ordered by the leader, but
+ * not yet committed.
  */
 export class PreparedFacts {
   readonly #paths: QueuePaths
   readonly #state: DispatcherState
   /** Called with the time of the latest change. */
   readonly #sawTime: (time: number) => void
-  /** How many reads are under way. `#changedAt` only gets entries while there are any. */
+  /** The number of reads in progress. `#changedAt` is only filled while this is above 0. */
   #reading = 0
   #serial = 0
   /** The latest deletion of a lease. */
   #consumed: PreparedChange | null = null
-  /** By path: the serial number of its latest change. */
+  /** The serial number of each path's latest change. */
   readonly #changedAt = new Map<string, number>()
 
   constructor(paths: QueuePaths, state: DispatcherState, sawTime: (time: number) => void) {
@@ -35,8 +39,8 @@ export class PreparedFacts {
   }
 
   /**
-   * Takes the changes in. Returns the others: those of tasks that say too little, so that the
-   * record must be read, and those that are not about a task, a lease or a worker.
+   * Applies the changes to the state. Returns those that it could not apply: task changes that
+   * require reading the record, and changes that are not about a task, a lease or a worker.
    */
   learn(changes: readonly PreparedChange[]): readonly PreparedChange[] {
     const last = changes.at(-1)
@@ -58,7 +62,8 @@ export class PreparedFacts {
     switch (place.kind) {
       case 'record':
         if (!isGone) return this.#takeRecord(place.id, change)
-        // Another task has got the id since, or this server does not tell the zxid of a change.
+        // Either a newer task has reused the id, or this server reports no zxid for changes. The
+        // record must be read.
         if ((this.#state.factsOf(place.id)?.czxid ?? 0) > change.zxid) return false
         this.#state.noRecord(place.id)
         return true
@@ -90,11 +95,14 @@ export class PreparedFacts {
     const hasWon =
       zxid > 0 && this.#consumed?.zxid === zxid && this.#consumed.path === this.#paths.lease(wid, id, attempt)
     this.#state.speculations.gone(speculation)
-    // The loser may have fallen silent, and would otherwise get the next task.
+    // The losing worker may be unresponsive, and would otherwise get the next task.
     if (hasWon) this.#state.workerUnresponsive(wid)
   }
 
-  /** False: the task is not known here, and this change does not say when it was created. */
+  /**
+   * Applies a write of a task's record. Returns false if the task is unknown and the change lacks
+   * its czxid and ctime.
+   */
   #takeRecord(id: string, { kind, data, version, zxid, time }: PreparedChange): boolean {
     const known = this.#state.factsOf(id)
     // A newer version was read when the term began.
@@ -114,8 +122,8 @@ export class PreparedFacts {
   }
 
   /**
-   * Reads one node and passes the result to `take`, unless a change of the node has come since the
-   * read began: that is newer.
+   * Reads one node and passes the result to `take`. The result is dropped if a change of the node
+   * arrived during the read, because that change is newer.
    */
   async read<T>(path: string, read: () => Promise<T>, take: (found: T) => void): Promise<void> {
     const since = this.#serial
@@ -129,7 +137,10 @@ export class PreparedFacts {
   }
 }
 
-/** Transactions create and delete a node to prove that it did not exist. */
+/**
+ * True for a create that the same transaction undoes. Transactions do this to assert that a node is
+ * absent.
+ */
 const isUndone = (change: PreparedChange, next: PreparedChange | undefined): boolean =>
   change.kind === 'create' && next?.kind === 'delete' && next.zxid === change.zxid && next.path === change.path
 

@@ -13,17 +13,18 @@ import type { Loads } from './loads.ts'
 import { DispatcherState, type Orders } from './state.ts'
 import { Term } from './term.ts'
 
-/** The least time between two writes of the queue's statistics, in milliseconds. */
+/** The minimum interval between periodic writes of the queue's statistics, in milliseconds. */
 const PUBLISH_EVERY = 1000
 /**
- * Milliseconds after which a candidate tries again although nothing has woken it, after which the
- * next term begins when one has failed, and after which a refused order is given again.
+ * The delay in milliseconds before retrying a lost election (unless a change triggers it sooner), a
+ * failed term, or a refused order.
  */
 const RETRY_AFTER = 5000
 
 /**
- * Dispatches one queue. It takes part in the election of the queue's dispatcher. While it is in
- * charge, it keeps the state up to date and commits the orders that follow from it.
+ * Dispatches one queue. It runs for election as the queue's dispatcher. During its *term*, the time
+ * for which it is in charge, it feeds the queue's changes into a DispatcherState and commits the
+ * *orders* (assignments and other writes) that the state returns.
  */
 export class QueueDispatcher {
   readonly #context: DispatcherContext
@@ -37,33 +38,33 @@ export class QueueDispatcher {
   /** The zxid of the latest request for fresh statistics, which is a write of the node `poke`. */
   #poked = 0
   /**
-   * Orders for which there was no room or no permission, by their subject; `at` (milliseconds,
-   * monotonic clock) is when `again` gives them once more.
+   * Orders that failed with QuotaExceeded or NoAuth, by subject. `again` reissues the order at the
+   * time `at` (milliseconds, monotonic clock).
    */
   readonly #refused = new Map<string, { readonly at: number; readonly again: () => void | Promise<void> }>()
   #isInCharge = false
-  /** Before the term is loaded: a worker may have nothing to do until then. */
+  /** True if a worker may be idle until the queue is loaded. Such queues are loaded first. */
   #isWanted: boolean
-  /** The changes since the election began. Null: none are kept. */
+  /** Buffers the changes that arrive during the election and loading. Null at other times. */
   #preparedWhileLoading: PreparedChange[] | null = null
   /**
-   * The loaded term. Its state has all changes. In the leader's process it assigns tasks within the
-   * leader's turn.
+   * The current term once it is loaded; its state then receives every change. In the leader's
+   * process it assigns tasks synchronously, inside the replica's loop.
    */
   #loaded: Term | null = null
   /**
-   * The most by which the wall clock was ahead of the monotonic one in this term, in milliseconds.
+   * The largest offset of the wall clock from the monotonic clock in this term, in milliseconds.
    */
   #clockAhead = 0
-  /** An error that ends the term, from a call that the main loop does not wait for. */
+  /** An error from a background call, which the main loop rethrows to end the term. */
   #failure: { readonly error: unknown } | null = null
-  /** Fires when the loaded term has timed orders. `at`: milliseconds on the leader's clock. */
+  /** The timer for the next timed orders. `at` is in milliseconds on the leader's clock. */
   #timer: { readonly at: number; readonly stop: () => void } | null = null
   #depose: boolean
   readonly #stopped = new AbortController()
   #running: Promise<void> | null = null
 
-  /** `loads`: shared by all queues of a dispatcher. */
+  /** `loads` limits concurrent loading, and is shared by all queues of a dispatcher. */
   constructor(context: DispatcherContext, name: string, options: CheckedOptions, loads: Loads) {
     this.#loads = loads
     this.#context = context
@@ -75,7 +76,8 @@ export class QueueDispatcher {
   }
 
   /**
-   * Only in the leader's process: is there a worker without a lease? Elsewhere it would take long.
+   * True if some worker has no lease. Always false outside the leader's process, where the reads
+   * would be slow.
    */
   #hasIdleWorker(): boolean {
     const childrenOf = (path: string): readonly string[] => [...(this.#context.nodeAt?.(path)?.children ?? [])]
@@ -90,14 +92,14 @@ export class QueueDispatcher {
     this.#running ??= this.#run()
   }
 
-  /** Takes in changes of this queue, in their order. True if tasks were assigned at once. */
+  /** Processes changes of this queue, in order. Returns true if tasks were assigned immediately. */
   take(changes: readonly PreparedChange[]): boolean {
     const { lead, ctl, mailboxes } = this.#paths
     if (this.#loaded !== null) return this.#dispatchPrepared(this.#loaded, changes)
     this.#isWanted ||= changes.some(({ path }) => path.startsWith(mailboxes))
     if (this.#preparedWhileLoading !== null) for (const one of changes) this.#preparedWhileLoading.push(one)
-    // No dispatcher is in charge any more, or the queue was deleted and is made anew. An attempt
-    // after each change would cost a write each time.
+    // Run for election only if the dispatcher in charge is gone, or the queue was recreated. Trying
+    // after every change would cost a write each time.
     if (
       !this.#isInCharge &&
       changes.some(({ kind, path }) => (kind === 'delete' && path === lead) || (kind === 'create' && path === ctl))
@@ -106,7 +108,10 @@ export class QueueDispatcher {
     return false
   }
 
-  /** Takes the changes into the term's state, and assigns tasks at once. True if it has. */
+  /**
+   * Applies the changes to the term's state and assigns tasks immediately. Returns true if it
+   * assigned any.
+   */
   #dispatchPrepared(term: Term, changes: readonly PreparedChange[]): boolean {
     const { state } = term
     const isClockSet = this.#isClockSet()
@@ -119,7 +124,7 @@ export class QueueDispatcher {
       else if (place === 'config' || place === 'schedule') this.#changed.add(path)
     }
     this.#wakeSignal.wake()
-    // The main loop ends this term. The next one reads all times anew.
+    // After a clock jump, the main loop ends this term, and the next term reloads all times.
     if (isClockSet) return false
     state.tick(term.now())
     const batches = this.#assign(term, state.nextAssigns())
@@ -132,9 +137,9 @@ export class QueueDispatcher {
   }
 
   /**
-   * Was the wall clock set since the term began? If it was set back, the state has times that lie
-   * in the future. If it was set forward, runs seem to take too long. In both cases a new term
-   * reads all times anew.
+   * True if the wall clock has jumped since the term began. After a jump back, the state has times
+   * in the future. After a jump forward, runs appear to take too long. In both cases a new term
+   * must reload all times.
    */
   #isClockSet(): boolean {
     const offset = clockOffset(this.#context)
@@ -148,13 +153,14 @@ export class QueueDispatcher {
     this.#wakeSignal.wake()
   }
 
-  /** Changes may be missing: the next term reads everything anew. */
+  /** Ends the term because changes may have been missed. The next term reloads everything. */
   endTerm(): void {
     this.#fail(new TermOverError())
   }
 
   /**
-   * Resolves when nothing more is written. Deletes its `lead` node if there is still a connection.
+   * Stops, and resolves when no more writes will be made. Deletes its `lead` node if still
+   * connected.
    */
   async stop(): Promise<void> {
     this.#stopped.abort()
@@ -180,14 +186,17 @@ export class QueueDispatcher {
     await this.#resign()
   }
 
-  /** Dispatches for one term if it is elected. False: it was not. */
+  /**
+   * Runs for election and, if elected, dispatches for one term. Returns false if it was not
+   * elected.
+   */
   async #tryTerm(): Promise<boolean> {
     try {
       const begin = (): Promise<Term | null> => this.#beginTerm()
       const loaded = await this.#loads.run(begin, () => this.#isWanted)
       if (loaded === null || this.#stopping) return this.#stopping
-      // A client may have asked for statistics while no dispatcher was in charge, or before this
-      // term began to follow changes. It still waits for the answer.
+      // A client may have requested statistics while no dispatcher was in charge, or before this
+      // term began to follow changes. That client is still waiting for the answer.
       this.#poked = await loaded.readPoke()
       this.#loaded = loaded
       this.#dispatchPrepared(loaded, this.#preparedWhileLoading ?? [])
@@ -205,13 +214,13 @@ export class QueueDispatcher {
     return true
   }
 
-  /** Is elected, and reads the queue. Null: it was not elected. */
+  /** Runs for election and loads the queue. Returns null if it was not elected. */
   async #beginTerm(): Promise<Term | null> {
     if (this.#stopping) return null
     this.#changed.clear()
     this.#refused.clear()
-    // In the leader's process all that was prepared before the election is applied when that is
-    // answered. So the reads show it, and the rest is kept.
+    // In the leader's process, everything prepared before the election is applied by the time the
+    // election is answered, so the reads include it. Later changes are buffered.
     this.#preparedWhileLoading = []
     const { client, random } = this.#context
     const number = await tryElect(client, this.#paths, nonce(random), this.#depose)
@@ -234,7 +243,7 @@ export class QueueDispatcher {
     }
   }
 
-  /** Waits until something wakes it, at most `ms` milliseconds. */
+  /** Waits for the wake signal, but at most `ms` milliseconds. */
   async #waitAtMost(ms: number): Promise<void> {
     const cancel = this.#context.clock.after(Math.max(0, ms), () => this.#wakeSignal.wake())
     await this.#wakeSignal.wait()
@@ -242,8 +251,8 @@ export class QueueDispatcher {
   }
 
   /**
-   * Waits `ms` milliseconds. Only `stop` ends this early, for on a busy queue there is always
-   * something that wakes it.
+   * Waits `ms` milliseconds. Only `stop` ends the wait early, because a busy queue triggers the
+   * wake signal constantly.
    */
   async #sleep(ms: number): Promise<void> {
     const { clock } = this.#context
@@ -252,8 +261,7 @@ export class QueueDispatcher {
   }
 
   /**
-   * The main loop. Returns when it is stopped, or when the wall clock was set. Throws when the term
-   * is over.
+   * The main loop. Returns after `stop` or a jump of the wall clock. Throws when the term is over.
    */
   async #runLoop(term: Term): Promise<void> {
     let published = Number.NEGATIVE_INFINITY
@@ -272,8 +280,8 @@ export class QueueDispatcher {
       const hasOrders = await this.#commitOrders(term, orders)
       const isBusy = hasOrders || this.#changed.size > 0 || orders.reads.length > 0
       const now = this.#context.clock.now()
-      // The answer to a request must count all that was there before the request. So it waits until
-      // nothing is left to do here. The regular statistics are written on a busy queue, too.
+      // Statistics that answer a request must include everything that happened before the request,
+      // so they wait until the loop is idle. Periodic statistics are written even while it is busy.
       const mustAnswer = !isBusy && upTo !== this.#poked
       if (mustAnswer) upTo = this.#poked
       if (mustAnswer || now - published >= PUBLISH_EVERY) {
@@ -295,7 +303,7 @@ export class QueueDispatcher {
     await Promise.all(places.map((place) => place.kind === 'schedule' && term.schedules.read(place.sid)))
   }
 
-  /** Commits the orders. True if there were any. */
+  /** Commits the orders. Returns true if there were any. */
   async #commitOrders(term: Term, first: Orders): Promise<boolean> {
     const { state } = term
     const { revokes, stops, emptyMailboxes, collects, endings, dueSchedules } = first
@@ -320,8 +328,8 @@ export class QueueDispatcher {
   }
 
   /**
-   * Commits batches of assignments, each in its own transaction. A promise gives false if its batch
-   * was refused.
+   * Commits batches of assignments, each in its own transaction. A promise resolves with false if
+   * its batch was refused.
    */
   #assign(term: Term, first: readonly Assign[]): Promise<boolean>[] {
     const batches: Promise<boolean>[] = []
@@ -331,8 +339,8 @@ export class QueueDispatcher {
   }
 
   /**
-   * Commits the timed orders, and sets the timer for the next ones. The main loop cannot keep that
-   * time, because it waits for commits.
+   * Commits the timed orders (prefetch recalls and speculative runs), and sets a timer for the next
+   * ones. The main loop would be late for them, because it waits for commits.
    */
   #commitTimed(term: Term): void {
     const { recalls, speculations, aborts, nextAt } = term.state.timedOrders()
@@ -352,8 +360,8 @@ export class QueueDispatcher {
   }
 
   /**
-   * If there is no room or no permission to write one record, the others must not wait for it: this
-   * order alone is given again later.
+   * Awaits an order, and schedules a retry if it fails with QuotaExceeded or NoAuth. One unwritable
+   * record must not block the others.
    */
   async #orRepeatLater(subject: string, order: Promise<void>, again: () => void | Promise<void>): Promise<void> {
     try {
@@ -375,8 +383,8 @@ export class QueueDispatcher {
   }
 
   /**
-   * A schedule may name a time zone that this device does not know. That schedule must wait for
-   * another dispatcher; the queue must not.
+   * Adds a schedule's due tasks. If this device does not know the schedule's time zone, the error
+   * is only reported: that schedule waits for another dispatcher, but the queue continues.
    */
   async #fire(term: Term, sid: string): Promise<void> {
     try {
@@ -396,9 +404,9 @@ const READINGS_APART_MAX = 50
 const READINGS_MAX = 5
 
 /**
- * How far the wall clock is ahead of the monotonic one, in milliseconds. A thread may be held up
- * for seconds between two readings, which must not look like a clock that was set: then both are
- * read again.
+ * Returns the offset of the wall clock from the monotonic clock, in milliseconds. A thread may
+ * stall for seconds between the two readings. That must not look like a clock jump, so both are
+ * then read again.
  */
 function clockOffset({ clock, wallTime }: Pick<QueueContext, 'clock' | 'wallTime'>): number {
   for (let left = READINGS_MAX; ; left--) {

@@ -2,50 +2,52 @@ import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { bucketOf as shardOf } from '../queue-paths.ts'
 import type { Rate } from '../records/queue-config.ts'
 
-/** The key of the queue's own rate. No group can have this name. */
+/** The key of the queue-wide rate limit. No group can have this name. */
 export const WHOLE_QUEUE = '/'
 
 /**
- * Times are told apart by this part of `per`. So a high rate needs no time for each start: those
- * within one part count as one start of several tasks, at the time of the latest.
+ * The window `per` is tracked in this many parts, so that a high rate needs no timestamp for each
+ * start. Starts within one part are merged, and count at the time of the latest.
  */
 const PARTS = 16
 
-/** Some tasks that started at about the same time, in milliseconds on the dispatcher's clock. */
+/**
+ * `count` tasks that started between `since` and `at`, in milliseconds on the dispatcher's clock.
+ */
 interface Starts {
   readonly since: number
   at: number
   count: number
 }
 
-/** What is known of one rate. All times are in milliseconds on the dispatcher's clock. */
+/** The usage of one rate limit. All times are in milliseconds on the dispatcher's clock. */
 interface Used {
-  /** In order. Those that do not count any more may be missing. */
+  /** Recent starts, oldest first. Those that have left the window may be missing. */
   readonly starts: Starts[]
   /**
-   * Earlier builds keep a token bucket instead: it was empty at this time, and fills up in `per`.
-   * That counts as starts that were spread evenly over the `per` before. 0: there is none.
+   * Older versions store a token bucket instead, which was empty at this time and refills within
+   * `per`. It counts as starts spread evenly over the preceding window. 0 if there is no bucket.
    */
   empty: number
-  /** From then on nothing of this counts, and it need not be kept. */
+  /** When this entry no longer limits anything and can be dropped. */
   until: number
 }
 
 /**
- * How much of each rate is used. It is stored in shards, by the hash of the group's name. A shard
- * that has changed is written in the transaction that starts the tasks, and the next dispatcher
- * goes on from there.
+ * A sliding-window rate limiter for a queue and its groups. A key is a group's name or WHOLE_QUEUE.
+ * Usage is sharded by the key's hash. StoredRates writes changed shards in the transaction that
+ * starts the tasks, so the next dispatcher continues with the same counts.
  */
 export class RateBook {
   readonly #shards = new Map<string, Map<string, Used>>()
   #changed = new Set<string>()
   /**
-   * Starts may not have been counted until this time (milliseconds, dispatcher's clock): then the
-   * buckets count as empty at that time. 0: all were counted.
+   * Starts before this time (milliseconds, dispatcher's clock) may not have been counted, so every
+   * limit is treated as used up at that time. 0 if all starts were counted.
    */
   since = 0
 
-  /** When the next task of this rate may start. `now`: at once. */
+  /** Returns when this limit allows the next start, which is `now` if it allows one immediately. */
   readyAt(key: string, { limit, per }: Rate, now: number): number {
     const { starts = [], empty = 0 } = this.#shards.get(shardOf(key))?.get(key) ?? {}
     let from = starts.findIndex(({ at }) => at + per > now)
@@ -54,17 +56,17 @@ export class RateBook {
     for (let i = from; i < starts.length; i++) started += (starts[i] as Starts).count
     const bucket = Math.max(empty, this.since)
     for (let at = now; ; from++) {
-      // So many starts more are allowed once the bucket has them.
+      // The next start needs room in the window, and enough tokens in an older version's bucket.
       const ready = started < limit ? Math.max(at, bucket + (per * (started + 1)) / limit) : Number.POSITIVE_INFINITY
       const next = starts[from]
-      // A sum of parts may miss a whole by a rounding error.
+      // The tolerance of 0.001 ms absorbs floating-point rounding errors.
       if (next === undefined || ready <= next.at + per) return ready <= now + 0.001 ? now : Math.ceil(ready)
       at = next.at + per
       started -= next.count
     }
   }
 
-  /** A task of this rate starts. */
+  /** Counts a task start against this limit. */
   take(key: string, { limit, per }: Rate, now: number): void {
     const used = this.#of(key)
     const { starts } = used
@@ -77,14 +79,14 @@ export class RateBook {
     used.until = Math.max(used.until, now + per)
   }
 
-  /** The latest start of this rate has not taken place. */
+  /** Undoes the latest `take`, because the task did not start. */
   giveBack(key: string): void {
     const { starts } = this.#of(key)
     const last = starts.at(-1)
     if (last !== undefined && --last.count === 0) starts.pop()
   }
 
-  /** What is used of this rate, to be changed. */
+  /** Returns the key's usage for modification, and marks its shard as changed. */
   #of(key: string): Used {
     const name = shardOf(key)
     const shard = this.#shards.get(name) ?? new Map<string, Used>()
@@ -94,7 +96,7 @@ export class RateBook {
     return used
   }
 
-  /** The shards that have changed since the last call, without what does not count any more. */
+  /** Returns the encoded shards that changed since the last call, without expired entries. */
   takeChanged(now: number): ReadonlyMap<string, Uint8Array<ArrayBuffer>> {
     const taken = new Map<string, Uint8Array<ArrayBuffer>>()
     for (const name of this.#changed) {
@@ -107,8 +109,8 @@ export class RateBook {
   }
 
   /**
-   * Takes in a shard as an earlier dispatcher has left it. Times after `now` come from a clock that
-   * was ahead. They count as `now`, and the shard is written again.
+   * Loads a shard that an earlier dispatcher stored. Times after `now` come from a clock that was
+   * ahead. They are clamped to `now`, and the shard is written again.
    */
   load(name: string, data: Uint8Array | null, now: number): void {
     const shard = new Map<string, Used>()
@@ -126,9 +128,9 @@ export class RateBook {
 }
 
 /**
- * Two times for earlier builds, which read no further: when their bucket was empty, and when it is
- * full. For them it is empty now. Then `empty`, and each start as the time since the one before and
- * its count.
+ * Encodes usage as a list of numbers. Older versions read only the first two, as the times at which
+ * their token bucket was empty and will be full; they see it as emptied by the latest start. Then
+ * follow `empty` and, for each start, the time since the previous one and its count.
  */
 function encode({ starts, empty, until }: Used): readonly number[] {
   const latest = starts.at(-1)?.at ?? empty
@@ -142,7 +144,7 @@ function encode({ starts, empty, until }: Used): readonly number[] {
 }
 
 function decode([bucket = 0, until = 0, empty, ...rest]: readonly number[]): Used {
-  // An earlier build has written it.
+  // An older version wrote this entry: it has only a token bucket.
   if (empty === undefined) return { starts: [], empty: bucket, until }
   const starts: Starts[] = []
   let at = 0
@@ -153,7 +155,7 @@ function decode([bucket = 0, until = 0, empty, ...rest]: readonly number[]): Use
   return { starts, empty, until }
 }
 
-/** The JSON object in `data`. Empty if there is no data, or if it is no JSON object. */
+/** Parses `data` as a JSON object. Returns an empty object if it is missing or invalid. */
 export function parseObject(data: Uint8Array | null): Readonly<Record<string, unknown>> {
   try {
     const value: unknown = data === null || data.length === 0 ? null : JSON.parse(fromUtf8(data))

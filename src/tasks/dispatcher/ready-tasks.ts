@@ -5,28 +5,27 @@ import type { TaskFacts } from '../task-facts.ts'
 import { Heap } from './heap.ts'
 import { RateBook, WHOLE_QUEUE } from './rate-book.ts'
 
-/*
- * The tasks that wait only for a worker and for their turn.
+/**
+ * The tasks that are ready to run and only wait for a worker and for their group's turn.
  *
- * All tasks that can go to the same workers are in one DemandQueue. There each group has a
- * GroupQueue, and a heap has the *head* of each, which is its first task. So to add or to take a
- * task costs O(log n), and never looks at all tasks or all groups.
+ * All tasks that can go to the same workers are in one DemandQueue. It has a GroupQueue for each
+ * task group, and a heap of their *heads* (first tasks). So adding or taking a task costs O(log n),
+ * and never scans all tasks or groups.
  *
  * Groups take turns by stride scheduling: the group with the lowest `pass` is next, and each start
- * adds 1 / weight to its pass. A group that may start no task now, because of its concurrency or
- * its rate, is *held*: its heads are void (see below), and it gets no new ones.
+ * adds 1 / weight to its pass. A group that has reached its concurrency or rate limit is *held*:
+ * its heads are invalidated, and it gets no new ones.
  *
- * Nothing is removed from the middle of a heap. An entry or a head that is outdated is *void*, and
- * is dropped when it comes to the top.
+ * The heaps use lazy deletion: a stale entry or head is dropped when it reaches the top.
  */
 
-/** A task in a heap. Void once the task has changed. */
+/** A task in a heap. `isLive` turns false once the task changes, which makes the entry stale. */
 export interface Entry {
   readonly facts: TaskFacts
   readonly isLive: () => boolean
 }
 
-/** How many entries all GroupQueues have, also void ones. */
+/** The total number of entries in all GroupQueues, including stale ones. */
 interface Entries {
   count: number
 }
@@ -40,7 +39,10 @@ class GroupQueue {
   readonly demand: DemandQueue
   readonly #all: Entries
   readonly tasks = new Heap<Entry>(({ facts: a }, { facts: b }) => compareTasks(a, b) < 0)
-  /** Grows each time the head is ranked anew, or the group is held: older ranks are void. */
+  /**
+   * Incremented when the queue is ranked again or its group is held. Heads with an older stamp are
+   * stale.
+   */
   stamp = 0
 
   constructor(group: Group, demand: DemandQueue, all: Entries) {
@@ -68,7 +70,7 @@ class GroupQueue {
     }
   }
 
-  /** Removes the void entries, also those behind the head. */
+  /** Removes all stale entries, including those behind the head. */
   sweep(): void {
     const before = this.tasks.size
     this.tasks.sweep((entry) => entry.isLive())
@@ -80,8 +82,8 @@ const compareTasks = (a: TaskFacts, b: TaskFacts): number =>
   a.priority - b.priority || a.czxid - b.czxid || a.call - b.call || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0)
 
 /**
- * The first task of a GroupQueue, with its rank among the other groups of the same demand. Void
- * once the group has started another task, or the queue has another head.
+ * The first task of a GroupQueue, with its rank among the other groups of the same demand. It
+ * becomes stale once the group starts another task or the queue has a different first task.
  */
 export interface QueueHead {
   readonly queue: GroupQueue
@@ -94,16 +96,20 @@ export const isBefore = (a: QueueHead, b: QueueHead): boolean =>
   a.pass < b.pass || (a.pass === b.pass && compareTasks(a.head, b.head) < 0)
 
 /**
- * All waiting tasks that can go to the same workers: they need the same handler (`name`) and the
- * same labels, the same workers cannot do them, and their last attempts have not failed, or have at
- * the same worker. Tasks that have had an attempt are apart from others: see `isOrdered`.
+ * All waiting tasks that can go to the same workers. They need the same handler (`name`) and
+ * labels, have the same unfit workers, and last failed on the same worker, if at all. Tasks that
+ * have had an attempt are kept apart from new ones, so that an ordered group can run its retries
+ * first.
  */
 export class DemandQueue {
   readonly key: string
   readonly name: string
   readonly requires: Labels
   readonly unfit: readonly UnfitWorker[]
-  /** All workers that have the handler and the labels are unfit, which was said already. */
+  /**
+   * True once it was reported that every worker with the handler and labels is unfit for these
+   * tasks.
+   */
   isStranded = false
   readonly groups = new Map<string, GroupQueue>()
   readonly heads = new Heap<QueueHead>(isBefore)
@@ -115,7 +121,7 @@ export class DemandQueue {
     this.unfit = unfit
   }
 
-  /** The first task of all groups. Drops heads that are void, and ranks their queues anew. */
+  /** Returns the first task across all groups. Drops stale heads and ranks their queues again. */
   top(): QueueHead | null {
     for (;;) {
       const first = this.heads.peek()
@@ -143,11 +149,14 @@ class Group {
   rate: Rate | null = null
   running = 0
   /**
-   * None of its tasks is ranked until one of its running tasks ends, its rate allows another start,
-   * or the queue's configuration changes.
+   * While true, none of the group's tasks is ranked. Cleared when one of its running tasks ends,
+   * its rate limit allows another start, or the queue's configuration changes.
    */
   isHeld = false
-  /** While one of its tasks is between two attempts, no other one may begin. */
+  /**
+   * If true, no new task may start while `between` (the number of tasks between two attempts) is
+   * above 0.
+   */
   isOrdered = false
   between = 0
   readonly queues = new Set<GroupQueue>()
@@ -178,10 +187,10 @@ class Group {
   }
 
   /**
-   * Lets the group start tasks again. `from` is the least pass that it has from now on. With 0 it
-   * keeps the turn that it has earned: one of its tasks has ended, or its rate allows a start.
-   * After a change of the configuration it is the pass of the group that was served last: a limit
-   * may have held this group for long, and it has no claim for that time.
+   * Lets the group start tasks again, and raises its pass to at least `from`. When a task has ended
+   * or the rate limit allows a start, `from` is 0, so the group keeps the turn that it has earned.
+   * After a configuration change, `from` is the pass of the group served last: a limit may have
+   * held this group for a long time, and it earns no credit for that.
    */
   release(from: number): void {
     if (!this.isHeld) return
@@ -193,8 +202,8 @@ class Group {
 
 export class ReadyTasks {
   /**
-   * Tasks that have to wait because each suitable worker has said that it cannot do them: the first
-   * one of each demand. To be emptied by the reader.
+   * Tasks that cannot run because every suitable worker has declared itself unfit: the first task
+   * of each such demand. The reader empties this list.
    */
   readonly stranded: TaskFacts[] = []
   readonly rates = new RateBook()
@@ -206,8 +215,8 @@ export class ReadyTasks {
   #config: QueueConfig = {}
   #running = 0
   /**
-   * The pass of the group that was served last. A group that had no tasks begins here, because it
-   * has no claim for that time.
+   * The pass of the group that was served last. A group that had no tasks restarts from here, so it
+   * earns no credit while idle.
    */
   #pass = 0
   #now = 0
@@ -231,12 +240,12 @@ export class ReadyTasks {
     group.isOrdered = ordered
   }
 
-  /** How much is in memory: groups and entries, also those of tasks that have changed since. */
+  /** The number of groups and entries in memory, including stale entries. */
   get size(): number {
     return this.#groups.size + this.#entries.count
   }
 
-  /** Removes what is in memory for tasks that do not wait any more. */
+  /** Frees the memory of tasks that are no longer waiting. */
   sweep(): void {
     for (const demand of this.#demands.values()) {
       demand.heads.sweep(() => false)
@@ -284,7 +293,7 @@ export class ReadyTasks {
     if (before === null || compareTasks(entry.facts, before) < 0) group.rank(queue)
   }
 
-  /** How many more tasks of this group than before are between two attempts. */
+  /** Adjusts the number of the group's tasks that are between two attempts. */
   changeBetween(groupName: string, change: 1 | -1): void {
     const group = this.#group(groupName)
     group.between += change
@@ -292,7 +301,7 @@ export class ReadyTasks {
     this.#deleteIfIdle(group)
   }
 
-  /** A task of this group that was taken has not started. */
+  /** Refunds the rate limits for a task of this group that was taken but did not start. */
   giveBack(groupName: string): void {
     if (this.#group(groupName).rate !== null) this.rates.giveBack(groupName)
     if (this.#config.rate !== undefined) this.rates.giveBack(WHOLE_QUEUE)
@@ -312,8 +321,8 @@ export class ReadyTasks {
   }
 
   /**
-   * Releases the groups whose rate allows another start by now. `now`, on the leader's clock,
-   * counts for all other calls until the next one of this.
+   * Advances the time to `now` (leader's clock), which the other methods then use, and releases the
+   * groups whose rate limit allows another start.
    */
   promote(now: number): void {
     this.#now = Math.max(this.#now, now)
@@ -327,7 +336,9 @@ export class ReadyTasks {
     }
   }
 
-  /** When a rate will allow another start, or null. Milliseconds on the leader's clock. */
+  /**
+   * Returns when a rate limit next allows a start, in milliseconds on the leader's clock, or null.
+   */
   nextAt(): number | null {
     const groupAt = this.#heldByRate.peek()?.until ?? Number.POSITIVE_INFINITY
     const queueAt = this.#readyAt(WHOLE_QUEUE, this.#config.rate)
@@ -335,7 +346,7 @@ export class ReadyTasks {
     return next === Number.POSITIVE_INFINITY ? null : next
   }
 
-  /** Does the queue as a whole allow a start? */
+  /** True if the queue-wide pause, concurrency and rate settings allow a start. */
   get isOpen(): boolean {
     if (this.#config.paused === true || this.#running >= (this.#config.concurrency ?? Number.POSITIVE_INFINITY)) {
       return false
@@ -348,8 +359,8 @@ export class ReadyTasks {
   }
 
   /**
-   * The demands with a task whose group is not held. Whether one may start says `next`. Empty
-   * demands are deleted.
+   * Yields the demands that have a task whose group is not held, and deletes empty ones. Use `next`
+   * to check whether a task may actually start.
    */
   *demands(): Generator<DemandQueue, void, undefined> {
     for (const demand of this.#demands.values()) {
@@ -359,7 +370,7 @@ export class ReadyTasks {
   }
 
   /**
-   * The next task of this demand whose group may start one, or null. It stays in its queue until
+   * Returns the demand's next task whose group may start one, or null. The task stays queued until
    * `take`.
    */
   next(demand: DemandQueue): TaskFacts | null {
@@ -376,7 +387,7 @@ export class ReadyTasks {
     return null
   }
 
-  /** Takes the task that `next` has returned. The caller reports it by `started`. */
+  /** Removes the task that `next` returned. The caller must report its start with `started`. */
   take(demand: DemandQueue): void {
     const queue = demand.top()?.queue
     if (queue === undefined) return

@@ -5,12 +5,18 @@ interface Entry {
   readonly next: number
 }
 
-/** The schedules by their next time. */
+/**
+ * The dispatcher's priority queue of schedules, by the time of their next task. `sid` is a
+ * schedule's id.
+ */
 export class ScheduleIndex {
   readonly #known = new Map<string, Entry>()
   readonly #heap = new Heap<Entry>((a, b) => a.next < b.next)
 
-  /** `next`: milliseconds on the leader's clock; 0: the schedule has no time any more. */
+  /**
+   * Sets a schedule's next time, in milliseconds on the leader's clock; 0 if it has no further
+   * time.
+   */
   put(sid: string, next: number): void {
     const entry = { sid, next }
     this.#known.set(sid, entry)
@@ -29,7 +35,7 @@ export class ScheduleIndex {
     return null
   }
 
-  /** The schedules that are due. Each is returned once, until it is `put` again. */
+  /** Returns the ids of the due schedules. Each is returned only once until it is `put` again. */
   take(now: number): readonly string[] {
     const due: string[] = []
     for (let first = this.#top(); first !== null && first.next <= now; first = this.#top()) {

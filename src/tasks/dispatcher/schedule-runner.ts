@@ -11,11 +11,13 @@ import type { TermClient } from './fencing.ts'
 import type { DispatcherState } from './state.ts'
 import type { Term } from './term.ts'
 
-/** Says which workers can do the task. */
+/** Returns a key that is equal for tasks that need the same handler and labels. */
 const workersOf = ({ name, requires }: TaskRecord): string =>
   JSON.stringify([name, Object.entries(requires).sort(([a], [b]) => (a < b ? -1 : 1))])
 
-/** Adds the tasks of a queue's schedules, in one term. */
+/**
+ * Adds the due tasks of a queue's schedules during one dispatcher's term. `sid` is a schedule's id.
+ */
 export class ScheduleRunner {
   readonly #term: Pick<Term, 'now' | 'start'>
   readonly #termClient: TermClient
@@ -37,7 +39,7 @@ export class ScheduleRunner {
     this.#state = state
   }
 
-  /** Reads a schedule into the state. If its next time is another one by now, writes that. */
+  /** Reads a schedule into the state, and writes it back if its next time had to be corrected. */
   async read(sid: string): Promise<void> {
     const node = await this.#termClient.get(this.#paths.schedule(sid))
     const schedule = readSchedule(node?.data ?? null)
@@ -45,7 +47,7 @@ export class ScheduleRunner {
     const next = this.#nextOf(schedule)
     this.#state.schedule(sid, next)
     if (next === schedule.next) return
-    // The next time is stored. Otherwise each new dispatcher would restart the interval.
+    // Store the corrected time, or each new dispatcher would restart the interval.
     await this.#termClient.commitOptional(this.#writeOps(sid, node.stat.version, { ...schedule, next }, []))
   }
 
@@ -53,7 +55,9 @@ export class ScheduleRunner {
     return transitions.fire(this.#paths, this.#termNumber, sid, version, schedule, tasks)
   }
 
-  /** The next time of the schedule. As it is stored, if this device does not know the time zone. */
+  /**
+   * Returns the schedule's next time, or the stored one if this device does not know the time zone.
+   */
   #nextOf(schedule: Schedule): number {
     try {
       return nextTime(schedule, this.#term.now())
@@ -64,8 +68,8 @@ export class ScheduleRunner {
   }
 
   /**
-   * Adds the tasks that are due. The same transaction sets the schedule to its next time, so that
-   * each time adds one task.
+   * Adds the tasks that are due. The same transaction advances the schedule, so no time adds a task
+   * twice.
    */
   async fire(sid: string): Promise<void> {
     await this.#termClient.untilApplied()
@@ -87,7 +91,10 @@ export class ScheduleRunner {
     await this.read(sid)
   }
 
-  /** Returns the operations that create the buckets of these tasks, where they are missing. */
+  /**
+   * Returns operations that create the missing buckets (the hash-sharded parent znodes) of these
+   * tasks.
+   */
   async #createBuckets(ids: readonly string[]): Promise<readonly Op[]> {
     const ops: Op[] = []
     for (const path of new Set(ids.map((id) => parentOf(this.#paths.record(id)))))
@@ -96,10 +103,10 @@ export class ScheduleRunner {
   }
 
   /**
-   * `skip`: the schedule must skip this time, because the task of an earlier one has not ended.
-   * Otherwise the operations that are committed with the new task. If the schedule has been given
-   * another task since, as a new release does, there may never be a worker for the earlier one
-   * again. So unless that runs, it is cancelled.
+   * Applies `overlap: 'skip'`. Returns `skip` if the previous task has not ended, and otherwise the
+   * operations to commit with the new task. If the schedule now names a different handler or
+   * labels, as after a deployment, the previous task may never find a worker. It is then cancelled,
+   * unless it is running.
    */
   async #overlapOf({ overlap, last, template }: Schedule): Promise<'skip' | readonly Op[]> {
     if (overlap !== 'skip' || last === undefined) return []
@@ -113,9 +120,9 @@ export class ScheduleRunner {
   }
 
   /**
-   * The ids of the tasks to add. A time that has its task already gets none. A task does not count
-   * as that if it was added far too early, by a dispatcher whose clock was ahead. Then the new task
-   * has the number of this term at the end of its id, because the id without it is taken.
+   * Returns the ids of the tasks to add, skipping times that already have a task. A task that was
+   * added far too early, by a dispatcher whose clock was ahead, does not count. Its id is taken,
+   * though, so the new task's id gets the term number as a suffix.
    */
   async #newIds(sid: string, schedule: Schedule, due: readonly number[]): Promise<readonly string[]> {
     const ids: string[] = []

@@ -5,24 +5,31 @@ import type { Forecast, ForecastRun, Timeline } from './forecast.ts'
 import type { TaskIndex } from './task-index.ts'
 import type { WorkerIndex } from './worker-index.ts'
 
-/** A run is late once it has taken this many times as long as an idle worker would. */
+/**
+ * A run is late once it has taken this many times as long as an idle worker would, plus LATE_SLACK
+ * milliseconds.
+ */
 const LATE_FACTOR = 1.5
 const LATE_SLACK = 50
 /** The least time between two searches for late runs, in milliseconds. Each visits all leases. */
 const SEARCH_EVERY = 50
-/** How many speculative runs a lease gets in all. One may fail, or lose its slot. */
+/**
+ * The maximum number of speculative runs for one lease. Several are allowed because a run may fail
+ * or lose its slot.
+ */
 const TRIES_MAX = 3
 
 /**
- * Decides which late tasks an idle worker runs a second time. Both workers must have opted in. A
- * lease has one speculative run at a time. That run takes no slot here, because its worker ends it
- * when a lease arrives.
+ * Speculative execution, as in MapReduce: picks late tasks for an idle worker (the *helper*) to run
+ * a second time. The first result wins. Both workers must have opted in. A lease has at most one
+ * speculative run at a time. That run does not count as a used slot, because the helper aborts it
+ * when a regular task arrives.
  */
 export class Speculations {
   readonly #tasks: TaskIndex
   readonly #workers: WorkerIndex
   readonly #forecast: Forecast
-  /** By task. */
+  /** The speculative runs in progress, by task id. */
   readonly #active = new Map<string, Speculation>()
   readonly #tries = new WeakMap<ForecastRun, number>()
   #obsolete: Speculation[] = []
@@ -45,7 +52,10 @@ export class Speculations {
     return runs
   }
 
-  /** The task has ended or lost its lease, so its speculative run cannot complete it. */
+  /**
+   * Aborts the task's speculative run, which cannot win because the task has ended or lost its
+   * lease.
+   */
   abort(id: string): void {
     const speculation = this.#active.get(id)
     if (speculation !== undefined) this.#obsolete.push(speculation)
@@ -56,24 +66,24 @@ export class Speculations {
     for (const [id, speculation] of this.#active) if (speculation.wid === wid) this.abort(id)
   }
 
-  /** A dispatcher of an earlier term has left this node behind. */
+  /** Marks for deletion a speculation znode that a dispatcher of an earlier term left behind. */
   leftOver(speculation: Speculation): void {
     this.#obsolete.push(speculation)
   }
 
-  /** The node is gone, or could not be created. */
+  /** Forgets a speculation whose znode was deleted or could not be created. */
   gone({ wid, lease }: Speculation): void {
     const isSame = (other: Speculation | undefined): boolean => other?.wid === wid && sameLease(other.lease, lease)
     if (isSame(this.#active.get(lease.id))) this.#active.delete(lease.id)
     this.#obsolete = this.#obsolete.filter((other) => !isSame(other))
   }
 
-  /** The nodes to delete. Each is returned once. */
+  /** Returns the speculations whose znodes must be deleted. Each is returned once. */
   takeObsolete(): readonly Speculation[] {
     return this.#obsolete.splice(0)
   }
 
-  /** The runs to start, and when to search again. Times are milliseconds on the leader's clock. */
+  /** Returns the runs to start and when to search again, in milliseconds on the leader's clock. */
   search(now: number): { readonly found: readonly Speculation[]; readonly nextAt: number } {
     const found: Speculation[] = []
     let nextAt = Number.POSITIVE_INFINITY
@@ -101,7 +111,10 @@ export class Speculations {
     return { found, nextAt }
   }
 
-  /** One entry for each slot that is free, the fastest first, and those of unknown pace last. */
+  /**
+   * Returns one entry for each free slot: the fastest workers first, and those with an unknown pace
+   * last.
+   */
   #idleWorkers(): Timeline[] {
     const used = this.byWorker()
     const costOf = ({ record: { pace } }: Timeline): number => (pace ? pace.duration + pace.lag : Number.MAX_VALUE)
@@ -116,7 +129,8 @@ export class Speculations {
 
   #helperFor(lease: TaskLease, idle: readonly Timeline[]): Timeline | undefined {
     const task = this.#tasks.get(lease.id)
-    // No run of a task may begin after a newer task of its deduplication key was added.
+    // Tasks with a deduplication key are excluded: no run may start after a newer task with that
+    // key was added.
     if (task?.state !== 'wait' || task.dedup !== '') return undefined
     return idle.find(({ wid }) => {
       const worker = this.#workers.get(wid)
@@ -125,10 +139,11 @@ export class Speculations {
   }
 }
 
-/** When a worker with the pace `helper` is to run the task of one with the pace `owner`, too. */
+/** Returns when a run counts as late, given the paces of its current worker and of the helper. */
 function lateAt({ startsAt }: ForecastRun, owner: WorkerPace | undefined, helper: WorkerPace, now: number): number {
   const patience = LATE_FACTOR * helper.duration + LATE_SLACK
-  // Without a pace, `startsAt` lacks the owner's lag.
+  // If the owner's pace is unknown, `startsAt` does not include its lag, so the helper's lag stands
+  // in.
   if (owner === undefined) return startsAt + helper.lag + patience
   const isKnownSlow = startsAt + owner.duration > now + helper.lag + patience + owner.lag
   return isKnownSlow ? now : startsAt + patience

@@ -14,11 +14,13 @@ import { TaskIndex } from './task-index.ts'
 import { WorkerIndex } from './worker-index.ts'
 
 /**
- * What the dispatcher is to do now. Each order is a transaction of its own, except that one
- * transaction takes all of `assigns`, and one all of `collects`. `reads` are only read.
+ * The work that the dispatcher has to do now. Each order is committed in its own transaction,
+ * except that all `assigns` share one, and so do all `collects`. `reads` need no transaction.
  */
 export interface Orders {
-  /** At most 32. The state counts their leases as existing, unless `notAssigned` is called. */
+  /**
+   * At most 32 leases to create. The state counts them as existing unless `notAssigned` is called.
+   */
   readonly assigns: readonly Assign[]
   /** Leases of workers that are gone. */
   readonly revokes: readonly TaskLease[]
@@ -27,78 +29,101 @@ export interface Orders {
    * that run.
    */
   readonly stops: readonly TaskLease[]
-  /** Mailboxes of workers that are gone, without a lease in them. */
+  /**
+   * Ids of dead workers whose mailbox (the parent znode of their leases) is empty and can be
+   * deleted.
+   */
   readonly emptyMailboxes: readonly string[]
-  /** Ended tasks to delete, because the queue keeps no more. */
+  /** Ended tasks to delete, because they exceed the queue's retention limits. */
   readonly collects: readonly TaskFacts[]
   /** Tasks and attempts that the dispatcher ends itself. */
   readonly endings: readonly Ending[]
-  /** Schedules whose time has come. */
+  /** Ids of the schedules that are due. */
   readonly dueSchedules: readonly string[]
-  /** Tasks that wait because each suitable worker has said that it cannot do them: some of them. */
+  /**
+   * A sample of the tasks that wait because every suitable worker has declared itself unfit for
+   * them.
+   */
   readonly stranded: readonly TaskFacts[]
   /** Ids of tasks whose records must be read, for the first time or again. */
   readonly reads: readonly string[]
-  /** When something will be due next, in milliseconds on the leader's clock; null: nothing. */
+  /** When the next order is due, in milliseconds on the leader's clock; null if none is. */
   readonly wakeAt: number | null
 }
 
-/** Orders that follow from the workers' pace. They are late if they wait for other commits. */
+/**
+ * Orders for prefetching and speculation. They are time-critical, so they must not wait for other
+ * commits.
+ */
 interface TimedOrders {
   /** Prefetched leases that have waited for too long. */
   readonly recalls: readonly TaskLease[]
   readonly speculations: readonly Speculation[]
   /** Speculative runs that cannot complete their task any more. */
   readonly aborts: readonly Speculation[]
-  /** When to ask for assignments and these orders again; infinite: only after a change. */
+  /** When to call `nextAssigns` and `timedOrders` again. Infinity means only after a change. */
   readonly nextAt: number
 }
 
 /**
- * How many tasks of a queue are in each state, and how much its workers can take. Ended tasks are
- * counted as long as the queue keeps them.
+ * The number of a queue's tasks in each state, and the capacity of its workers. Ended tasks are
+ * counted for as long as the queue keeps them.
  */
 export interface QueueStats {
+  /**
+   * Tasks that are ready and wait for a worker or a limit. Prefetched tasks count until they start.
+   */
   readonly waiting: number
+  /** Tasks that wait for their start time or for a retry delay. */
   readonly delayed: number
   /** Tasks that wait for other tasks to end. */
   readonly blocked: number
+  /** Tasks that a worker is running. */
   readonly running: number
+  /** Tasks that completed successfully. */
   readonly done: number
+  /** Tasks that failed and have no retries left. */
   readonly failed: number
+  /** Tasks that were cancelled. */
   readonly cancelled: number
+  /** The number of registered workers. */
   readonly workers: number
-  /** How many tasks all workers together can run at a time. */
+  /** How many tasks all workers together can run concurrently. */
   readonly slots: number
-  /** How many more tasks they can take now. */
+  /** How many of those slots are free. */
   readonly free: number
 }
 
 /** Milliseconds after which an ending that was not committed is ordered again. */
 const END_AGAIN_AFTER = 1000
-/** How many ended tasks a queue keeps, and as many that have failed, unless it is configured. */
+/**
+ * The default number of ended tasks that a queue keeps. Failed tasks have a separate limit of the
+ * same size.
+ */
 const KEEP_DEFAULT = 1000
 /**
- * In addition a queue keeps the tasks that have ended within so many milliseconds, so that a page
- * that adds thousands finds all results, while the ended tasks have at most so many bytes.
+ * By default a queue also keeps the tasks that ended within RECENT milliseconds, up to RECENT_BYTES
+ * in total, so that a page that adds thousands of tasks finds all their results.
  */
 export const RECENT: number = 5 * 60_000
 export const RECENT_BYTES: number = 32 * 1024 * 1024
-/** How many ended tasks one transaction deletes at most. */
+/** The maximum number of ended tasks that one transaction deletes. */
 const COLLECT_MAX = 64
 /**
- * Milliseconds between two looks for ended tasks to delete, unless COLLECT_MAX are waiting for it.
+ * Milliseconds between two searches for ended tasks to delete. After a full batch, the next search
+ * is immediate.
  */
 const COLLECT_EVERY = 5000
 /**
- * Milliseconds for which each ended task stays, whatever the queue is to keep, so that a page that
- * is about to ask for the result finds it.
+ * Every ended task is kept for at least this many milliseconds, whatever the retention settings, so
+ * that a page that is about to ask for the result finds it.
  */
 export const COLLECT_AFTER = 10_000
 
 /**
- * What the dispatcher knows of one queue, and what it has to do. Facts go in, orders come out;
- * there is no clock and no I/O in here. What a change of a task costs: see TaskIndex.
+ * The dispatcher's model of one queue: a pure state machine without clock or I/O. Callers report
+ * *facts* (the time, and changes of tasks, workers and leases), and `orders` returns the writes to
+ * commit. A *lease* is the znode that assigns one attempt of a task to the worker `wid`.
  */
 export class DispatcherState {
   readonly #tasks = new TaskIndex()
@@ -107,13 +132,16 @@ export class DispatcherState {
   readonly #forecast = new Forecast()
   readonly speculations: Speculations = new Speculations(this.#tasks, this.#workers, this.#forecast)
   readonly #plansAhead: boolean
-  /** When a worker that was passed over, as slow or as lacking files, must be considered again. */
+  /** When to reconsider a worker that was skipped because it is slow or lacks a task's files. */
   #reconsiderAt = Number.POSITIVE_INFINITY
   readonly #deadlines = new Deadlines((ending) => this.#isOpen(ending))
   readonly #schedules = new ScheduleIndex()
   readonly #keep: number | null
   readonly #toRead = new Set<string>()
-  /** Runs whose lease is gone, by task, until its record says how the run has ended. */
+  /**
+   * Finished runs by task id, kept from the deletion of the lease until the record shows the
+   * outcome.
+   */
   readonly #overRuns = new Map<string, Run>()
   #config: QueueConfig = {}
   readonly #configVersion = { known: 0, wanted: 0 }
@@ -122,39 +150,39 @@ export class DispatcherState {
   #collectAt = 0
   #hasMoreToDelete = false
   /**
-   * How many tasks are being added by schedules now. Their records are known before the next
-   * orders.
+   * The number of tasks that schedules are currently adding. Their records arrive before the next
+   * call of `orders`.
    */
   #reserved = 0
 
   /**
-   * `keep`: how many ended tasks are kept, unless the queue's configuration says it. Null: the
-   * latest 1000, and those of the last minutes. `plansAhead`: it prefetches and speculates, which
-   * needs the timely changes that only the leader's process has.
+   * `keep` is the number of ended tasks to keep unless the queue's configuration sets it; null
+   * means the latest 1000 plus the recent ones. `plansAhead` enables prefetching and speculation,
+   * which need the low-latency changes that only the leader's process gets.
    */
   constructor(keep: number | null, plansAhead = false) {
     this.#keep = keep
     this.#plansAhead = plansAhead
   }
 
-  /** `now`: milliseconds on the leader's clock. The facts that follow count as of this time. */
+  /** Advances the time, in milliseconds on the leader's clock. Later facts are stamped with it. */
   tick(now: number): void {
     this.#now = Math.max(this.#now, now)
     this.#tasks.promote(this.#now)
     this.#forecast.tick(this.#now)
   }
 
-  /** What is known of a task; null: nothing. */
+  /** Returns what is known about a task, or null for an unknown task. */
   factsOf(id: string): TaskFacts | null {
     return this.#tasks.get(id)
   }
 
-  /** Does a worker have the task now? */
+  /** True if the task is currently assigned to a worker. */
   isLeased(id: string): boolean {
     return this.#leases.ofTask(id) !== null
   }
 
-  /** `version`: that of the queue's node, which has the configuration. */
+  /** Sets the configuration. `version` is the version of the queue's znode, which stores it. */
   config(config: QueueConfig, version = this.#configVersion.wanted): void {
     this.#configVersion.known = version
     this.#config = config
@@ -162,16 +190,16 @@ export class DispatcherState {
   }
 
   /**
-   * The configuration has changed: nothing is assigned until `config` brings this version or a
-   * later one, because the queue may be paused.
+   * Reports that the configuration has changed. Nothing is assigned until `config` supplies this
+   * version or a later one, because the queue may now be paused.
    */
   configChanged(version: number): void {
     this.#configVersion.wanted = version
   }
 
   /**
-   * `next`: milliseconds on the leader's clock; 0: never. When the schedule is due it is ordered
-   * once, and again only after this was called again.
+   * Sets a schedule's next time, in milliseconds on the leader's clock; 0 for never. Each call
+   * makes the schedule appear in `dueSchedules` at most once.
    */
   schedule(sid: string, next: number): void {
     this.#schedules.put(sid, next)
@@ -206,7 +234,7 @@ export class DispatcherState {
     return this.#newest
   }
 
-  /** What a task's record says now. No older record than before may be passed. */
+  /** Reports a task's current record. It must not be older than the one reported before. */
   record(facts: TaskFacts): void {
     this.#newest = Math.max(this.#newest, facts.czxid)
     this.#toRead.delete(facts.id)
@@ -219,7 +247,7 @@ export class DispatcherState {
     this.#addTimeout(facts.id)
   }
 
-  /** Learns from a run how fast its worker is, or that it may not be able to do such tasks. */
+  /** Updates a worker's speed or failure count from the outcome of its run. */
   #judgeRun(facts: TaskFacts): void {
     const run = this.#overRuns.get(facts.id)
     if (run === undefined) return
@@ -231,7 +259,7 @@ export class DispatcherState {
     }
   }
 
-  /** The record does not exist, or cannot be read. */
+  /** Reports that the task's record does not exist or is invalid. */
   noRecord(id: string): void {
     this.#toRead.delete(id)
     this.#overRuns.delete(id)
@@ -244,7 +272,7 @@ export class DispatcherState {
     this.speculations.abort(id)
   }
 
-  /** The lease exists. */
+  /** Reports that a lease exists. */
   lease(lease: TaskLease, isPrefetched = false): void {
     const known = this.#leases.ofTask(lease.id)
     if (known !== null && known.attempt >= lease.attempt) return
@@ -257,7 +285,9 @@ export class DispatcherState {
     this.#addTimeout(lease.id)
   }
 
-  /** The lease was written: if it was prefetched, it has started or was stopped. */
+  /**
+   * Reports a write to a lease. For a prefetched lease, that means it has started or was stopped.
+   */
   leaseStarted(lease: TaskLease): void {
     const known = this.#leases.ofTask(lease.id)
     if (known === null || !sameLease(known, lease) || !this.#forecast.isPrefetched(lease.id)) return
@@ -273,8 +303,8 @@ export class DispatcherState {
   }
 
   /**
-   * The lease is gone. Unless the task had ended before, its record changed in the same
-   * transaction, so the task is not assigned before that is read.
+   * Reports that a lease was deleted. Unless the task had already ended, the same transaction
+   * changed its record, so the task is not reassigned until the record is known.
    */
   leaseGone(lease: TaskLease): void {
     const known = this.#leases.ofTask(lease.id)
@@ -286,8 +316,8 @@ export class DispatcherState {
   }
 
   /**
-   * All changes until now are known. So a task without its lease is as its record said last: it had
-   * ended before.
+   * Reports that all changes so far have been applied. If a lease was deleted without a change of
+   * the record, the task had already ended, so its known record is current and needs no read.
    */
   recordsAreKnown(): void {
     for (const id of this.#toRead) {
@@ -319,15 +349,16 @@ export class DispatcherState {
   }
 
   /**
-   * This worker loses a lease, because its run has timed out, its task has expired, or a
-   * speculative run has won. The worker gets no tasks until it writes its node.
+   * Reports that the worker loses a lease because its run timed out, its task expired, or a
+   * speculative run won. The worker gets no tasks until it writes its znode again.
    */
   workerUnresponsive(wid: string): void {
     this.#workers.setResponsive(wid, false)
   }
 
   /**
-   * The end of that run was not committed, most probably because the worker has ended it itself.
+   * Undoes `workerUnresponsive` when the dispatcher's transaction was refused, most likely because
+   * the worker ended the run itself.
    */
   workerResponsive(wid: string): void {
     this.#workers.setResponsive(wid, true)
@@ -337,7 +368,7 @@ export class DispatcherState {
     this.#leases.mailboxGone(wid)
   }
 
-  /** The assignment was not committed: its task is free again. */
+  /** Rolls back an assignment that was not committed, so its task can be assigned again. */
   notAssigned(assign: Assign): void {
     const known = this.#leases.ofTask(assign.id)
     if (known === null || known.attempt !== assign.attempt || known.wid !== assign.wid) return
@@ -349,19 +380,19 @@ export class DispatcherState {
     this.#tasks.setLeased(assign.id, false)
   }
 
-  /** A revocation or a stop was not committed, and must be ordered again. */
+  /** Reissues a revocation or a stop that was not committed. */
   orderAgain(lease: TaskLease): void {
     this.#leases.orderAgain(lease, this.#workers.has(lease.wid), this.#tasks.hasEnded(lease.id))
   }
 
-  /** An ending was not committed. It may still be due, and is ordered again a second later. */
+  /** Reissues an ending that was not committed, a second later, if it is still due then. */
   endLater(ending: Ending): void {
     this.#deadlines.putBack(ending, this.#now + END_AGAIN_AFTER)
   }
 
   /**
-   * What is to be done now. No order comes again, unless this object is told that it was not
-   * committed. `now`: milliseconds on the leader's clock.
+   * Returns the work that is due at `now` (milliseconds, leader's clock). Each order is returned
+   * only once, unless the caller reports that it was not committed.
    */
   orders(now: number): Orders {
     this.tick(now)
@@ -390,21 +421,20 @@ export class DispatcherState {
   }
 
   /**
-   * Ended tasks to delete. Those with a lease stay: the attempts of a new task with the same id
-   * would count from 0 again, and the old run could complete it.
+   * Returns the ended tasks to delete. Tasks with a lease are kept: a new task with the same id
+   * would count its attempts from 0 again, and the old run could complete it.
    */
   #tasksToDelete(): readonly TaskFacts[] {
     const { keep = this.#keep, keepFailed = KEEP_DEFAULT, keepFor = Number.POSITIVE_INFINITY } = this.#config
-    // Deletes many together, so that adding a single task does not cost the deletion of another
-    // one.
+    // Delete in batches, so that adding one task does not cost another transaction to delete one.
     if (this.#now < this.#collectAt && !this.#hasMoreToDelete) return []
     this.#collectAt = this.#now + COLLECT_EVERY
     const all = { old: this.#now - keepFor, before: this.#now - COLLECT_AFTER, bytes: RECENT_BYTES }
-    // A number that was configured holds as it is.
+    // A configured `keep` is exact: recent tasks are not kept in addition.
     const recent = keep === null ? this.#now - RECENT : this.#now
     const retention = {
       failed: { ...all, keep: keepFailed, recent: this.#now },
-      // Files may take much room.
+      // Files can be large, so by default only recent tasks with files are kept.
       withFiles: { ...all, keep: keep ?? 0, recent },
       others: { ...all, keep: keep ?? KEEP_DEFAULT, recent },
     }
@@ -427,8 +457,8 @@ export class DispatcherState {
   }
 
   /**
-   * Is the task, or the attempt, still open? A task that was retried by hand does not expire any
-   * more.
+   * True if the ending still applies, because its task or attempt has not ended. A manually retried
+   * task no longer expires.
    */
   #isOpen({ id, kind, lease }: Ending): boolean {
     const facts = this.#tasks.get(id)
@@ -438,7 +468,9 @@ export class DispatcherState {
     return kind !== 'Timeout' || (lease !== null && current !== null && sameLease(current, lease))
   }
 
-  /** The next batch of assignments, at most 32. Free slots come before prefetched leases. */
+  /**
+   * Returns the next batch of at most 32 assignments. Free slots are filled before any prefetching.
+   */
   nextAssigns(): readonly Assign[] {
     if (!this.#isConfigKnown) return []
     const [tasks, workers, forecast, now] = [this.#tasks, this.#workers, this.#forecast, this.#now]
@@ -514,11 +546,11 @@ export class DispatcherState {
 
 interface Run {
   readonly wid: string
-  /** Milliseconds. */
+  /** The duration of the run in milliseconds. */
   readonly took: number
 }
 
-/** Was this worker the last one that has given the task back because it cannot do it? */
+/** True if this worker was the last to return the task as unfit (unable to run it). */
 const isUnfitFor = ({ unfit }: TaskFacts, wid: string): boolean => unfit.at(-1)?.worker.startsWith(wid) === true
 
 function soonest(...times: readonly (number | null)[]): number | null {

@@ -6,8 +6,9 @@ import type { QueuePaths } from '../queue-paths.ts'
 import { parseObject, type RateBook } from './rate-book.ts'
 
 /**
- * Keeps the rate book of a term in the ensemble: the node `r` has the number of the term that keeps
- * it, and its children are the shards.
+ * Persists the RateBook (the usage of a queue's rate limits), so that the limits hold when the
+ * dispatcher changes. The queue's znode `r` stores the number of the term that maintains the book,
+ * and its children are the shards.
  */
 export class StoredRates {
   readonly #client: ZnodeClient
@@ -15,8 +16,8 @@ export class StoredRates {
   readonly #term: number
   readonly #book: RateBook
   /**
-   * The names of the shards that have a node. Null: the queue has had no rate in this term, or
-   * there was no room for the book. Then nothing is written.
+   * The names of the shards that have a znode. Null if the queue has had no rate limit in this
+   * term, or the book could not be created. Nothing is written then.
    */
   #shards: Set<string> | null = null
 
@@ -32,9 +33,9 @@ export class StoredRates {
   }
 
   /**
-   * Goes on with the book of the previous term. If that term kept none, a dispatcher of an earlier
-   * build may have started tasks without counting them, until `uncountedUntil`: then all buckets
-   * count as empty at that time. `commit` adds the fence.
+   * Loads the book of the previous term and continues it. If that term stored none, a dispatcher of
+   * an older version may have started tasks without counting them, so all limits are treated as
+   * used up at `uncountedUntil`. `commit` must add the dispatcher's fencing check.
    */
   async open(uncountedUntil: number, now: number, commit: (ops: readonly Op[]) => Promise<void>): Promise<void> {
     const read = (path: string) => readNode(this.#client, path)
@@ -49,13 +50,13 @@ export class StoredRates {
     this.#shards = new Set(shards)
     const data = utf8(JSON.stringify({ term: this.#term, since: this.#book.since }))
     await commit([{ op: root === null ? 'create' : 'setData', path: this.#root, data }, ...this.changes(now)])
-    // If there was no room for the book, tasks start all the same.
+    // If the book could not be created, for example because of a quota, tasks start anyway.
     if ((await read(this.#root)) === null) this.#shards = null
   }
 
   /**
-   * The operations that store what has changed. They belong into the transaction that starts the
-   * tasks.
+   * Returns the operations that store the changed shards. They must be part of the transaction that
+   * starts the tasks.
    */
   changes(now: number): readonly Op[] {
     if (this.#shards === null) return []
@@ -68,7 +69,8 @@ export class StoredRates {
   }
 
   /**
-   * Reads which shards there are. For use after a refused transaction, whose shards may not exist.
+   * Lists the existing shards again. Needed after a refused transaction, which may have been meant
+   * to create some.
    */
   async readShards(): Promise<void> {
     if (this.#shards !== null) this.#shards = new Set(await childrenOf(this.#client, this.#root))

@@ -2,21 +2,29 @@ import { canDo, type Demand, type WorkerLoad } from './choose-worker.ts'
 import type { Forecast } from './forecast.ts'
 import type { WorkerIndex } from './worker-index.ts'
 
-/** A worker is slow if its tasks take more than so many times as long as those of others. */
+/**
+ * A worker is slow if its tasks take more than this many times as long as those of other workers.
+ */
 const SLOW_FACTOR = 2
 /** Differences of fewer milliseconds than this are noise. */
 const SLACK = 100
 
-/** Keeps the last tasks of a job from slow workers. One object serves one batch of assignments. */
+/**
+ * Avoids stragglers: keeps the last waiting tasks away from a slow worker if faster workers would
+ * finish them sooner. One instance serves one batch of assignments.
+ */
 export class TailRule {
-  /** When a worker that was passed over must be considered again. */
+  /** When a skipped worker must be considered again. */
   nextAt = Number.POSITIVE_INFINITY
   readonly #workers: WorkerIndex
   readonly #forecast: Forecast
   readonly #waiting: number
   readonly #now: number
 
-  /** `waiting`: how many tasks wait for a worker. `now`: milliseconds on the leader's clock. */
+  /**
+   * `waiting` is the number of tasks that wait for a worker. `now` is in milliseconds on the
+   * leader's clock.
+   */
   constructor(workers: WorkerIndex, forecast: Forecast, waiting: number, now: number) {
     this.#workers = workers
     this.#forecast = forecast
@@ -25,8 +33,8 @@ export class TailRule {
   }
 
   /**
-   * True if faster workers will have done all waiting tasks before this worker has done one. A
-   * worker whose runs are overdue does not count, so a task never waits long for a faster worker.
+   * True if faster workers will finish all waiting tasks before this worker would finish one.
+   * Workers with overdue runs are ignored, so a task never waits long for a faster worker.
    */
   isTooSlow(worker: WorkerLoad, demand: Demand): boolean {
     const { meanRate } = this.#forecast
@@ -46,7 +54,7 @@ export class TailRule {
       rate += other.slots / pace.duration
       latency = Math.max(latency, pace.duration + pace.lag)
       until = Math.min(until, overdueAt)
-      // A task waits for a run that has begun, and then runs itself.
+      // The latency counts twice: a task first waits for a run in progress, and then runs itself.
       if (this.#waiting / rate + 2 * latency + SLACK < duration) {
         this.nextAt = Math.min(this.nextAt, until)
         return true

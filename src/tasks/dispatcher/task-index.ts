@@ -6,19 +6,20 @@ import { EndedTasks, type Retention } from './ended-tasks.ts'
 import { Heap } from './heap.ts'
 import { ReadyTasks } from './ready-tasks.ts'
 
-/** The state of a task as the dispatcher sees it. `unknown`: its record must be read first. */
+/**
+ * The state of a task as the dispatcher sees it. `unknown` means that its record must be read
+ * first.
+ */
 type TaskStage = 'waiting' | 'delayed' | 'blocked' | 'running' | 'unknown' | 'done' | 'failed' | 'cancelled'
 
 interface Task {
   facts: TaskFacts
   stage: TaskStage
-  /**
-   * Grows with each change of the stage, so that older entries in the heaps are known to be void.
-   */
+  /** Incremented with each stage change, which marks the task's older heap entries as stale. */
   stamp: number
-  /** An attempt has ended, and another one will follow. */
+  /** True between two attempts. */
   isBetween: boolean
-  /** If it is blocked, a task that it waits for. */
+  /** For a blocked task, the id of one dependency that has not ended. */
   blockedBy?: string
 }
 
@@ -30,32 +31,36 @@ interface Entry {
 }
 
 /**
- * A task that must end without a further run: a task that it waits for has not succeeded, or a
- * newer one of its deduplication key has replaced it.
+ * A task that must end without another run, because a dependency did not succeed, or a newer task
+ * with the same deduplication key replaced it.
  */
 interface Hopeless {
   readonly id: string
   readonly kind: 'DependencyFailed' | 'Replaced'
-  /** Which task has not succeeded, and how it ended; or the id of the newer task. */
+  /** The dependency's id and how it ended, or the id of the newer task. */
   readonly detail: string
 }
 
-/** `withFiles`: cancelled tasks that keep the files of their input. */
+/**
+ * The retention classes of ended tasks. `withFiles` are cancelled tasks that keep their input's
+ * files.
+ */
 type EndedKind = 'failed' | 'withFiles' | 'others'
 
-/** How many deleted tasks are remembered at least. */
+/** The minimum number of deleted tasks whose final state is remembered. */
 const COLLECTED_MIN = 2048
 
 /**
- * All tasks of a queue by their stage. A change of a task costs O(log n), and as much for each task
- * that waits for it.
+ * The dispatcher's index of a queue's tasks by stage. It holds each task's *facts*: its record
+ * without input and output. A change of a task costs O(log n), plus the same for each dependent
+ * task.
  */
 export class TaskIndex {
   readonly ready = new ReadyTasks()
   readonly #tasks = new Map<string, Task>()
   readonly #dependencies = new Dependencies()
   readonly #delayed = new Heap<Entry>((a, b) => a.facts.due < b.facts.due)
-  /** Ended tasks by how long they are kept. */
+  /** Ended tasks by retention class. */
   readonly #ended: Readonly<Record<EndedKind, EndedTasks>> = {
     failed: new EndedTasks(),
     withFiles: new EndedTasks(),
@@ -63,8 +68,8 @@ export class TaskIndex {
   }
   readonly #allEnded = Object.values(this.#ended)
   /**
-   * How the latest deleted tasks had ended. A task that was added just before may wait for one of
-   * them.
+   * The final states of recently deleted tasks. A task that was added just before the deletion may
+   * depend on one of them.
    */
   readonly #collected = new Recent<string, RecordState>(COLLECTED_MIN)
   readonly #count: Record<TaskStage, number> = {
@@ -123,21 +128,22 @@ export class TaskIndex {
     this.#recheckWaiting(id)
   }
 
-  /** These tasks may no longer be needed by others, and can be deleted as any other. */
+  /** Makes tasks that have lost their last dependent eligible for deletion. */
   #release(ids: readonly string[]): void {
     for (const id of ids) for (const ended of this.#allEnded) ended.release(id)
   }
 
   /**
-   * Looks again at the tasks that wait for this one. If it was revived by hand, also at those that
-   * took it for ended.
+   * Re-evaluates the blocked dependents of this task. If the task was retried manually
+   * (`isRevived`), also re-evaluates the dependents that its earlier end had unblocked.
    */
   #recheckWaiting(id: string, isRevived = false): void {
     for (const user of [...this.#dependencies.usersOf(id)]) {
       const task = this.#tasks.get(user)
       if (task === undefined) continue
       const { stage } = task
-      // A task that waits for thousands is not checked after each of them.
+      // Fast path: while `blockedBy` has not ended, a task with thousands of dependencies need not
+      // be checked after each one.
       const isStillBlocked = this.get(id)?.state === 'done' && this.get(task.blockedBy ?? '')?.state === 'wait'
       if (stage === 'blocked' && isStillBlocked) continue
       const isFree = stage === 'waiting' || stage === 'delayed'
@@ -145,14 +151,14 @@ export class TaskIndex {
     }
   }
 
-  /** The task got a lease, or turned out to have none. */
+  /** Updates the task's stage after it got a lease, or turned out to have none. */
   setLeased(id: string, hasLease: boolean): void {
     const task = this.#tasks.get(id)
     if (task !== undefined) this.#place(task, hasLease)
   }
 
   /**
-   * Until `put` brings its record, the task is not assigned, and does not count as running. The
+   * Until `put` supplies its record, the task is not assigned and does not count as running. The
    * statistics count it as waiting.
    */
   setUnknown(id: string): void {
@@ -169,7 +175,8 @@ export class TaskIndex {
     const { facts } = task
     const hasBegun = facts.state === 'wait' && (facts.attempt > 0 || task.stage === 'running')
     const isBetween = hasBegun && (stage === 'unknown' || stage === 'delayed' || stage === 'waiting')
-    // Before the running task counts as stopped, which may let another one of its group start.
+    // This must precede `stopped`, which could otherwise let the next task of an ordered group
+    // start.
     if (isBetween && !task.isBetween) this.ready.changeBetween(facts.group, 1)
     if (task.stage === 'running') this.ready.stopped(facts.group)
     if (task.stage === facts.state) this.#endedLike(facts).remove(facts)
@@ -205,12 +212,12 @@ export class TaskIndex {
       } else for (const id of readiness.unknown) this.#reads.add(id)
     } else if (facts.due > this.#now) {
       this.#setStage(task, 'delayed')
-      // Entries of cancelled tasks would otherwise stay until the tasks had been due.
+      // Sweep stale entries, or those of cancelled tasks would stay until their due time.
       if (this.#delayed.size > 2 * this.#count.delayed + 1024) this.#delayed.sweep((entry) => entry.isLive())
       this.#delayed.push(entryOf(task))
     } else {
       this.#setStage(task, 'waiting')
-      // The same for tasks that were cancelled before it was their turn.
+      // Sweep the stale entries of tasks that were cancelled while they waited.
       if (this.ready.size > 4 * (this.#count.waiting + this.#count.running) + 1024) this.ready.sweep()
       this.ready.push(entryOf(task))
     }
@@ -224,7 +231,8 @@ export class TaskIndex {
   }
 
   /**
-   * Lets the delayed tasks that are due by now (milliseconds, leader's clock) wait for a worker.
+   * Advances the time to `now` (milliseconds, leader's clock), and moves due tasks from delayed to
+   * waiting.
    */
   promote(now: number): void {
     this.#now = Math.max(this.#now, now)
@@ -248,7 +256,7 @@ export class TaskIndex {
     return reads
   }
 
-  /** Tasks that must end without a further run. Each is returned once. */
+  /** Returns the tasks that must end without another run. Each is returned once. */
   takeHopeless(): readonly Hopeless[] {
     const hopeless = [...this.#hopeless.values()].filter(({ id }) => this.#tasks.get(id)?.stage === 'blocked')
     this.#hopeless = new Map()
@@ -256,8 +264,8 @@ export class TaskIndex {
   }
 
   /**
-   * Removes ended tasks that the queue need not keep, at most `max`, and returns them. Tasks stay
-   * that others use, or for which `isLeased` is true.
+   * Removes and returns at most `max` ended tasks that exceed the retention limits. A task stays if
+   * an unfinished task depends on it, or if `isLeased` is true for it.
    */
   takeEnded(
     retention: Readonly<Record<EndedKind, Retention>>,
@@ -294,7 +302,10 @@ function entryOf(task: Task): Entry {
   return { task, facts, stamp, isLive: () => stamp === task.stamp }
 }
 
-/** The latest entries of a map, at least `count` of them and at most twice as many. O(1). */
+/**
+ * A bounded map that keeps at least the latest `count` entries, and at most twice as many.
+ * Operations are O(1).
+ */
 export class Recent<K, V> {
   readonly #count: number
   #latest = new Map<K, V>()

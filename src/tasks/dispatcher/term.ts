@@ -22,12 +22,15 @@ import { ScheduleRunner } from './schedule-runner.ts'
 import type { DispatcherState } from './state.ts'
 import { StoredRates } from './stored-rates.ts'
 
-/** How many tasks a dispatcher in the leader's process takes in within one turn. */
+/** How many tasks a dispatcher in the leader's process loads before it yields to the replica. */
 const LOAD_BATCH_SIZE = 256
 
 /**
- * The term of one dispatcher in one queue. It reads the queue's znodes into the state, and commits
- * what the state orders. Each commit begins with the fence.
+ * The I/O of one dispatcher's *term*: the time for which it is in charge of a queue. It loads the
+ * queue's znodes into the DispatcherState, and commits the orders that the state returns. Each
+ * transaction begins with the *fence*, a version check of the znode `ctl` that fails once another
+ * dispatcher is elected. A *lease* is the znode, in a worker's *mailbox*, that assigns it one
+ * attempt.
  */
 export class Term {
   readonly #context: DispatcherContext
@@ -39,8 +42,8 @@ export class Term {
   readonly #termClient: TermClient
   readonly schedules: ScheduleRunner
   /**
-   * How far the leader's clock is ahead of the monotonic one, in milliseconds: the highest value
-   * that a transaction has shown.
+   * The offset of the leader's clock from the monotonic clock in milliseconds: the largest one seen
+   * in any transaction.
    */
   #leaderAhead = Number.NEGATIVE_INFINITY
   readonly #facts: PreparedFacts
@@ -67,7 +70,8 @@ export class Term {
   }
 
   /**
-   * Takes changes in, in their order. Returns those that are not about tasks, leases or workers.
+   * Applies changes to the state, in order. Returns those that are not about tasks, leases or
+   * workers.
    */
   learn(changes: readonly PreparedChange[]): readonly PreparedChange[] {
     const others: PreparedChange[] = []
@@ -81,8 +85,8 @@ export class Term {
   }
 
   /**
-   * The time on the leader's clock, in whole milliseconds. It is never earlier than a transaction
-   * that was seen, and it goes on while there are no transactions.
+   * Returns the time on the leader's clock, in whole milliseconds. It is never earlier than any
+   * transaction seen so far, and it advances between transactions.
    */
   now(): number {
     const { wallTime, clock } = this.#context
@@ -94,10 +98,10 @@ export class Term {
   }
 
   /**
-   * Reads the whole queue: leases first, then workers, then records. No assignment of an earlier
-   * term can appear any more, because the election has raised the version of `ctl`. In the leader's
-   * process call `untilApplied` before, so that the reads show all that was prepared until then.
-   * `learn` must be given all changes that come after that call.
+   * Reads the whole queue: leases first, then workers, then records. No assignment from an earlier
+   * term can still commit, because the election has incremented the version of `ctl`. In the
+   * leader's process, all earlier changes must have been applied, as they are after the election or
+   * `untilApplied`. All later changes must be passed to `learn`.
    */
   async load(): Promise<void> {
     const { client, nodeAt } = this.#context
@@ -125,14 +129,15 @@ export class Term {
     }
     for (const [at, id] of ids.entries()) {
       this.#takeTask(id, nodeAt(this.#paths.record(id)))
-      // The leader has other work, too: this waits for one turn.
+      // This read only yields to the leader's other work.
       if ((at + 1) % LOAD_BATCH_SIZE === 0) await readNode(client, this.#paths.ctl)
     }
   }
 
   /**
-   * `uncountedUntil`: until this time (milliseconds, leader's clock) a dispatcher of an earlier
-   * build may have started tasks without counting them for the rates.
+   * Reads the queue's configuration. Until `uncountedUntil` (milliseconds, leader's clock), a
+   * dispatcher of an older version may have started tasks without counting them towards rate
+   * limits.
    */
   async readConfig(uncountedUntil = 0): Promise<void> {
     const node = await this.#termClient.get(this.#paths.root)
@@ -148,11 +153,15 @@ export class Term {
     this.state.config(config, node?.stat.version)
   }
 
-  /** See TermClient. */
+  /** Resolves once everything that the leader prepared before this call is visible to reads. */
   untilApplied(): Promise<void> {
     return this.#termClient.untilApplied()
   }
 
+  /**
+   * Returns the zxid of the latest request for fresh statistics, which is a write of the znode
+   * `poke`.
+   */
   async readPoke(): Promise<number> {
     return (await this.#termClient.get(this.#paths.poke))?.stat.mzxid ?? 0
   }
@@ -201,9 +210,9 @@ export class Term {
   }
 
   /**
-   * Commits assignments. False: they were refused, because a worker, a record or a lease is not as
-   * the state had it. The change that says how it is has come by now, or will. The tasks wait for
-   * the next orders.
+   * Commits assignments. Returns false if they were refused because a worker, record or lease
+   * differs from the state's view. The change that corrects the state has arrived or soon will, and
+   * the tasks are assigned again with the next orders.
    */
   async assign(assigns: readonly Assign[]): Promise<boolean> {
     const ops = transitions.assign(this.#paths, this.#number, assigns)
@@ -220,8 +229,8 @@ export class Term {
   }
 
   /**
-   * Deletes the lease of a dead worker. Its task waits again, or fails if it has lost too many
-   * workers. A prefetched lease that has not started counts towards nothing.
+   * Deletes the lease of a dead worker. Its task waits again, or fails if it has exceeded
+   * `maxCrashes`. A prefetched lease that has not started does not count as a crash.
    */
   async revoke(lease: TaskLease): Promise<void> {
     await this.#termClient.untilApplied()
@@ -237,7 +246,10 @@ export class Term {
     await this.#writeLease(lease, ops)
   }
 
-  /** Takes back a prefetched lease. If it still waits afterwards, it is ordered again. */
+  /**
+   * Takes back a prefetched lease. If that fails and the lease has still not started, the state
+   * orders it again.
+   */
   async recall(lease: TaskLease): Promise<void> {
     const node = await this.#termClient.get(this.#paths.record(lease.id))
     const record = readRecord(node?.data ?? null)
@@ -292,19 +304,20 @@ export class Term {
     ])
   }
 
-  /** Ends a task or an attempt, which has taken too long or waits for a task that has failed. */
+  /** Ends a task or attempt that timed out, expired or was replaced, or whose dependency failed. */
   async end(ending: Ending): Promise<void> {
     const { id, lease } = ending
     await this.#termClient.untilApplied()
     const node = await this.#termClient.get(this.#paths.record(id))
     const record = node === null ? null : readRecord(node.data)
     if (node === null || record === null || isTerminal(record)) return this.readTask(id)
-    // It was retried by hand meanwhile.
+    // The task was retried manually in the meantime.
     if (ending.kind === 'Replaced' && replacedBy(record) === null) return this.readTask(id)
     const ended = endedBy(ending, record, randomFraction(this.#context.random))
     const ops = transitions.end(this.#paths, this.#number, id, lease, node.stat.version, ended)
-    // Before the commit: with it the task waits again, and must not go back to this worker. By the
-    // time of the reply the worker may have written its node again.
+    // Mark the worker before the commit, which makes the task assignable: it must not go back to
+    // this worker. After the reply would also be too late, because the worker may have rewritten
+    // its znode by then.
     if (lease !== null) this.state.workerUnresponsive(lease.wid)
     if ((await this.#termClient.commit(ops)) === null) return
     if (lease !== null) this.state.workerResponsive(lease.wid)
@@ -312,12 +325,12 @@ export class Term {
   }
 
   /**
-   * Writes the queue's statistics. `upTo`: the zxid of the latest request for them that they
-   * answer.
+   * Writes the queue's statistics if they changed. `upTo` is the zxid of the latest request that
+   * they answer.
    */
   async publish(upTo: number): Promise<void> {
-    // With the newest task, because the counts may be the same although many tasks have come and
-    // gone.
+    // Include the newest task's czxid, because the counts may be unchanged although many tasks have
+    // passed through.
     const data = utf8(JSON.stringify({ ...this.state.stats(), upTo, newest: this.state.newest }))
     const published = await this.#termClient.get(this.#paths.stat)
     if (published?.data != null && fromUtf8(published.data) === fromUtf8(data)) return
@@ -327,8 +340,8 @@ export class Term {
 }
 
 /**
- * The record after the dispatcher has ended the task or its attempt. `luck`, in [0, 1), spreads the
- * delay of the next attempt.
+ * Returns the record after the dispatcher has ended the task or its attempt. `luck` is a random
+ * number in [0, 1) for the jitter of the retry delay.
  */
 function endedBy({ kind, detail }: Ending, record: TaskRecord, luck: number): TaskRecord {
   if (kind === 'Timeout') {

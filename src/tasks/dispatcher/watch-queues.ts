@@ -7,16 +7,16 @@ import type { DispatcherContext, QueueContext, WatchHandlers } from '../queue-co
 import { QueuePaths, queueOf, recordOfLease } from '../queue-paths.ts'
 
 /**
- * What a dispatcher needs that is not in the leader's process, as with ZooKeeper servers: it learns
- * of changes by a watch. Each changed node is read, so that the dispatcher gets the same changes as
- * from a leader, only after they are committed.
+ * Builds the context for a dispatcher outside the leader's process, as with ZooKeeper servers. It
+ * emulates the leader's change feed with a recursive watch and a read of each changed node. The
+ * dispatcher gets the same changes, but only after they are committed.
  */
 export const watchQueues = (context: QueueContext): DispatcherContext => ({
   ...context,
   followPrepared: (below, listener, handlers) => follow(context.client, below, listener, handlers),
 })
 
-/** Resolves when no later change will be missed. */
+/** Passes all changes under `below` to the listener. Resolves once the watch is set. */
 async function follow(
   client: ZnodeClient,
   below: string,
@@ -35,7 +35,7 @@ async function follow(
     for await (const { type, path, zxid } of notices) {
       if (type === 'resync') missed()
       else if (type === 'lost' || type === 'resumed') continue
-      // What comes while nodes are read is read together afterwards.
+      // Events that arrive during a read are collected into the next batch.
       else if (waiting.push({ type, path, zxid }) === 1) reading = reading.then(read).catch(failed)
     }
   }
@@ -49,11 +49,12 @@ const KINDS = {
   NodeChildrenChanged: 'setData',
 } as const
 
-/** Each changed node once, as it is now. */
+/** Returns one change for each node in `events`, with the node's current data. */
 async function readChanges(client: ZnodeClient, events: readonly WatchEvent[]): Promise<readonly PreparedChange[]> {
   const latest = new Map(events.map((event) => [event.path, event]))
   for (const { type, path, zxid } of events) {
-    // The task's record says how the run has ended. It may have changed together with the lease.
+    // When a lease is deleted, also read its task's record. It has the run's outcome, and may have
+    // changed in the same transaction.
     const record = type === 'NodeDeleted' ? recordOfLease(path) : null
     if (record !== null && !latest.has(record)) latest.set(record, { type: 'NodeDataChanged', path: record, zxid })
   }
@@ -62,7 +63,8 @@ async function readChanges(client: ZnodeClient, events: readonly WatchEvent[]): 
 }
 
 /**
- * Null: the node has been deleted since, which another event says, or this page may not read it.
+ * Returns null if this page may not read the node, or if it was deleted since (a later event
+ * reports that).
  */
 async function readChange(client: ZnodeClient, { type, path, zxid }: WatchEvent): Promise<PreparedChange | null> {
   const { kind } = new QueuePaths(queueOf(path) ?? '').parse(path)

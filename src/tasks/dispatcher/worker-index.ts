@@ -5,7 +5,7 @@ import { Failures } from './failures.ts'
 interface Worker extends WorkerLoad {
   /** How many tasks it can run at a time; 0 while it is unresponsive. */
   slots: number
-  /** As its node says. */
+  /** The number of slots that its znode offers. */
   readonly offers: number
   labels: WorkerRecord['labels']
   names: ReadonlySet<string>
@@ -16,28 +16,29 @@ interface Worker extends WorkerLoad {
   served: number
   speed: number
   /**
-   * False: the dispatcher has ended a run of this worker, which has not written its node after
-   * that. The worker gets no tasks.
+   * False if the dispatcher had to end one of this worker's runs, and the worker has not written
+   * its znode since. It then gets no tasks.
    */
   isResponsive: boolean
 }
 
 /**
- * Milliseconds that are added to each duration, so that runs that take almost no time say nothing
- * about the speed.
+ * Milliseconds added to each duration, so that very short runs do not distort the speed estimate.
  */
 const NOISE = 20
 
-/** The live workers with their load. */
+/**
+ * The dispatcher's index of live workers by id (`wid`), with their load, speed and recent failures.
+ */
 export class WorkerIndex {
   readonly #workers = new Map<string, Worker>()
-  /** Those with a free slot, by how long nothing has changed there: the longest first. */
+  /** The workers with a free slot, the least recently changed first. */
   readonly #open = new Set<Worker>()
   #free = 0
   #assignments = 0
   /**
-   * The mean duration of each kind of task over all workers, in milliseconds. The latest runs count
-   * most.
+   * The exponential moving average of the duration for each task name, over all workers, in
+   * milliseconds.
    */
   readonly #means = new Map<string, number>()
 
@@ -105,20 +106,23 @@ export class WorkerIndex {
     this.#workers.delete(wid)
   }
 
-  /** Counts the free slots of a worker. To be called after each change of them. */
+  /** Adds the worker's free slots to the totals. Call it after each change of its slots. */
   #count(worker: Worker): void {
     const free = freeOf(worker)
     this.#free += free
     if (free > 0) this.#open.add(worker)
   }
 
-  /** To be called before each change of a worker's slots. */
+  /** Removes the worker's free slots from the totals. Call it before each change of its slots. */
   #leaveOut(worker: Worker): void {
     this.#free -= freeOf(worker)
     this.#open.delete(worker)
   }
 
-  /** Adds `change` to the number of the worker's leases. False: there is no such worker. */
+  /**
+   * Adds `change` to the number of tasks assigned to the worker. Returns false for an unknown
+   * worker.
+   */
   changeUsed(wid: string, change: number): boolean {
     const worker = this.#workers.get(wid)
     if (worker === undefined) return false
@@ -139,8 +143,8 @@ export class WorkerIndex {
   }
 
   /**
-   * A run of a task called `name` has failed there. `now`: milliseconds on the leader's clock. Says
-   * nothing about the speed: a worker that cannot do a task often fails at once.
+   * Records a failed run of a task called `name`. `now` is in milliseconds on the leader's clock.
+   * The speed is not updated, because a worker that cannot run a task often fails immediately.
    */
   failed(wid: string, name: string, now: number): void {
     const worker = this.#workers.get(wid)
@@ -154,7 +158,7 @@ export class WorkerIndex {
     failures.add(elsewhere, now)
   }
 
-  /** A run of a task called `name` has given its result there, after `duration` milliseconds. */
+  /** Records a successful run of a task called `name` that took `duration` milliseconds. */
   succeeded(wid: string, name: string, duration: number): void {
     const worker = this.#workers.get(wid)
     if (worker === undefined) return

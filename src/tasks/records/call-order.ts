@@ -1,14 +1,22 @@
-/*
- * Tasks of one transaction have the same czxid. Of those, the one that was added first runs first.
- * The number of its call is in the nonce, because earlier builds keep that.
+/**
+ * Keeps tasks in the order of their `add` calls. The dispatcher orders tasks by czxid, but tasks
+ * that one transaction creates share a czxid. The sequence number of the call breaks the tie. It is
+ * stored in the task's nonce, because older versions preserve that field when they rewrite a
+ * record.
  */
 
-/** `call`: the number of the call of this queue object that adds the task, from 0. */
+/**
+ * Appends to the nonce the sequence number of the call that adds the task, counted from 0 for each
+ * queue object.
+ */
 export const nonceOfCall = (nonce: string, call: number): string => `${nonce}-${call.toString(36)}`
 
-/** The number of the call. 0: an earlier build has added the task; then the ids say the order. */
+/**
+ * Returns the call's sequence number, or 0 if an older version added the task. Such tasks are
+ * ordered by id.
+ */
 export function callOf(nonce: string): number {
   const cut = nonce.lastIndexOf('-')
-  // `parseInt` ends at the mark that follows: see capabilities.ts.
+  // `parseInt` stops at the trailing `+` that `markNonce` (capabilities.ts) appends.
   return cut < 0 ? 0 : Number.parseInt(nonce.slice(cut + 1), 36) || 0
 }

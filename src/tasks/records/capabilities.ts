@@ -1,14 +1,15 @@
-/*
- * What a task needs of a worker beyond a handler: to decode values that JSON cannot express, or to
- * fetch files. These needs are stored as labels with the prefix `tabkeeper:`, so dispatchers match
- * them like any other label. The previous release reads these labels too.
+/**
+ * Capabilities that a task needs from a worker besides a handler, such as decoding values that JSON
+ * cannot express, or fetching files. They are stored as labels with the prefix `tabkeeper:`:
+ * workers offer them, tasks require them, and dispatchers match them like any other label. The
+ * previous release reads these labels too.
  */
 import { KeeperError } from '../../base/errors.ts'
 import { LABELS_MAX, type Labels } from '../names.ts'
 
 /**
- * A worker with this label can read every value. A task whose input or checkpoint is more than JSON
- * requires the label, so that no dispatcher assigns the task to another worker.
+ * A worker with this label can decode every value. A task whose input or checkpoint is not plain
+ * JSON requires the label, so that no dispatcher assigns the task to another worker.
  */
 const VALUES_LABEL = 'tabkeeper:values'
 
@@ -26,7 +27,7 @@ const REVISION_LABEL = 'tabkeeper:revision2'
 
 export const hasRevisionLabel = (labels: Labels): boolean => Object.hasOwn(labels, REVISION_LABEL)
 
-/** Throws BadArguments if the labels leave no space for REVISION_LABEL and VALUES_LABEL. */
+/** Adds REVISION_LABEL. Throws BadArguments if there is no space for both it and VALUES_LABEL. */
 export function requireRevisionLabel(requires: Labels): Labels {
   if (Object.keys(requires).length + 2 <= LABELS_MAX) return { ...requires, [REVISION_LABEL]: true }
   const message = `requires may have at most ${LABELS_MAX - 3} labels for this task`
@@ -34,8 +35,8 @@ export function requireRevisionLabel(requires: Labels): Labels {
 }
 
 /**
- * The labels of a worker that can fetch files. If its own labels leave no space for FILES_LABEL and
- * VALUES_LABEL, it gets no tasks whose input has files.
+ * Adds FILES_LABEL to the labels of a worker that can fetch files. If there is no space for both it
+ * and VALUES_LABEL, the labels stay unchanged, and the worker gets no tasks whose input has files.
  */
 export const offerFilesLabel = (labels: Labels): Labels =>
   Object.keys(labels).length + 2 <= LABELS_MAX ? { ...labels, [FILES_LABEL]: true } : labels
@@ -43,8 +44,8 @@ export const offerFilesLabel = (labels: Labels): Labels =>
 export const hasFilesLabel = (labels: Labels): boolean => Object.hasOwn(labels, FILES_LABEL)
 
 /**
- * The labels that a task requires whose input has files. Throws BadArguments if its own labels
- * leave no space for this one and VALUES_LABEL.
+ * Adds FILES_LABEL to the requirements of a task whose input has files. Throws BadArguments if
+ * there is no space for both it and VALUES_LABEL.
  */
 export function requireFilesLabel(requires: Labels): Labels {
   if (Object.keys(requires).length + 2 <= LABELS_MAX) return { ...requires, [FILES_LABEL]: true }
@@ -64,8 +65,8 @@ export function offerValuesLabel(labels: Labels): Labels {
 export const hasValuesLabel = (labels: Labels): boolean => Object.hasOwn(labels, VALUES_LABEL)
 
 /**
- * The labels that a task requires, by whether its input or checkpoint is more than JSON. Throws
- * BadArguments if its own labels leave no space for one more.
+ * Adds VALUES_LABEL to a task's requirements if its input or checkpoint is not plain JSON, and
+ * removes it otherwise. Throws BadArguments if there is no space for the label.
  */
 export function requireValuesLabel(requires: Labels, isBeyondJson: boolean): Labels {
   if (hasValuesLabel(requires) === isBeyondJson) return requires

@@ -1,7 +1,8 @@
-/*
- * The times of a cron line in a time zone. Croner reads the line and finds its dates in the
- * calendar. Its class `Cron` is left out, because each worker would load its timers and options,
- * and because it skips a day's run if the clocks jump from that run's time past midnight.
+/**
+ * Computes the occurrences of a cron expression in a time zone. The Croner library parses the
+ * expression and finds matching calendar dates. Its `Cron` class is not used, because every worker
+ * would load its timers and options, and because it skips a day's run if a clock change jumps from
+ * that run's time past midnight.
  */
 import { CronDate, CronPattern } from 'croner'
 import { refuse } from '../../client/arguments.ts'
@@ -9,18 +10,20 @@ import { refuse } from '../../client/arguments.ts'
 const SECOND = 1000
 const DAY: number = 24 * 3600 * SECOND
 
-/** Lines that were parsed before: a schedule asks for its next time again and again. */
+/** Cache of parsed expressions, because a schedule computes its next time repeatedly. */
 const parsed = new Map<string, CronLine>()
 const PARSED_MAX = 256
 
-/** By how many milliseconds the zone's clocks are ahead of UTC at this time. */
+/** Returns the zone's offset from UTC at the given time, in milliseconds. */
 function offsetAt(at: number, tz: string): number {
   const date = new Date(at)
   const { year, month, day, hour, minute, second, ms } = new CronDate(date, tz)
   return Date.UTC(year, month, day, hour, minute, second, ms) - date.getTime()
 }
 
-/** When the zone's clocks changed between these times, which have different offsets. */
+/**
+ * Finds by binary search when the zone's offset changed. The two times must have different offsets.
+ */
 function changeBetween(from: number, to: number, tz: string): number {
   const offset = offsetAt(from, tz)
   let before = Math.floor(from / SECOND)
@@ -34,13 +37,16 @@ function changeBetween(from: number, to: number, tz: string): number {
 }
 
 /**
- * A line for all 24 hours follows elapsed time: it runs whenever the clocks show one of its times.
- * Another line runs when the clocks reach or pass one of its times for the first time. So it runs
- * once for each, also on the days when the clocks change.
+ * A parsed cron expression that handles daylight saving time. An expression that matches all 24
+ * hours follows elapsed time: it fires whenever local time matches. Any other expression fires when
+ * local time first reaches or passes one of its times, so each occurrence fires exactly once, even
+ * on days when the clocks change.
  */
 class CronLine {
   readonly #tz: string
-  /** The time of a line that is a single date, such as 2027-01-01T09:00; null: it is a pattern. */
+  /**
+   * The timestamp if the expression is a single date, such as 2027-01-01T09:00; null for a pattern.
+   */
   readonly #date: number | null
   readonly #pattern: CronPattern
   readonly #isForEachHour: boolean
@@ -53,23 +59,23 @@ class CronLine {
     this.#isForEachHour = !this.#pattern.hour.includes(0)
   }
 
-  /** The first time after `after`. Infinity: there is none. */
+  /** Returns the first occurrence after `after`, or Infinity if there is none. */
   after(after: number): number {
     if (this.#date !== null) return this.#date > after ? this.#date : Number.POSITIVE_INFINITY
     const tz = this.#tz
     let from = after
     let offset = offsetAt(from, tz)
-    // What the clocks show, as if that were UTC.
+    // `shown` is the local wall-clock time, represented as if it were UTC.
     let shown = from + offset
     const dayBefore = offsetAt(from - DAY, tz)
-    // If the clocks were set back, they may show times for the second time.
+    // If the clocks were set back recently, skip the local times that occur for the second time.
     if (!this.#isForEachHour && dayBefore > offset) {
       shown = Math.max(shown, changeBetween(from - DAY, from, tz) + dayBefore - SECOND)
     }
     for (;;) {
       const found = new CronDate(new Date(shown), 0).increment(this.#pattern, {}, false)?.getTime()
       if (found === undefined) return Number.POSITIVE_INFINITY
-      // The clocks may have changed several times until then. Only the last day matters.
+      // The offset may change several times before `found`. Only its last day matters.
       if (found - offset - from > 2 * DAY) {
         from = found - offset - DAY
         offset = offsetAt(from, tz)
@@ -85,20 +91,21 @@ class CronLine {
     }
   }
 
-  /** The latest time before `before`. -Infinity: there is none. */
+  /** Returns the latest occurrence before `before`, or -Infinity if there is none. */
   before(before: number): number {
     if (this.#date !== null) return this.#date < before ? this.#date : Number.NEGATIVE_INFINITY
     const offset = offsetAt(before, this.#tz)
     const shown = new CronDate(new Date(before + offset), 0).decrement(this.#pattern, {})?.getTime()
     if (shown === undefined) return Number.NEGATIVE_INFINITY
-    // This is the time, unless the clocks have changed since.
+    // Croner's answer is right unless the offset has changed since. Search backwards from it until
+    // some occurrence lies before `before`.
     let from = shown - offset - SECOND
     let found = this.after(from)
     for (; found >= before; found = this.after(from)) {
       if (from < 0) return Number.NEGATIVE_INFINITY
       from -= before - from
     }
-    // No time lies between `end` and `before`.
+    // Binary search for the latest one. Invariant: no occurrence lies between `end` and `before`.
     for (let end = before; this.after(found) < before; ) {
       const middle = Math.floor((found + end) / 2)
       const next = this.after(middle)
@@ -109,13 +116,16 @@ class CronLine {
   }
 }
 
-/** Croner counts days and months from 0 in its messages, but not in its lines. */
+/**
+ * Corrects Croner's error messages, which count days and months from 0 although expressions count
+ * from 1.
+ */
 const messageOf = (error: unknown): string =>
   (error instanceof Error ? error.message : String(error))
     .replace(/^Cron(Pattern)?: /, '')
     .replace(/(?<=for (?:day|month): )-?\d+$/, (value) => String(Number(value) + 1))
 
-/** Does this device know the time zone? */
+/** True if this device knows the time zone. */
 export function isZone(tz: unknown): tz is string {
   try {
     return typeof tz === 'string' && new Intl.DateTimeFormat('en', { timeZone: tz }) !== null
@@ -142,13 +152,11 @@ function read(cron: string, tz: string): CronLine {
 const orNone = (time: number): number => (Number.isFinite(time) ? time : 0)
 
 /**
- * The line's first time after `after`, both in milliseconds since 1970; 0: there is none. Throws
- * BadArguments, with the reason, if the line cannot be read or this device does not know the zone.
+ * Returns the expression's first occurrence after `after`, or 0 if there is none. Times are in
+ * milliseconds since 1970. Throws BadArguments if the expression is invalid or this device does not
+ * know the zone.
  */
 export const cronAfter = (cron: string, tz: string, after: number): number => orNone(read(cron, tz).after(after))
 
-/**
- * The line's latest time before `before`, both in milliseconds since 1970; 0: there is none. Throws
- * as `cronAfter` does.
- */
+/** Like `cronAfter`, but returns the latest occurrence before `before`. */
 export const cronBefore = (cron: string, tz: string, before: number): number => orNone(read(cron, tz).before(before))

@@ -1,3 +1,5 @@
+// Converts whatever a task handler throws into a `TaskFailure`, a JSON value of bounded size that
+// is stored in the task's record, and converts that back into an Error.
 import { NonRetryable } from '../task-error.ts'
 import { type Fields, malformed } from './fields.ts'
 import type { TaskFailure } from './task-record.ts'
@@ -5,28 +7,28 @@ import type { TaskFailure } from './task-record.ts'
 const NAME_MAX = 200
 const MESSAGE_MAX = 2000
 /**
- * Characters that a failure may have together with its causes and inner errors. It is part of the
- * task's record, as the input is.
+ * Character limit for a failure including its causes and inner errors. The limit is needed because
+ * the failure shares the task's record with the input.
  */
 const TEXT_MAX = 8000
-/** Characters that are counted for each error in it, in addition to its texts. */
+/** Characters charged to the budget for each error, in addition to its strings. */
 const FRAME = 40
 /** Causes and inner errors are kept down to this depth. */
 const DEPTH_MAX = 4
 /** How many inner errors of one AggregateError are kept. */
 const ERRORS_MAX = 10
-/** How many values of a thrown object are written as text. */
+/** The maximum number of values that are serialized from a thrown object. */
 const VALUES_MAX = 100
 
-/** How many characters the failure may still take. */
+/** The number of characters that the failure may still use. */
 interface Budget {
   left: number
 }
 
-/** What a handler has thrown, as it is stored. Never throws, even if reading the value does. */
+/** Converts a thrown value to its stored form. Never throws, even if reading the value does. */
 export const failureOf = (thrown: unknown): TaskFailure => toFailure(thrown, 0, { left: TEXT_MAX })
 
-/** True if no further attempt may follow this error. */
+/** True if the error rules out any retry. */
 export const isFinal = (thrown: unknown): boolean =>
   isInstance(thrown, NonRetryable) || failureOf(thrown).name === 'NonRetryable'
 
@@ -35,13 +37,13 @@ function toFailure(thrown: unknown, depth: number, budget: Budget): TaskFailure 
   if (!isObject(thrown)) return { name: 'Error', message: cut(textOf(thrown), MESSAGE_MAX, budget) }
   const [message, code, cause] = [read(thrown, 'message'), read(thrown, 'code'), read(thrown, 'cause')]
   const isError = isInstance(thrown, Error)
-  // If the object is no error, its `name` may mean something else, such as a file's name.
+  // If the object is not an error, its `name` may mean something else, such as a file name.
   const name = isError || typeof message === 'string' ? read(thrown, 'name') : undefined
   const failure = {
     name: cut(typeof name === 'string' && name !== '' ? name : 'Error', NAME_MAX, budget),
     message: cut(isError || typeof message === 'string' ? textOf(message ?? '') : textOf(thrown), MESSAGE_MAX, budget),
     ...(typeof code === 'string' ? { code: cut(code, NAME_MAX, budget) } : {}),
-    // JSON has no -0.
+    // `|| 0` turns -0 into 0, because JSON cannot represent -0.
     ...(typeof code === 'number' && Number.isFinite(code) ? { code: code || 0 } : {}),
   }
   if (depth >= DEPTH_MAX || budget.left <= 0) return failure
@@ -58,7 +60,7 @@ function toFailure(thrown: unknown, depth: number, budget: Budget): TaskFailure 
 
 const shortText = ({ name, message }: TaskFailure): string => (message === '' ? name : message)
 
-/** The first inner errors. If some are left out, the last item says how many. */
+/** Returns up to ERRORS_MAX inner errors. If there are more, an extra item reports how many. */
 function firstErrors(errors: unknown): readonly unknown[] {
   if (!isList(errors)) return []
   const more = errors.length - ERRORS_MAX
@@ -69,7 +71,9 @@ function firstErrors(errors: unknown): readonly unknown[] {
 const isObject = (value: unknown): value is object =>
   (typeof value === 'object' && value !== null) || typeof value === 'function'
 
-/** `instanceof` and `Array.isArray` throw for a revoked proxy. */
+/**
+ * `instanceof` that never throws. The operator, like `Array.isArray`, throws for a revoked proxy.
+ */
 export function isInstance<T>(value: unknown, type: abstract new (...args: never[]) => T): value is T {
   try {
     return value instanceof type
@@ -94,7 +98,10 @@ function read(from: object, key: PropertyKey): unknown {
   }
 }
 
-/** A readable text of the value. An object is written as JSON, unless it has a text of its own. */
+/**
+ * Returns a readable string for any value. Arrays and objects without a custom `toString` become
+ * JSON.
+ */
 export function textOf(value: unknown): string {
   let text = 'something that has no text'
   try {
@@ -107,8 +114,9 @@ export function textOf(value: unknown): string {
 }
 
 /**
- * The object as JSON. A BigInt becomes a text, and so does an object that comes a second time. If
- * the JSON says nothing, the object's `type` is used. Null: it has none, or cannot be read.
+ * Serializes the object as JSON, with BigInts and repeated objects replaced by strings. If the JSON
+ * is empty, describes the object by its `type` property instead. Returns null if it has no `type`
+ * or cannot be read.
  */
 function jsonText(value: object): string | null {
   const seen = new Set<unknown>()
@@ -139,8 +147,8 @@ function cut(text: string, max: number, budget: Budget): string {
 }
 
 /**
- * Reads a failure in a record that another page wrote. Throws MarshallingError, which names what is
- * wrong. Earlier builds only wrote name and message.
+ * Parses a failure from a record that another page wrote. Throws a MarshallingError that names the
+ * invalid field. Older versions wrote only `name` and `message`.
  */
 export function readFailure(field: Fields, depth = 0): TaskFailure {
   const inner = depth < DEPTH_MAX
@@ -155,7 +163,7 @@ export function readFailure(field: Fields, depth = 0): TaskFailure {
   }
 }
 
-/** An error with all that `failureOf` has kept. `isFinal`: it becomes a NonRetryable. */
+/** Rebuilds an Error from a stored failure. With `isFinal`, the error is a NonRetryable. */
 export function errorOf({ name, message, code, cause, errors }: TaskFailure, isFinal = false): Error {
   const options = cause === undefined ? {} : { cause: errorOf(cause) }
   const error = isFinal ? new NonRetryable(message, options) : new Error(message, options)

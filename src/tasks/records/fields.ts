@@ -1,13 +1,15 @@
 import { KeeperError } from '../../base/errors.ts'
 import { isLabels, type Labels } from '../names.ts'
 
-/** For a record that this build cannot read: it is damaged, or a later build has written it. */
+/**
+ * The error for a record that cannot be read, because it is corrupt or a newer version wrote it.
+ */
 export const malformed = (what: string, cause?: unknown): KeeperError =>
   new KeeperError('MarshallingError', `malformed record in a queue: ${what}`, { cause })
 
 /**
- * Reads the fields of a record that another page wrote. All methods but `isNull`, `has` and `any`
- * check the value. If it is wrong, they throw MarshallingError with the name of the field.
+ * Validating accessors for the JSON fields of a record that another page wrote. All methods except
+ * `isNull`, `has` and `any` throw a MarshallingError with the field's name if its value is invalid.
  */
 export class Fields {
   readonly #of: Readonly<Record<string, unknown>>
@@ -64,7 +66,10 @@ export class Fields {
     return new Fields(value as Readonly<Record<string, unknown>>)
   }
 
-  /** False for a field that was left out: it has its default, or an earlier build lacks it. */
+  /**
+   * False for an omitted field, which either has its default or is unknown to the version that
+   * wrote it.
+   */
   has(key: string): boolean {
     return this.#of[key] !== undefined
   }
@@ -82,7 +87,7 @@ export class Fields {
     return value.map((_, at) => new Fields(value as never).fields(String(at)))
   }
 
-  /** Any JSON value; undefined if there is none. */
+  /** Any JSON value, unchecked; undefined if the field is missing. */
   any(key: string): unknown {
     return this.#of[key]
   }

@@ -4,59 +4,103 @@ import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { checkInteger, checkNumber, checkWord } from '../names.ts'
 
 /**
- * At most `limit` tasks start within any `per` milliseconds. They may all start at once, and then
- * none does until the first of them is `per` milliseconds ago.
+ * A rate limit with a sliding window: at most `limit` tasks start within any `per` milliseconds.
+ * They may all start together; the next task then starts `per` milliseconds after the first.
  */
 export interface Rate {
+  /** The maximum number of starts in one window: an integer from 1 to 1,000,000. */
   readonly limit: number
+  /** The length of the window in milliseconds, from 1 ms to 366 days. */
   readonly per: number
 }
 
-/** Limits of one group of a queue's tasks. */
+/** Limits for one group of a queue's tasks. A task joins a group by its `group` option. */
 export interface GroupLimits {
-  /** How often its turn comes, compared with other groups. 0.001 to 1000; default 1. */
+  /**
+   * The group's share of task starts, relative to other groups: 0.001 to 1000.
+   *
+   * @defaultValue 1
+   */
   readonly weight?: number
-  /** How many of its tasks run at a time. 0 holds the group. Default: no limit. */
+  /**
+   * The maximum number of the group's tasks that run concurrently. 0 pauses the group.
+   *
+   * @defaultValue no limit
+   */
   readonly concurrency?: number
+  /**
+   * Limits how often the group's tasks start.
+   *
+   * @defaultValue no limit
+   */
   readonly rate?: Rate
   /**
-   * Its tasks run one after the other, and one that has begun comes before all others until it has
-   * ended: while it waits for another attempt, the group waits, too. Not together with a
-   * `concurrency` of more than 1. Default false.
+   * Runs the group's tasks strictly one after another. Once a task has started, no other one starts
+   * until it has ended, even while it waits for a retry. Cannot be combined with a `concurrency`
+   * above 1.
+   *
+   * @defaultValue false
    */
   readonly ordered?: boolean
 }
 
-/** Limits of a queue, which hold for all pages. They are stored in the queue's own node. */
+/**
+ * The limits and retention settings of a queue. They are stored in the ensemble and apply to all
+ * pages.
+ */
 export interface QueueConfig {
-  /** No task is started. */
+  /**
+   * While true, no task starts. Running tasks continue.
+   *
+   * @defaultValue false
+   */
   readonly paused?: boolean
-  /** How many tasks of the whole queue run at a time. Default: no limit. */
+  /**
+   * The maximum number of the queue's tasks that run concurrently, across all workers.
+   *
+   * @defaultValue no limit
+   */
   readonly concurrency?: number
+  /**
+   * Limits how often the queue's tasks start, across all workers.
+   *
+   * @defaultValue no limit
+   */
   readonly rate?: Rate
   /**
-   * The limits of each group that `groups` does not name. Tasks without a group are one group, too.
+   * The limits for each group that is not listed in `groups`. Tasks without a group also form one
+   * group.
    */
   readonly eachGroup?: GroupLimits
+  /** Limits by group name. An entry replaces `eachGroup` for its group; the two are not merged. */
   readonly groups?: Readonly<Record<string, GroupLimits>>
   /**
-   * While this number of tasks wait (for a worker, for their time or for other tasks), `add`
-   * rejects with QueueFullError, and schedules add none. Pages learn the number about once a
-   * second, so that somewhat more may be added. Default: no limit.
+   * The maximum number of pending tasks: those that wait for a worker, for their start time or for
+   * other tasks. At the limit, `add` rejects with `QueueFullError`, and schedules add no tasks.
+   * Pages learn the count about once a second, so the limit can be exceeded slightly.
+   *
+   * @defaultValue no limit
    */
   readonly maxPending?: number
   /**
-   * How many tasks are kept that are done or were cancelled. Older ones are deleted, though not
-   * within ten seconds of their end, nor while a task that waited for them has not ended. Default:
-   * the latest 1000, and those of the last five minutes while all together have at most 32 MiB;
-   * cancelled tasks whose input has files only for those five minutes.
+   * How many completed or cancelled tasks the queue keeps. Older ones are deleted, but not within
+   * ten seconds of their end, nor before the tasks that depend on them have ended.
+   *
+   * @defaultValue The latest 1000, plus those of the last five minutes while the total is at most
+   * 32 MiB. Cancelled tasks whose input has files are kept only for those five minutes.
    */
   readonly keep?: number
-  /** The same for tasks that have failed. Default 1000. */
+  /**
+   * How many failed tasks the queue keeps. Older ones are deleted as described for `keep`.
+   *
+   * @defaultValue 1000
+   */
   readonly keepFailed?: number
   /**
-   * Milliseconds for which an ended task is kept at most, but for ten seconds in any case. Default:
-   * no limit.
+   * The maximum time for which an ended task is kept, in milliseconds. Every task is kept for at
+   * least ten seconds.
+   *
+   * @defaultValue no limit
    */
   readonly keepFor?: number
 }
@@ -83,11 +127,15 @@ const CONFIG: WrongNames<QueueConfig> = {
   keepFor: 'keepAge ttl',
 }
 
+/**
+ * A change to a queue's {@link QueueConfig}. An omitted setting keeps its value, and `undefined`
+ * resets a setting to its default. Nested objects such as `groups` are replaced as a whole.
+ */
 export type ConfigChange = { readonly [K in keyof QueueConfig]?: QueueConfig[K] | undefined }
 
 /**
- * Warns of names that it does not know. For changes only: what is stored may come from a later
- * build.
+ * Warns about unknown option names. Only changes are checked this way, because the stored
+ * configuration may come from a newer version.
  */
 export function checkChange(change: ConfigChange): void {
   checkOptions(checkObject(change, 'config'), CONFIG as WrongNames<ConfigChange>)
@@ -102,7 +150,7 @@ function checkLimits(limits: GroupLimits | undefined, argument: string): void {
   checkPart(limits?.rate, RATE, `${argument}.rate`)
 }
 
-/** If it is no object, `checkConfig` refuses it. */
+/** Skips values that are not objects: `checkConfig` validates those. */
 function checkPart<T extends object>(part: T | undefined, known: WrongNames<T>, argument: string): void {
   if (typeof part === 'object' && part !== null) checkOptions(part, known, argument)
 }
@@ -134,7 +182,9 @@ function checkGroup(argument: string, limits: GroupLimits): GroupLimits {
   }
 }
 
-/** Throws BadArguments, which names what is wrong. */
+/**
+ * Validates a configuration and returns it normalized. Throws BadArguments with the invalid field.
+ */
 export function checkConfig(config: QueueConfig): QueueConfig {
   const { paused, concurrency, rate, eachGroup, groups, maxPending, keep, keepFailed, keepFor } = config
   if (paused !== undefined && typeof paused !== 'boolean') {
@@ -160,8 +210,7 @@ export function checkConfig(config: QueueConfig): QueueConfig {
 export const encodeConfig = (config: QueueConfig): Uint8Array<ArrayBuffer> => utf8(JSON.stringify(config))
 
 /**
- * The stored configuration: without limits if there is none, or if another page wrote something
- * else.
+ * Parses the stored configuration. Returns one without limits if the data is missing or invalid.
  */
 export function readConfig(bytes: Uint8Array | null): QueueConfig {
   if (bytes === null || bytes.length === 0) return {}
@@ -175,13 +224,13 @@ export function readConfig(bytes: Uint8Array | null): QueueConfig {
 export const limitsOf = (config: QueueConfig, group: string): GroupLimits =>
   (Object.hasOwn(config.groups ?? {}, group) ? config.groups?.[group] : undefined) ?? config.eachGroup ?? {}
 
-/** Is the queue paused, or does it limit which tasks may start or be added? */
+/** True if the queue is paused, or limits which tasks may start or be added. */
 export const hasLimits = (config: QueueConfig): boolean => limitsStarts(config) || config.maxPending !== undefined
 
 /** True if only the dispatcher can decide when a task starts. Then nothing is prefetched. */
 export const limitsStarts = ({ paused, concurrency, rate, eachGroup, groups }: QueueConfig): boolean =>
   paused === true || [concurrency, rate, eachGroup, groups].some((limit) => limit !== undefined)
 
-/** Does the configuration limit how often tasks start? */
+/** True if the queue or any group has a rate limit. */
 export const hasRate = ({ rate, eachGroup, groups = {} }: QueueConfig): boolean =>
   rate !== undefined || [eachGroup, ...Object.values(groups)].some((limits) => limits?.rate !== undefined)

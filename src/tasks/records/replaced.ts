@@ -1,27 +1,32 @@
-/*
- * A task may run at the moment at which a newer one of its deduplication key replaces it. It goes
- * on, but no further attempt of it may begin. Tabs of every build must honour that, so it is said
- * in fields that all of them obey: the record requires a label that no worker has, and allows no
- * failure and no lost worker any more.
+/**
+ * A task may be running when a newer task with the same deduplication key replaces it. The current
+ * attempt continues, but no further attempt may start. Tabs of every version must respect that, so
+ * it is expressed in fields that all versions obey: the record requires a label that no worker has,
+ * and its `retry.max` and `maxCrashes` become 0.
  */
 import { LABELS_MAX, type Labels } from '../names.ts'
 import type { TaskRecord } from './task-record.ts'
 
-/** Its value is the id of the newer task, and the `retry.max` and `maxCrashes` of this one. */
+/**
+ * The label's value is the newer task's id, followed by this task's original `retry.max` and
+ * `maxCrashes`.
+ */
 const REPLACED_LABEL = 'tabkeeper:replaced'
 
 /**
- * The id of the task that has replaced this one while it ran, or after it had failed; else null.
+ * Returns the id of the task that replaced this one while it ran or after it had failed, or null.
  */
 export function replacedBy({ requires }: { readonly requires: Labels }): string | null {
   const label = requires[REPLACED_LABEL]
   return typeof label === 'string' ? (label.split(' ', 1)[0] ?? '') : null
 }
 
-/** The record without further attempts. Null: its labels leave no space for one more. */
+/**
+ * Marks the record as replaced by the task `by`. Returns null if it has no space for another label.
+ */
 export function withoutFurtherAttempts(record: TaskRecord, by: string): TaskRecord | null {
   const { requires, retry, maxCrashes } = record
-  // One more label may be needed for its values: see capabilities.ts.
+  // Also reserve space for VALUES_LABEL (capabilities.ts), which `encodeRecord` may add.
   if (Object.keys(requires).length + 2 > LABELS_MAX) return null
   return {
     ...record,
@@ -31,7 +36,7 @@ export function withoutFurtherAttempts(record: TaskRecord, by: string): TaskReco
   }
 }
 
-/** The record as it was before it was replaced, for a retry by hand. */
+/** Undoes `withoutFurtherAttempts`, for a manual retry. */
 export function withAllAttempts(record: TaskRecord): TaskRecord {
   const { [REPLACED_LABEL]: label, ...requires } = record.requires
   if (typeof label !== 'string') return record

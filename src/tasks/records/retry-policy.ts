@@ -2,30 +2,47 @@ import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames, warnOnce } from '../../client/known-options.ts'
 import { checkInteger, checkNumber } from '../names.ts'
 
-/** How failed attempts are repeated. */
+/** How a task is retried after a failed attempt. */
 export interface RetryOptions {
-  /** How often a failed attempt may be repeated. Default 0. */
+  /**
+   * The maximum number of retries after the first attempt: 0 to 1,000,000.
+   *
+   * @defaultValue 0
+   */
   readonly max?: number
-  /** How long to wait before each repetition. A number is the `delay`. */
+  /**
+   * How long to wait before each retry. A number is shorthand for `{ delay }`, in milliseconds.
+   *
+   * @defaultValue exponential backoff from 1000 ms
+   */
   readonly backoff?: number | BackoffOptions
 }
 
+/** The delays between the attempts of a task. No delay option may exceed 24 days. */
 export interface BackoffOptions {
   /**
-   * `exponential` (the default): each delay is twice as long as the one before. `fixed`: it stays
-   * the same.
+   * `exponential` doubles the delay after each failure. `fixed` keeps it constant.
+   *
+   * @defaultValue `'exponential'`
    */
   readonly type?: 'fixed' | 'exponential'
-  /** Milliseconds before the first repetition. Default 1000. */
+  /**
+   * The delay before the first retry, in milliseconds.
+   *
+   * @defaultValue 1000
+   */
   readonly delay?: number
   /**
-   * Milliseconds at which an exponential delay stops growing. Default: 60 000, or `delay` if that
-   * is longer.
+   * The upper limit of an exponential delay in milliseconds, before jitter is added.
+   *
+   * @defaultValue 60000, or `delay` if that is longer
    */
   readonly max?: number
   /**
-   * Up to this share of the delay is added at random, so that tasks that have failed together do
-   * not run again together. Default 0.2.
+   * The largest fraction of the delay that is added randomly, from 0 to 1. Jitter keeps tasks that
+   * failed together from being retried together.
+   *
+   * @defaultValue 0.2
    */
   readonly jitter?: number
 }
@@ -39,8 +56,8 @@ const BACKOFF: WrongNames<BackoffOptions> = {
 }
 
 /**
- * As a task's record has it. Delays are in milliseconds; each is `growth` times as long as the one
- * before.
+ * The retry options as stored in a task's record. Delays are in milliseconds; each is `growth`
+ * times the previous one.
  */
 export interface RetryPolicy {
   readonly max: number
@@ -53,8 +70,8 @@ export interface RetryPolicy {
 const DAYS_24: number = 24 * 24 * 3600 * 1000
 
 /**
- * The policy for the option `retry`. `retry: 3` allows three more attempts, and `backoff: 5000` is
- * a delay of 5000 ms. Throws BadArguments, which names what is wrong.
+ * Converts the `retry` option to a policy. `retry: 3` allows three more attempts, and `backoff:
+ * 5000` is a delay of 5000 ms. Throws BadArguments with the invalid option.
  */
 export function checkRetry(given: RetryOptions | number | undefined): RetryPolicy {
   const options: RetryOptions = typeof given === 'number' ? { max: given } : optionsOf(given, RETRY, 'retry')
@@ -79,7 +96,10 @@ export function checkRetry(given: RetryOptions | number | undefined): RetryPolic
   }
 }
 
-/** Null and false count as left out, because released programs may pass them. */
+/**
+ * Validates nested options. Null and false count as omitted, because existing applications may pass
+ * them.
+ */
 function optionsOf<T extends object>(given: T | undefined, known: WrongNames<T>, argument: string): Partial<T> {
   if (!given) return {}
   if (typeof given !== 'object' || Array.isArray(given)) {
@@ -89,8 +109,8 @@ function optionsOf<T extends object>(given: T | undefined, known: WrongNames<T>,
 }
 
 /**
- * Milliseconds until the next attempt, after `fails` failures (1 or more). `random`, in [0, 1),
- * sets the random part.
+ * Returns the milliseconds until the next attempt after `fails` failures (1 or more). `random`, in
+ * [0, 1), determines the jitter.
  */
 export function retryDelay(policy: RetryPolicy, fails: number, random: number): number {
   const grown = policy.delay * policy.growth ** Math.min(fails - 1, 60)

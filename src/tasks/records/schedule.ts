@@ -1,3 +1,5 @@
+// Schedules add a task at recurring times. This file has their options, their stored format, and
+// the pure time calculations that pages and the dispatcher share.
 import { concat, fromUtf8, utf8 } from '../../base/bytes.ts'
 import { checkObject, refuse } from '../../client/arguments.ts'
 import { checkNumber } from '../names.ts'
@@ -6,76 +8,77 @@ import { Fields, malformed } from './fields.ts'
 import { decodeRecord, encodeRecord, type TaskRecord } from './task-record.ts'
 
 /**
- * When a schedule adds tasks: at the times of a cron line, or at an interval.
+ * When a schedule adds tasks: at the times of a cron expression, or at a fixed interval.
  *
- * - `cron` has five fields; a sixth one in front has seconds. `tz` (or `timezone`) is an IANA name
- *   such as `Europe/Vienna`. Default: UTC.
- * - `every` is the interval in milliseconds, 100 or more. Fractions are rounded.
- * - `start`, a Date or milliseconds since 1970, is the first time that counts. Intervals count from
- *   there, by default from now. If it has passed, a cron line begins now, and a new interval counts
- *   the times since then as missed.
+ * - `cron` has five fields, or six with seconds first. `tz` (or `timezone`) is an IANA name such as
+ *   `Europe/Vienna`, and defaults to UTC.
+ * - `every` is the interval in milliseconds, from 100 ms to 366 days. Fractions are rounded.
+ * - `start`, a Date or milliseconds since 1970, is the earliest time for a task. Intervals are
+ *   counted from it, by default from now. If it is in the past, a cron schedule begins now, and a
+ *   new interval schedule treats the times since then as missed.
  */
 export type ScheduleTimes =
   | {
+      /** A cron expression with five fields, or six with seconds first. */
       readonly cron: string
+      /** The IANA time zone of the expression. The default is UTC. */
       readonly tz?: string
+      /** An alias of `tz`. */
       readonly timezone?: string
+      /** The earliest time for a task, as a Date or in milliseconds since 1970. */
       readonly start?: Date | number
     }
   | { readonly every: number; readonly start?: Date | number }
 
 /**
- * What to do about times that have passed while no dispatcher ran, or while the queue was paused or
- * full: add one task for the latest of them (`once`, the default), one for each (`all`), or none
- * (`skip`). `skip` still adds the latest one if it is less than a minute old.
+ * What a schedule does about times that passed while no dispatcher ran, or while the queue was
+ * paused or full.
+ *
+ * - `once` (the default) adds one task, for the latest missed time.
+ * - `all` adds one task for each missed time.
+ * - `skip` adds none, except for the latest time if that is less than a minute ago.
  */
 export type MissedTimes = 'skip' | 'once' | 'all'
 
 /**
- * What to do when a time comes while the task of an earlier one has not ended: add a task all the
- * same (`allow`, the default), or skip that time (`skip`). `skip` cannot be combined with the rule
- * `all` for missed times.
+ * What a schedule does when a task is due while its previous task has not ended: `allow` (the
+ * default) adds the task anyway, and `skip` skips this time. `skip` cannot be combined with
+ * `missed: 'all'`.
  */
 export type OverlapRule = 'allow' | 'skip'
 
 /** A schedule as it is stored. */
 export interface Schedule {
-  /** A cron line, or '' for an interval. */
+  /** A cron expression, or '' for an interval. */
   readonly cron: string
   /** The time zone, an IANA name; '' for an interval. */
   readonly tz: string
-  /** Milliseconds; 0 for cron. */
+  /** The interval in milliseconds; 0 for a cron schedule. */
   readonly every: number
   readonly missed: MissedTimes
-  /** The next time, in milliseconds since 1970; 0: there is none. */
+  /** When the next task is due, in milliseconds since 1970; 0 if never. */
   readonly next: number
-  /**
-   * The `start` that the page gave, in milliseconds since 1970; 0: none. Left out by earlier
-   * builds.
-   */
+  /** The `start` option in milliseconds since 1970; 0 if none was given. Older versions omit it. */
   readonly start?: number
-  /** Left out: `allow`. */
+  /** Omitted for `allow`. */
   readonly overlap?: OverlapRule
-  /** The id of the task that it has added last, if `overlap` needs it. */
+  /** The id of the task that was added last. Only stored for `overlap: 'skip'`. */
   readonly last?: string
-  /** The record of each task that it adds. */
+  /** The record that is copied for each added task. */
   readonly template: TaskRecord
 }
 
 const EVERY_MIN = 100
 const EVERY_MAX: number = 366 * 24 * 3600 * 1000
-/**
- * With `missed: 'skip'`, a time gets no task if that would be added more than this number of
- * milliseconds late.
- */
+/** With `missed: 'skip'`, a task that would be more than this many milliseconds late is skipped. */
 const LATE_MAX = 60_000
-/** How many tasks one transaction adds at most. */
+/** The maximum number of tasks that one transaction adds. */
 const TASKS_MAX = 32
-/** How many bytes these tasks may have together. */
+/** The maximum total size of those tasks, in bytes. */
 const TASKS_BYTES_MAX: number = 512 * 1024
 /**
- * If a new schedule would add more tasks than this for times that have passed, its `start` must be
- * a mistake.
+ * If a new schedule would add more tasks than this for past times, its `start` is refused as a
+ * mistake.
  */
 const BACKLOG_MAX = 100_000
 
@@ -86,8 +89,8 @@ const oneOf = <T extends string>(argument: string, value: unknown, allowed: read
 }
 
 /**
- * A new schedule. Throws BadArguments, which names what is wrong. `now`: milliseconds since 1970 on
- * the dispatcher's clock.
+ * Validates the options and builds a new schedule. Throws BadArguments with the invalid option.
+ * `now` is in milliseconds since 1970 on the dispatcher's clock.
  */
 export function newSchedule(
   times: ScheduleTimes,
@@ -125,8 +128,8 @@ function timesOf(times: ScheduleTimes): Pick<Schedule, 'cron' | 'tz' | 'every'> 
   const from = start === undefined ? 0 : Math.round(timeOf('start', start))
   if (cron === undefined) {
     const interval = Math.round(checkNumber('every', every, EVERY_MIN, EVERY_MAX))
-    // In a record, a `start` of 0 means none. An interval that starts in 1970 may as well start one
-    // interval later.
+    // A stored `start` of 0 means "none", so a start of exactly 0 is moved one interval later. That
+    // yields the same future times.
     return { cron: '', tz: '', every: interval, start: start === undefined ? 0 : from || interval }
   }
   if (typeof cron !== 'string' || cron.trim() === '') throw refuse('cron', 'must be a line such as 0 9 * * 1-5')
@@ -141,12 +144,15 @@ function timesOf(times: ScheduleTimes): Pick<Schedule, 'cron' | 'tz' | 'every'> 
   throw refuse(tz === undefined ? 'timezone' : 'tz', 'must be a time zone such as Europe/Vienna')
 }
 
-/** Names a spelling of another scheduler, which would be misread or refused for a wrong reason. */
+/**
+ * Detects common syntax mistakes, such as another scheduler's dialect, that would be misread or
+ * refused with a misleading error. Returns the explanation, or null.
+ */
 function mistakeIn(cron: string): string | null {
   const fields = cron.split(/\s+/)
   const example = 'write five fields, such as 0 9 * * 1 for Mondays at 09:00'
-  // AWS has a year last and a `?` for one of the days. With seconds first, these are an hour and a
-  // month.
+  // AWS expressions end with a year and have `?` in one of the two day fields. Read with seconds
+  // first, those positions are the hour and the month.
   if (fields.length === 6 && (fields[2] === '?' || fields[4] === '?'))
     return 'is in the spelling of AWS: leave out the year, and count weekdays from 0 for Sunday'
   if (/,\s|\s,/.test(cron)) return 'has a blank beside a comma: write a list as 9,17'
@@ -157,7 +163,7 @@ function mistakeIn(cron: string): string | null {
 }
 
 function timeOf(argument: string, value: unknown): number {
-  // `Number` would make times of null and of lists, too.
+  // `Number` would also convert null and arrays to timestamps.
   if (typeof value !== 'number' && (typeof value !== 'object' || value === null || Array.isArray(value))) {
     throw refuse(argument, 'must be a Date, or milliseconds since 1970')
   }
@@ -165,23 +171,25 @@ function timeOf(argument: string, value: unknown): number {
 }
 
 /**
- * The schedule that replaces `known`. With the same times it goes on where it is, so that a page
- * can set it whenever it opens, and neither delays nor repeats a task. With other times it begins
- * now.
+ * Returns the schedule to store when `added` replaces `known`. If the times are unchanged, it keeps
+ * its position, so a page can set the schedule on every load without delaying or repeating a task.
+ * Otherwise it restarts from now.
  */
 export function replaceSchedule(added: Schedule, known: Schedule | null, now: number): Schedule {
   if (known === null) return added
   const { cron, tz, every, next, last } = known
   const replaced = { ...added, ...(last === undefined ? {} : { last }) }
   const wanted = added.start ?? 0
-  // Records of earlier builds do not have it. There `wanted` counts as the old start if `next` is
-  // whole intervals after it.
+  // Records of older versions have no `start`. There, `wanted` counts as the old start if `next` is
+  // a whole number of intervals after it.
   const start = known.start ?? (every > 0 && (next - wanted) % every === 0 ? wanted : 0)
   const isSame = cron === added.cron && tz === added.tz && every === added.every && start === wanted
   return { ...replaced, next: isSame && next !== 0 ? nextTime(known, now) : firstAfter(added, now) }
 }
 
-/** The first time after `after`, both in milliseconds since 1970; 0: there is none. */
+/**
+ * Returns the first time after `after`, or 0 if there is none. Both are in milliseconds since 1970.
+ */
 function firstAfter({ cron, tz, every, start = 0 }: Omit<Schedule, 'template'>, after: number): number {
   if (cron !== '') return cronAfter(cron, tz, Math.max(after, start - 1))
   if (start === 0) return after + every
@@ -189,10 +197,10 @@ function firstAfter({ cron, tz, every, start = 0 }: Omit<Schedule, 'template'>, 
 }
 
 /**
- * When the schedule adds its next task, by the clock that says `now`. This is the stored `next`,
- * unless that is later than the first time from now on. Then another clock, which was ahead, has
- * moved the schedule on too far, and it goes back to that first time. But if its latest task was
- * early by less than one interval, that task counts for its time, and `next` stays.
+ * Returns when the next task is due, correcting for clock skew. Normally this is the stored `next`.
+ * If that is later than the first time after `now`, a clock that was ahead has advanced the
+ * schedule too far, and the first time after `now` is returned instead. Exception: if the latest
+ * task was added less than one interval early, it counts for its time, and `next` stays.
  */
 export function nextTime(schedule: Schedule, now: number): number {
   const { cron, tz, every, next, start = 0 } = schedule
@@ -205,8 +213,8 @@ export function nextTime(schedule: Schedule, now: number): number {
 }
 
 /**
- * Does a task that was added at `at`, before its time, count for this time? It does if it was early
- * by less than the interval that follows, or by less than a minute if no time follows.
+ * True if a task that was added at `at` counts as the task for `time`. It may be early by less than
+ * the following interval, or by less than a minute if no time follows.
  */
 export const isServed = (schedule: Schedule, time: number, at: number): boolean =>
   time - at < (firstAfter(schedule, time) || time + LATE_MAX) - time
@@ -220,9 +228,9 @@ interface DueTimes {
 }
 
 /**
- * The times that get a task at `now`, by the schedule's rule for missed times: at most `room` (1 or
- * more), at most 32, and no more than fit into one transaction. Throws BadArguments if this device
- * does not know the time zone.
+ * Returns the times that get a task at `now`, according to the schedule's `missed` rule. Their
+ * number is limited by `room` (1 or more), TASKS_MAX and the size of a transaction. Throws
+ * BadArguments if this device does not know the time zone.
  */
 export function dueTimes(schedule: Schedule, now: number, room: number = TASKS_MAX): DueTimes {
   const { missed, template, cron, tz, every } = schedule
@@ -239,6 +247,10 @@ export function dueTimes(schedule: Schedule, now: number, room: number = TASKS_M
   return { due: missed === 'skip' && time < now - LATE_MAX ? [] : [time], next: firstAfter(schedule, time) }
 }
 
+/**
+ * Encodes a schedule: four bytes with the header's length, the header in JSON, and the template
+ * record.
+ */
 export function encodeSchedule({ template, ...rest }: Schedule): Uint8Array<ArrayBuffer> {
   const header = utf8(JSON.stringify({ v: 1, ...rest }))
   const length = new Uint8Array(4)
@@ -246,7 +258,7 @@ export function encodeSchedule({ template, ...rest }: Schedule): Uint8Array<Arra
   return concat([length, header, encodeRecord(template)])
 }
 
-/** The stored schedule, or null if it cannot be read. */
+/** Decodes a stored schedule. Returns null if it is invalid. */
 export function readSchedule(bytes: Uint8Array | null): Schedule | null {
   try {
     if (bytes === null || bytes.length < 4) return null
@@ -257,7 +269,7 @@ export function readSchedule(bytes: Uint8Array | null): Schedule | null {
     return {
       cron: field.text('cron'),
       tz: field.text('tz'),
-      // Pages of earlier builds wrote fractions, which their dispatchers could not handle.
+      // Older versions wrote fractions, which their dispatchers could not handle.
       every: Math.round(field.amount('every')),
       missed: field.oneOf('missed', ['skip', 'once', 'all']),
       next: Math.round(field.amount('next')),

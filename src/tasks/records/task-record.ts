@@ -1,9 +1,10 @@
-/*
- * What is stored in the znodes of a queue.
+/**
+ * The stored formats of a queue's znodes.
  *
- * Begin here: a task has one TaskRecord for its whole life. The other files have the records of
- * workers, of schedules and of the queue's configuration, and parts of a task's record. Pages of
- * several builds share a queue; capabilities.ts says what records need for that.
+ * Start here: each task has one TaskRecord, from its creation to its deletion. The other files in
+ * this folder define parts of that record, and the records of workers, schedules and the queue's
+ * configuration. Pages of mixed versions can share a queue; capabilities.ts keeps tasks away from
+ * workers that are too old for them.
  */
 import { concat, fromUtf8, utf8 } from '../../base/bytes.ts'
 import type { Labels } from '../names.ts'
@@ -15,129 +16,146 @@ import type { RetryPolicy } from './retry-policy.ts'
 import type { UnfitWorker } from './unfit.ts'
 
 /**
- * `wait`: the task has not ended. Whether it runs, is delayed or waits for a worker follows from
- * the leases and the clock, and costs no write.
+ * The stored state of a task. `wait` covers every task that has not ended. Whether it is running,
+ * delayed or waiting for a worker is derived from the clock and the leases (the znodes that assign
+ * an attempt to a worker), so those changes need no write of the record.
  */
 export type RecordState = 'wait' | 'done' | 'failed' | 'cancelled'
 
 /**
- * What a task does when one that it waits for fails or is cancelled: it fails too, or runs all the
- * same.
+ * What happens to a task when a task that it depends on fails or is cancelled: it fails too
+ * (`fail`), or runs anyway (`run`).
  */
 export type OnDepFail = 'fail' | 'run'
 
 /**
- * What a failed attempt has thrown, why a task has ended without a result, or what is missing while
- * it waits because of its files. Long texts are cut. Of many inner errors, or deep ones, some are
- * left out.
+ * The stored form of a task's error. It describes what a failed attempt threw, why a task ended
+ * without a result, or what is missing while a task waits for its files. Long strings are
+ * truncated, and very many or deeply nested inner errors are left out.
  */
 export interface TaskFailure {
+  /** The error's `name`, such as `TypeError` or `Timeout`. At most 200 characters. */
   readonly name: string
+  /** The error's `message`, or the thrown value as text. At most 2000 characters. */
   readonly message: string
-  /** The error's own `code`, where that is a text or a number. */
+  /** The error's `code`, if that is a string or a number. */
   readonly code?: string | number
   /** The error's `cause`. */
   readonly cause?: TaskFailure
-  /** The errors in an AggregateError. */
+  /** The inner errors of an AggregateError. */
   readonly errors?: readonly TaskFailure[]
 }
 
-/** All that is stored of a task, in one znode for its whole life. */
+/** Everything that is stored about a task. It stays in one znode until the task is deleted. */
 export interface TaskRecord {
   readonly state: RecordState
   readonly name: string
   /**
-   * Drawn by the page that adds the task. By this it recognizes its own record after a lost reply.
-   * The end says which values the page can read: see capabilities.ts.
+   * A random string from the page that adds the task, by which that page recognizes its own record
+   * after a lost reply. A trailing `+` marks that the page can read values other than plain JSON.
    */
   readonly nonce: string
   /** Tasks with lower numbers run first. */
   readonly priority: number
   /**
-   * Milliseconds until the next attempt: after the node's ctime for the first one, after its mtime
-   * for later ones.
+   * The delay before the next attempt in milliseconds, counted from the node's ctime for the first
+   * attempt and from its mtime for later ones.
    */
   readonly delay: number
   /**
-   * The number of the lease that exists or comes next, from 0. It is part of the lease's name: see
-   * ../transitions.ts. Applications see `attemptOf`.
+   * The number of the current or next lease, from 0. It is part of the lease's name, so no name is
+   * used twice. Applications see `attemptOf` instead.
    */
   readonly attempt: number
   /**
-   * How many of its leases have ended before their handler started. Left out: 0. The previous
-   * release drops this field when it writes the record.
+   * How many leases ended before their handler started. Omitted if 0. The previous release drops
+   * this field when it writes the record.
    */
   readonly unstarted?: number | undefined
   /**
-   * The attempt that waits for the tasks of `after`: the first one (0, if left out), or the first
-   * one after a retry by hand.
+   * The number of the attempt that has to wait for the tasks in `after`: 0 (or omitted), or the
+   * first attempt after a manual retry.
    */
   readonly waitsAt?: number | undefined
+  /** How many attempts have failed. Limited by `retry.max`. */
   readonly fails: number
+  /** How many attempts have lost their worker. Limited by `maxCrashes`. */
   readonly crashes: number
   readonly retry: RetryPolicy
   readonly maxCrashes: number
-  /** Milliseconds that an attempt may take; 0: no limit. */
+  /** The time limit of one attempt in milliseconds; 0 for no limit. */
   readonly timeout: number
   readonly requires: Labels
-  /** Turns, limits and rates are counted by group. '' is a group, too. */
+  /** Fair scheduling, concurrency limits and rate limits apply per group. '' is also a group. */
   readonly group: string
-  /** When the first attempt may start, in milliseconds since 1970; 0: `delay` says when. */
+  /** When the first attempt may start, in milliseconds since 1970. If 0, `delay` applies. */
   readonly runAt: number
   /** Milliseconds after the node's ctime within which the task must end; 0: no limit. */
   readonly expires: number
   /** Ids of tasks that must have ended first. */
   readonly after: readonly string[]
-  /** Those of `after` that it waits for after a retry by hand. Left out: all. */
+  /** The subset of `after` to wait for after a manual retry. If omitted, all of `after`. */
   readonly waitsFor?: readonly string[] | undefined
   readonly onDepFail: OnDepFail
-  /** Tasks of one affinity go to the same worker while that has a free slot; '': none. */
+  /** Tasks with the same affinity go to the same worker while it has a free slot; '' for none. */
   readonly affinity: string
   /** The deduplication key, or ''. */
   readonly dedup: string
   /**
-   * Milliseconds after the node's ctime for which the node is kept, so that other tasks of its key
-   * find it, or a page that writes the task again after a lost reply.
+   * The node is kept for at least this many milliseconds after its ctime. That lets later tasks
+   * with the same deduplication key find it, and also a page that repeats the write after a lost
+   * reply.
    */
   readonly throttle: number
   /**
-   * What the attempts have reported so far, as `toJsonPart` writes it. The next attempt gets
-   * `checkpoint`.
+   * The progress, checkpoint and log that the attempts have reported so far. The first two are
+   * encoded by `toJsonPart`. The next attempt receives `checkpoint`.
    */
   readonly progress: unknown
   readonly checkpoint: unknown
   readonly log: readonly string[]
   readonly failure: TaskFailure | null
   /**
-   * Workers that have given the task back because they cannot do it, the latest last. No dispatcher
-   * gives it to them again: see unfit.ts. Left out: none.
+   * Workers that returned the task because they cannot run it, the latest last. Dispatchers do not
+   * assign it to them again. Omitted if there are none.
    */
   readonly unfit?: readonly UnfitWorker[] | undefined
-  /** The run that has written this state, as `<worker's id>/<lease's name>`, or null. */
+  /** The run that wrote this state, as `<worker id>/<lease name>`, or null. */
   readonly by: string | null
-  /** The task was cancelled by hand, and still has its input. Earlier builds do not keep that. */
+  /**
+   * True if the task was cancelled manually and still has its input. Older versions drop the input.
+   */
   readonly hasInput?: boolean | undefined
   /**
-   * The browsers that had the files of its input when it was added; the last one has added it. The
-   * dispatcher prefers their workers in this order.
+   * The browsers that had the input's files when the task was added. The last one added the task.
+   * The dispatcher prefers their workers in this order.
    */
   readonly near?: readonly string[] | undefined
-  /** The milliseconds that the second copy of its files has taken, or its share of these. */
+  /**
+   * Milliseconds that it took to copy the input's files to a second browser, or this task's share
+   * of that time.
+   */
   readonly copyTime?: number | undefined
   /**
-   * The input of a task that is done, kept because the files of its result may become unreachable.
+   * The input of a completed task. Kept for a rerun if the files of its result may become
+   * unreachable.
    */
   readonly input?: Value | undefined
-  /** The input; once the task is done, the output; nothing if it was cancelled. */
+  /**
+   * The input, or the output once the task is done. Empty after a cancellation, unless `hasInput`.
+   */
   readonly value: Value
 }
 
 export const isTerminal = (record: { readonly state: RecordState }): boolean => record.state !== 'wait'
 
-/** The number of the attempt that runs or comes next. Leases that never started do not count. */
+/** The number of the current or next attempt. Leases that never started do not count. */
 export const attemptOf = ({ attempt, unstarted = 0 }: TaskRecord): number => attempt - unstarted
 
-/** Text stays text, because a file is kept for as long as the record contains its id. */
+/**
+ * JSON input is stored as readable text, because a file is kept only while the record contains its
+ * id.
+ */
 const inputAsJson = ({ kind, bytes }: Value): object => ({
   kind,
   text: kind === 'bytes' ? btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')) : fromUtf8(bytes),
@@ -148,13 +166,15 @@ function readInput(fields: Fields): Value {
   return { kind, bytes: kind === 'bytes' ? Uint8Array.from(atob(text), (char) => char.charCodeAt(0)) : utf8(text) }
 }
 
-/** Four bytes with the length of the header, the header in JSON, and the bytes of the value. */
+/**
+ * Encodes a record: four bytes with the header's length, the header in JSON, and the value's bytes.
+ */
 export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
   const { value, after, log } = record
   const isInputBeyond = record.state !== 'done' && isBeyondJson(value)
   const requires = requireValuesLabel(record.requires, isInputBeyond || storedText(record.checkpoint) !== null)
-  // Each field is named, because to spread objects takes much longer. Fields that every build reads
-  // as their default are left out.
+  // Fields are listed one by one, because object spread is much slower. Fields are omitted if every
+  // version reads a missing one as the same default.
   const header = {
     v: 1,
     state: record.state,
@@ -199,8 +219,9 @@ export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
 }
 
 /**
- * Checks the record, because another page has written it. Throws MarshallingError, which names what
- * is wrong. Input, output, progress and checkpoint are checked only when they are used.
+ * Decodes and validates a record, which another page may have written. Throws a MarshallingError
+ * that names the invalid field. Input, output, progress and checkpoint are validated only when they
+ * are used.
  */
 export function decodeRecord(bytes: Uint8Array | null): TaskRecord {
   if (bytes === null || bytes.length < 4) throw malformed('too short')
@@ -216,8 +237,8 @@ export function decodeRecord(bytes: Uint8Array | null): TaskRecord {
   const fields = new Fields(header as Readonly<Record<string, unknown>>)
   if (fields.count('v') !== 1) throw malformed('format')
   const retry = fields.fields('retry')
-  // Each field is named here, too. V8 keeps an object slowly that is made of several spread ones,
-  // and all copies of it.
+  // Fields are listed one by one here too. V8 gives an object that is built from several spreads a
+  // slow representation, and so all its copies.
   return {
     state: fields.oneOf('state', ['wait', 'done', 'failed', 'cancelled']),
     name: fields.text('name'),
@@ -264,7 +285,7 @@ export function decodeRecord(bytes: Uint8Array | null): TaskRecord {
   }
 }
 
-/** As `decodeRecord`, but null for null, and for what is no record: such a node is ignored. */
+/** Like `decodeRecord`, but returns null for missing or invalid data. Callers ignore such nodes. */
 export function readRecord(bytes: Uint8Array | null): TaskRecord | null {
   try {
     return decodeRecord(bytes)

@@ -1,37 +1,37 @@
-/*
- * Which workers cannot do a task although they have a handler for it: their page has the code of
- * another release, or cannot load its code. Such a worker gives the task back, and is named in the
- * task's record. Dispatchers do not give the task to it again.
+/**
+ * A worker is *unfit* for a task if it has the handler but cannot run the task, because its page
+ * runs another release or cannot load its code. The worker returns the task and adds itself to
+ * `unfit` in the task's record, and dispatchers no longer assign the task to it. For a temporary
+ * problem, the entry only applies until the worker increments its *edition*, a counter in its
+ * znode.
  */
 import { backoff } from '../../base/backoff.ts'
 import type { TaskRecord } from './task-record.ts'
 
 export interface UnfitWorker {
   /**
-   * The worker's id: it cannot do the task at all. Or its id and edition, as `thisEdition` returns
-   * them: it could not when its node had that `edition`.
+   * The worker's id if it is permanently unfit, or `thisEdition(…)` if it is unfit only in that
+   * edition.
    */
   readonly worker: string
-  /** Why, in words; '' if the field would get too long. */
+  /** A human-readable reason; '' if the reasons together would exceed TEXT_MAX. */
   readonly why: string
 }
 
-/** How many workers a record names. When there are more, the earliest are left out. */
+/** The maximum number of workers in a record. Beyond that, the oldest entries are dropped. */
 const WORKERS_MAX = 32
-/** Characters of one reason, and of all reasons together. */
+/** Character limits for one reason and for all reasons together. */
 const WHY_MAX = 200
 const TEXT_MAX = 2000
-/** Milliseconds, also for the longest of the delays, each of which is twice the one before. */
+/** The first and the longest delay of the exponential backoff in `withUnfit`, in milliseconds. */
 const DELAY = 1000
 const DELAY_MAX = 30_000
 
-/**
- * The name of a worker that may be able to do the task later, when its node has another edition.
- */
+/** Returns the entry name for a worker that is unfit only until its edition changes. */
 export const thisEdition = (wid: string, { edition = 0 }: { readonly edition?: number | undefined }): string =>
   `${wid}~${edition}`
 
-/** Must the dispatcher not give the task to this worker? */
+/** True if the dispatcher must not assign the task to this worker. */
 export const isUnfit = (
   unfit: readonly UnfitWorker[],
   wid: string,
@@ -40,13 +40,14 @@ export const isUnfit = (
 
 const widOf = (worker: string): string => worker.split('~', 1)[0] as string
 
-/** The field, and the task's delay, after this worker has given the task back. */
+/** Returns the record's new `unfit` and `delay` after this worker has returned the task. */
 export function withUnfit(
   { unfit = [], delay }: Pick<TaskRecord, 'unfit' | 'delay'>,
   { worker, why }: UnfitWorker,
 ): Required<Pick<TaskRecord, 'unfit' | 'delay'>> {
   const others = unfit.filter((known) => widOf(known.worker) !== widOf(worker))
-  // A worker that is left out would get the task again, and then the next one that is left out.
+  // Back off if the list does not stop reassignment: the worker got the task although it was
+  // listed, or the list is full, so that dropped workers would get the task again in turn.
   const mustWait = unfit.some((known) => known.worker === worker) || others.length >= WORKERS_MAX
   let left = TEXT_MAX
   const latestFirst = [{ worker, why }, ...others.toReversed()].slice(0, WORKERS_MAX).map((one) => {

@@ -3,19 +3,19 @@ import { KeeperError } from '../../base/errors.ts'
 import { isLabels, type Labels } from '../names.ts'
 import { offerValuesLabel } from './capabilities.ts'
 
-/** What a worker says about itself in its ephemeral node. */
+/** What a task worker publishes about itself in its ephemeral znode, for the dispatcher to read. */
 export interface WorkerRecord {
-  /** How many tasks it runs at a time; 0: it takes none now. */
+  /** How many tasks it runs concurrently; 0 if it currently takes none. */
   readonly slots: number
   readonly labels: Labels
   /** The task names that it has handlers for. */
   readonly names: readonly string[]
   /**
-   * Grows when the worker may be fit again for tasks that it could not do for a time, because it
-   * could not load its code for example: see unfit.ts. Left out: 0.
+   * Incremented when the worker wants to retry tasks that it temporarily could not run, for example
+   * because its code did not load. Omitted if 0.
    */
   readonly edition?: number
-  /** Left out: it gets leases only for free slots. The previous release leaves it out. */
+  /** If omitted, as by the previous release, the worker gets no prefetched tasks. */
   readonly pace?: WorkerPace | undefined
   /** Its handlers are idempotent, so two such workers may run one attempt concurrently. */
   readonly speculative?: boolean
@@ -23,23 +23,32 @@ export interface WorkerRecord {
   readonly browser?: string | undefined
 }
 
-/** What a worker has measured lately, in milliseconds. */
+/**
+ * A worker's recent timings in milliseconds. The dispatcher uses them to prefetch: to assign the
+ * next task shortly before a slot becomes free.
+ */
 export interface WorkerPace {
   /** How long a handler takes; at least 1. */
   readonly duration: number
-  /** How long a write and the files take. Without prefetch a slot is idle so long between tasks. */
+  /**
+   * How long a write and the file transfers take. Without prefetch, a slot idles this long between
+   * tasks.
+   */
   readonly lag: number
 }
 
-/** Milliseconds for which a prefetched lease waits for a slot, at most. */
+/** The longest time for which a prefetched task waits for a slot, in milliseconds. */
 export const PREFETCH_WAIT_MAX = 1000
 
-/** Milliseconds for which an answered write proves a RunRight, counted from when it was sent. */
+/**
+ * How long a worker's RunRight (its permission to start prefetched tasks) stays valid after an
+ * acknowledged write, in milliseconds from when the write was sent.
+ */
 export const RIGHT_PROVEN_FOR = 1000
 
 /**
  * True if prefetch gains 4 % or more at this pace, and the lag is short enough for the worker to
- * keep its RunRight.
+ * renew its RunRight in time.
  */
 export const gainsByPrefetch = ({ duration, lag }: WorkerPace): boolean =>
   duration < 25 * lag && lag < 0.85 * RIGHT_PROVEN_FOR
@@ -55,7 +64,7 @@ export const SLOTS_MAX = 1024
 export const encodeWorker = (worker: WorkerRecord): Uint8Array<ArrayBuffer> =>
   utf8(JSON.stringify({ v: 1, ...worker, labels: offerValuesLabel(worker.labels) }))
 
-/** As `decodeWorker`, but a worker that takes no tasks if another page wrote something else. */
+/** Like `decodeWorker`, but treats invalid data as a worker that takes no tasks. */
 export function readWorker(bytes: Uint8Array | null): WorkerRecord {
   try {
     return decodeWorker(bytes)
@@ -64,7 +73,7 @@ export function readWorker(bytes: Uint8Array | null): WorkerRecord {
   }
 }
 
-/** Throws MarshallingError if another page wrote something else. */
+/** Decodes a worker's znode. Throws MarshallingError if the data is invalid. */
 export function decodeWorker(bytes: Uint8Array | null): WorkerRecord {
   try {
     const read = JSON.parse(fromUtf8(bytes ?? new Uint8Array(0))) as Partial<WorkerRecord>
