@@ -242,9 +242,10 @@ export interface WaitNotice {
 /** The events that the worker sends to its page, in order, over one port. */
 export type WorkerEvent =
   /**
-   * Sent every 250 ms. It drives the page's links and thin clients, because a hidden page's own
-   * timers are throttled. `hasSibling` is true if there is a link to another page of this browser,
-   * and `hasOther` if there is one to a page of another browser.
+   * Sent every 250 ms, or every second to the hidden page of a caught-up observer. It drives the
+   * page's links and thin clients, because a hidden page's own timers are throttled. `hasSibling`
+   * is true if there is a link to another page of this browser, and `hasOther` if there is one to a
+   * page of another browser.
    */
   | { readonly kind: 'tick'; readonly hasSibling?: boolean; readonly hasOther?: boolean }
   | { readonly kind: 'changed'; readonly state: Parameters<ReplicaListener['changed']>[0] }
