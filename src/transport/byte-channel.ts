@@ -1,32 +1,32 @@
 /**
- * An ordered, reliable pipe of byte frames to one peer: a data channel in the worker, a MessagePort
- * that the page relays, or a pair in memory. No frame arrives after `onclose`. This interface names
- * no type of the platform.
+ * An ordered, reliable pipe of byte frames to one peer: a WebRTC data channel in the worker, a
+ * MessagePort that the page relays, or an in-memory pair. No frame arrives after `onclose`. The
+ * interface uses no platform types.
  */
 export interface ByteChannel {
-  /** The largest frame that `send` takes, in bytes. */
+  /** The largest frame that `send` accepts, in bytes. */
   readonly frameBytesMax: number
-  /** True: `send` copies a frame before it returns, so the caller may free it. */
+  /** True if `send` copies a frame before it returns, so the caller may free it. */
   readonly copies?: boolean
-  /** Bytes that were handed to `send` and, as far as this side knows, not taken by the other. */
+  /** Bytes that were passed to `send` and that the peer is not yet known to have received. */
   readonly bufferedBytes: number
   /**
-   * To be called when both sides support flow control: from then on each tells the other how many
-   * bytes it has taken (see FlowControl). Only data channels need it: the other links know without
-   * it what the other side has taken.
+   * Enables flow control, once both sides are known to support it: each then reports how many bytes
+   * it has received. Only data channels need this, because the other channel types track that
+   * already.
    */
   beginFlowControl?(): void
   /**
-   * While it is held, this side does not report what it takes. So the other side soon sends no
-   * more, if it heeds `bufferedBytes`. Not all links can be held.
+   * Applies backpressure: while held, this side does not acknowledge received bytes, so a peer that
+   * respects `bufferedBytes` soon stops sending. Not all channels support this.
    */
   hold?(isHeld: boolean): void
-  /** Queues one frame. Never blocks and never throws: a link that cannot send closes. */
+  /** Queues one frame. Never blocks and never throws: a channel that cannot send closes. */
   send(frame: Uint8Array): void
   close(reason: string): void
   onframe: ((frame: Uint8Array) => void) | null
   /** Called once, whichever side closed. */
   onclose: ((reason: string) => void) | null
-  /** `bufferedBytes` has decreased, so that more can perhaps be sent. */
+  /** Called when `bufferedBytes` has decreased, so there may be space to send more. */
   ondrain: (() => void) | null
 }

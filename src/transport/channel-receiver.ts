@@ -3,8 +3,9 @@ import { DecodeError } from '../jute/reader.ts'
 import { isStreamMark, mayOvertake } from './channel-sender.ts'
 
 /**
- * Puts the messages of a link's two channels back into the order in which they were sent. See
- * channel-sender.ts.
+ * Restores the sending order of messages that arrive on a link's two channels, `control` and
+ * `bulk`. ChannelSender uses one channel at a time, and sends a *mark* on it whenever it switches
+ * to the other. Heartbeats and introductions are delivered immediately.
  */
 export class ChannelReceiver {
   #streaming = false
@@ -13,8 +14,8 @@ export class ChannelReceiver {
   #heldBytes = 0
 
   /**
-   * Takes the messages that have arrived on one channel, and returns those that are due now. Throws
-   * DecodeError if the peer sends more out of turn than a link may hold.
+   * Takes the messages that arrived on one channel, and returns those that can be delivered now.
+   * Throws DecodeError if the out-of-order messages exceed the link's buffer limit.
    */
   take(channel: 'control' | 'bulk', messages: readonly Uint8Array[]): Uint8Array[] {
     const due: Uint8Array[] = []
@@ -35,8 +36,8 @@ export class ChannelReceiver {
   }
 
   /**
-   * A mark was read, so the next message is on the other channel. Adds to `due` what has already
-   * arrived there, up to its own mark, then what has arrived on this one, and so on.
+   * Handles a mark by switching to the other channel. Appends that channel's held messages to
+   * `due`, and switches again at each further mark.
    */
   #switchChannel(due: Uint8Array[]): void {
     const at = { control: 0, bulk: 0 }

@@ -2,18 +2,19 @@ import { BASE_LAYOUT, isHeartbeat } from './codec.ts'
 import { endStream, FrameQueue } from './framing.ts'
 import { isIntroduction } from './introduction.ts'
 
-/*
- * A link has two channels: `control`, and `bulk` for streams (snapshots) and for what exceeds
- * `CONTROL_BYTES_MAX`. A mark on `control` says where a stream belongs in the order, and the same
- * mark on `bulk` says where it ends. What is sent after a stream is read after it, as on a single
- * channel. Only heartbeats and introductions overtake a stream: they mean the same whenever they
- * arrive.
+/**
+ * A link between replicas has two channels, so that large transfers do not delay heartbeats:
+ * `control`, and `bulk` for streams (snapshots) and for data beyond CONTROL_BYTES_MAX. A *mark*
+ * message on `control` shows where a stream belongs in the order, and a mark on `bulk` shows where
+ * it ends. So the receiver can deliver messages in order, as on a single channel. Only heartbeats
+ * and introductions (relayed signaling messages) overtake a stream, because their order does not
+ * matter.
  */
 
 /**
- * Heartbeats wait for what is on its way on `control`. If that were more, each side would take the
- * other one for silent while a peer gets megabytes over a slow link, and the link would begin again
- * and again. At 1 Mbit/s this takes a second.
+ * The most data that may be queued on `control`, where it delays heartbeats: about a second at 1
+ * Mbit/s. Without a limit, sending megabytes over a slow link would make each side time out, and
+ * the link would restart endlessly.
  */
 const CONTROL_BYTES_MAX = 128 * 1024
 
@@ -24,16 +25,19 @@ const MARK = new Uint8Array([BASE_LAYOUT, MARK_TYPE])
 export const isStreamMark = (message: Uint8Array): boolean =>
   message.length === 2 && message[0] === BASE_LAYOUT && message[1] === MARK_TYPE
 
-/** May this message be read before others that were sent earlier? */
+/** True if this message may be delivered before messages that were sent earlier. */
 export const mayOvertake = (message: Uint8Array): boolean => isHeartbeat(message) || isIntroduction(message)
 
 /** Orders the outgoing messages of a link. Without a bulk channel all of them share `control`. */
 export class ChannelSender {
   readonly #control: FrameQueue
   readonly #bulk: FrameQueue | null
-  /** Is a stream being sent? Then `#afterStream` waits for its end. */
+  /** True while a stream is being sent on `bulk`. Messages in `#afterStream` wait for its end. */
   #streaming = false
-  /** Does the stream consist of messages that had no room on `control`? Then others may join it. */
+  /**
+   * True if the current stream consists of overflow from `control`, so further messages may join
+   * it.
+   */
   #isOpen = false
   #afterStream: (Uint8Array | Iterator<Uint8Array>)[] = []
   #afterStreamBytes = 0
@@ -43,12 +47,15 @@ export class ChannelSender {
     this.#bulk = bulkFrameBytesMax === null ? null : new FrameQueue(bulkFrameBytesMax)
   }
 
-  /** Bytes that wait here. Of a stream only the part counts that was read from its iterator. */
+  /** The number of queued bytes. For a stream, only what was read from its iterator counts. */
   get bytes(): number {
     return this.#control.bytes + (this.#bulk?.bytes ?? 0) + this.#afterStreamBytes
   }
 
-  /** `onTheWay`: bytes that the control channel has taken and not sent yet. */
+  /**
+   * Queues a message. `onTheWay` is the number of bytes that the control channel is still
+   * buffering.
+   */
   push(message: Uint8Array, onTheWay = 0): void {
     if (mayOvertake(message)) return this.#control.push(message)
     const isFull = onTheWay + this.#control.bytes + message.length > CONTROL_BYTES_MAX
@@ -77,8 +84,8 @@ export class ChannelSender {
   }
 
   /**
-   * The next frame for the bulk channel, or null. When a stream has left, null also means that the
-   * messages after it have joined the queues: ask `nextControl` then, and this again.
+   * Returns the next frame for the bulk channel, or null. When a stream has just ended, null also
+   * means that the messages after it were requeued: call `nextControl`, and then this method again.
    */
   nextBulk(): Uint8Array<ArrayBuffer> | null {
     if (!this.#streaming || this.#bulk === null) return null

@@ -1,3 +1,5 @@
+// The binary encoding of the Zab messages that replicas exchange. A message is a version byte, a
+// type byte, and its fields in jute, ZooKeeper's serialization format.
 import { isReplicaId, type ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
 import { EPOCH_MAX, type Zxid } from '../base/zxid.ts'
@@ -23,13 +25,13 @@ import type { Message } from '../zab/messages.ts'
  */
 export const BASE_LAYOUT = 1
 /**
- * The versions of the peer protocol that this build speaks. The lowest is that of the previous
- * release, so the handshake refuses older tabs and gateways.
+ * The range of peer protocol versions that this release supports. The minimum is that of the
+ * previous release, so the handshake refuses older tabs and gateways.
  */
 export const PEER_VERSION_MIN = 4
 export const PEER_VERSION_MAX = 4
 
-/** A reason is text for people, in characters. */
+/** The maximum length of a human-readable reason, in characters. */
 export const REASON_LENGTH_MAX = 1000
 
 const DIGEST_LENGTH_MAX = 64
@@ -44,8 +46,8 @@ interface Format<M extends Message> {
   readonly since?: number
   readonly fields: Fields<Omit<M, 'kind' | Optional<M>>>
   /**
-   * The fields that later versions have added at the end, by version. A message that has the first
-   * field of one has its version, and with it all fields of the versions before.
+   * Fields that later protocol versions appended, by version. A message is encoded with the highest
+   * version whose first field it has, and then includes the fields of all earlier versions.
    */
   readonly added?: { readonly [Version in 2 | 3 | 4]?: Partial<Fields<Required<Pick<M, Optional<M>>>>> }
 }
@@ -54,7 +56,7 @@ const zxid: Codec<Zxid> = { write: long.write, read: readZxid }
 const entries: Codec<readonly Entry[]> = { write: writeEntries, read: readEntries }
 const optionalEntry: Codec<Entry | null> = { write: writeOptionalEntry, read: readOptionalEntry }
 
-/** One of these words, as its position among them. */
+/** Encodes one of `words` as its index, in one byte. */
 const oneOf = <T extends string>(words: readonly T[], what: string): Codec<T> => ({
   write: (writer, word) => writer.byte(words.indexOf(word)),
   read: (reader) => {
@@ -65,7 +67,7 @@ const oneOf = <T extends string>(words: readonly T[], what: string): Codec<T> =>
   },
 })
 
-/** The writer cuts a longer text. */
+/** A string of limited length. Writing truncates a longer one, and reading rejects it. */
 const textOf = (lengthMax: number, what: string): Codec<string> => ({
   write: (writer, text) => writer.string(text.slice(0, lengthMax)),
   read: (reader) => {
@@ -186,7 +188,9 @@ const FORMATS: { readonly [K in Kind]: Format<Extract<Message, { kind: K }>> } =
   quarantine: { type: 28, fields: { nonce } },
 }
 
-/** What one version of a message has in addition to the version before. */
+/**
+ * The fields that one protocol version adds to a message. `first` is the name of the first field.
+ */
 interface Part {
   readonly version: number
   readonly first: string
@@ -204,11 +208,11 @@ for (const [name, { type, since = BASE_LAYOUT, fields, added }] of Object.entrie
   PARTS.set(kind, { kind, type, parts }).set(type, { kind, type, parts })
 }
 
-/** Bytes of the version, the type and the nonce, with which each batch begins. */
+/** The size of the version, type and nonce at the start of each batch message. */
 const HEAD_BYTES = 2 + 8
 
 /**
- * What a Writer needs for the message. A batch gets a buffer of its own and of its exact length,
+ * Returns the Writer's initial capacity or buffer. A batch gets its own buffer of the exact length,
  * which the link can free once it is sent.
  */
 function roomFor(message: Message): number | Uint8Array<ArrayBuffer> {
@@ -242,13 +246,13 @@ export function encodeMessage(message: Message): Uint8Array<ArrayBuffer> {
 
 const isVersion = (byte = 0): boolean => byte >= BASE_LAYOUT && byte <= PEER_VERSION_MAX
 
-/** Is this encoded message a ping or a pong? */
+/** True if the encoded message is a ping or a pong. */
 export const isHeartbeat = (message: Uint8Array): boolean =>
   isVersion(message[0]) && (message[1] === FORMATS.ping.type || message[1] === FORMATS.pong.type)
 
 /**
- * Throws DecodeError unless `bytes` are exactly one valid message. Byte fields of the result are
- * views into `bytes`.
+ * Decodes one message. Throws DecodeError unless `bytes` is exactly one valid message. Byte fields
+ * of the result are views into `bytes`.
  */
 export function decodeMessage(bytes: Uint8Array): Message {
   if (bytes.length > LIMITS.messageBytesMax) throw new DecodeError(`message of ${bytes.length} bytes`)

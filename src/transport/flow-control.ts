@@ -1,12 +1,11 @@
-/** A report is due each time that this many more bytes were taken. */
+/** A report is sent each time this many more bytes have been received. */
 const REPORT_EVERY_BYTES = 32 * 1024
 
 /**
- * Counts how many of the sent bytes the other side has taken. The browser's own count
- * (`bufferedAmount`) ends as soon as the bytes are on the wire. If more are in flight than the
- * receiving socket holds, the rest is lost, and SCTP stands still for seconds. So each side sends
- * the number of bytes that it has taken since the beginning, as a frame of text; all other frames
- * are binary.
+ * Application-level flow control for a WebRTC data channel. The browser's `bufferedAmount` stops
+ * counting bytes once they are on the wire. If more are in flight than the receiving socket can
+ * buffer, the rest is lost, and SCTP stalls for seconds. So each side *reports* the total number of
+ * bytes that it has received (*taken*), in a text frame. All other frames are binary.
  */
 export class FlowControl {
   #sent = 0
@@ -19,7 +18,7 @@ export class FlowControl {
     return this.#begun
   }
 
-  /** Bytes that were sent and that the other side has not reported as taken yet. */
+  /** Bytes that were sent and that the peer has not yet reported as received. */
   get bytesInFlight(): number {
     return this.#sent - this.#takenByPeer
   }
@@ -28,7 +27,7 @@ export class FlowControl {
     this.#sent += bytes
   }
 
-  /** Both sides report from now on. Returns the first report, if anything was taken before. */
+  /** Starts reporting. Returns the first report if any bytes were already received. */
   begin(): string | null {
     this.#begun = true
     return this.#taken > 0 ? this.#report() : null
@@ -40,7 +39,7 @@ export class FlowControl {
     return this.#begun && this.#taken - this.#reported >= REPORT_EVERY_BYTES ? this.#report() : null
   }
 
-  /** Reads a report of the other side. Returns false if it cannot be one. */
+  /** Processes a report from the peer. Returns false if the text is not a valid report. */
   takeReport(text: string): boolean {
     const taken = Number(text)
     if (!/^\d{1,15}$/.test(text) || taken > this.#sent || taken < this.#takenByPeer) return false

@@ -19,16 +19,20 @@ type OnClose = (reason: string, bad: boolean) => void
 
 export interface Channels {
   readonly control: ByteChannel
-  /** For streams; null unless both sides have such a channel. */
+  /** The channel for streams such as snapshots; null unless both sides have one. */
   readonly bulk: ByteChannel | null
-  /** The link only closes these; others read them. */
+  /**
+   * The channels for files and for messaging between pages. The link only closes them; other code
+   * uses them.
+   */
   readonly further: Further<ByteChannel>
 }
 
 /**
- * A link after its handshake. Messages that arrive before `onmessages` is set are kept for it while
- * the link is open. The end of the link is kept for `onclose`. Messages of one frame are delivered
- * together.
+ * The link between two replicas after their handshake. It encodes messages, splits them into
+ * frames, and sends them as the channels have space. Messages that arrive before `onmessages` is
+ * set are buffered while the link is open, and a close is reported once `onclose` is set. Messages
+ * of one frame are delivered together.
  */
 export class FramedPeerLink implements IntroducingLink {
   readonly id: LinkId
@@ -49,8 +53,8 @@ export class FramedPeerLink implements IntroducingLink {
   #pumping = false
 
   /**
-   * `assembler`: the one that the handshake used; `first`: messages that arrived in the same frame
-   * as its last greeting.
+   * `assembler` is the one that the handshake used. `first` has the messages that arrived in the
+   * same frame as the last handshake message.
    */
   constructor(
     { control, bulk, further }: Channels,
@@ -119,7 +123,7 @@ export class FramedPeerLink implements IntroducingLink {
     const encoded = messages.map((message) => this.#encoded(message))
     for (const bytes of encoded) this.#sender.push(bytes, this.#control.bufferedBytes)
     this.#pump()
-    // If nothing waits, all of them were copied into frames.
+    // If nothing is queued, all messages were copied into frames, and their buffers can be freed.
     if (this.#sender.bytes === 0) encoded.forEach(free)
   }
 
@@ -131,7 +135,8 @@ export class FramedPeerLink implements IntroducingLink {
         const { value, done } = source.next()
         return done === true ? { value: undefined, done } : { value: this.#encoded(value), done: false }
       },
-      // Not a generator's `return`: on a generator that has not begun, it would end nothing.
+      // This iterator is written by hand, because `return` on an unstarted generator would not
+      // close `source`.
       return: () => {
         source.return?.()
         return { value: undefined, done: true }
@@ -159,7 +164,7 @@ export class FramedPeerLink implements IntroducingLink {
     if (this.#pumping) return
     this.#pumping = true
     try {
-      // Again, because the end of a stream releases what waited for it.
+      // Loop, because the end of a stream releases the messages that were queued behind it.
       while (this.#sendBulk() || this.#sendControl());
     } finally {
       this.#pumping = false
@@ -175,7 +180,7 @@ export class FramedPeerLink implements IntroducingLink {
     return this.#bulk !== null && this.#sendFrames(this.#bulk, () => this.#sender.nextBulk())
   }
 
-  /** Sends as many frames as the channel takes. True: at least one has left. */
+  /** Sends frames until the channel's buffer is full. Returns true if it sent at least one. */
   #sendFrames(channel: ByteChannel, next: () => Uint8Array | null): boolean {
     let hasSent = false
     while (this.#end === null && channel.bufferedBytes < LIMITS.linkBufferedBytesMax) {

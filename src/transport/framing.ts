@@ -2,16 +2,16 @@ import { LIMITS } from '../base/limits.ts'
 import { DecodeError } from '../jute/reader.ts'
 
 /**
- * Carries messages of any size over a link with small frames. A frame is one or more pieces; a
- * piece is a header of four bytes and its content. The header's top bit says that the message goes
- * on in the next frame; the other bits are the length of the piece. Small messages share a frame, a
- * large one takes several. A piece that goes on is the last of its frame.
+ * Framing carries messages of any size over a channel with small frames. A frame has one or more
+ * *pieces*, each a four-byte header and its content. The header's top bit is set if the message
+ * continues in the next frame; the other bits are the piece's length. Small messages share a frame,
+ * and a large one spans several. A continued piece is always the last in its frame.
  */
 const HEADER_BYTES = 4
 const CONTINUES = 0x80000000
 /**
- * If a frame has less room than this for content, only a message that fits into it starts there;
- * any other starts in the next frame.
+ * A message is not split if its first piece would be smaller than this. It starts in the next frame
+ * instead.
  */
 const PIECE_BYTES_MIN = 64
 
@@ -32,7 +32,7 @@ export class FrameQueue {
   readonly #frameBytesMax: number
   readonly #waiting: (Uint8Array | Iterator<Uint8Array>)[] = []
   #first = 0
-  /** How many bytes of the first message have left. */
+  /** How many bytes of the first message have already been put into frames. */
   #offset = 0
   #bytes = 0
 
@@ -40,7 +40,7 @@ export class FrameQueue {
     this.#frameBytesMax = frameBytesMax
   }
 
-  /** Bytes that wait here. Of a stream only the part counts that was read from its iterator. */
+  /** The number of queued bytes. For a stream, only what was read from its iterator counts. */
   get bytes(): number {
     return this.#bytes
   }
@@ -63,8 +63,8 @@ export class FrameQueue {
   }
 
   /**
-   * The next frame, filled as far as possible; null if nothing waits. An error that a stream throws
-   * is passed on.
+   * Returns the next frame, filled as far as possible, or null if the queue is empty. Errors that a
+   * stream throws propagate.
    */
   next(): Uint8Array<ArrayBuffer> | null {
     const pieces: Piece[] = []
@@ -84,7 +84,7 @@ export class FrameQueue {
     return pieces.length === 0 ? null : joined(pieces, this.#frameBytesMax - room)
   }
 
-  /** The next message to send; it is read from a stream if that is first. */
+  /** Returns the next message to send, reading it from a stream if one is at the front. */
   #head(): Uint8Array | null {
     for (;;) {
       const head = this.#waiting[this.#first]
@@ -96,7 +96,7 @@ export class FrameQueue {
         continue
       }
       this.#bytes += next.value.length
-      // The stream goes on after the message that was read from it.
+      // Insert the message in front of its stream, which continues after it.
       if (this.#first > 0) this.#waiting[--this.#first] = next.value
       else this.#waiting.unshift(next.value)
       return next.value
@@ -125,31 +125,32 @@ function joined(pieces: readonly Piece[], length: number): Uint8Array<ArrayBuffe
 }
 
 /**
- * Puts incoming frames together to messages. Holds at most one unfinished message. Its buffer is at
- * most twice as large as what has arrived of it; with `reuses`, it has `messageBytesMax` bytes from
- * the beginning.
+ * Reassembles messages from incoming frames. It holds at most one unfinished message, in a buffer
+ * at most twice as large as what has arrived. With `reuses`, the buffer has `messageBytesMax` bytes
+ * from the start.
  */
 export class Assembler {
   #partial = new Uint8Array(0)
   #length = 0
   #messageBytesMax: number
-  /** The buffer that takes turns with `#partial`; null: every message gets new memory. */
+  /** The spare buffer that is swapped with `#partial`. Null if every message gets new memory. */
   #other: Uint8Array<ArrayBuffer> | null
 
   /**
-   * `reuses`: a large message is valid only until the next call of `take`, and costs no new memory.
+   * With `reuses`, a message that spans frames needs no allocation, but is valid only until the
+   * next `take`.
    */
   constructor(messageBytesMax: number = LIMITS.messageBytesMax, reuses = false) {
     this.#messageBytesMax = messageBytesMax
     this.#other = reuses ? new Uint8Array(0) : null
   }
 
-  /** Changes the greatest length of a message, in bytes. */
+  /** Changes the maximum message size, in bytes. */
   allow(messageBytesMax: number): void {
     this.#messageBytesMax = messageBytesMax
   }
 
-  /** Has only a part of a message arrived? */
+  /** True if only a part of a message has arrived. */
   get unfinished(): boolean {
     return this.#length > 0
   }

@@ -8,24 +8,24 @@ import { PROOF_BYTES } from './link-proof.ts'
 import type { Hello } from './peer-link.ts'
 
 /**
- * The messages of the handshake. Their layout never changes, whatever the version of the peer
- * protocol. A hello ends with a buffer for additions; a build ignores those that it does not know.
+ * The messages of the handshake between two replicas. Their layout is the same in every version of
+ * the peer protocol. A hello ends with a buffer of extension flags, and unknown flags are ignored.
  */
 export type Greeting =
   /**
-   * "Prove for this link that you know the secret, with these 32 random bytes in the proof." Sent
+   * Asks the peer for a proof of the ensemble's secret that includes these 32 random bytes. Sent
    * before hello if there is a secret.
    */
   | { readonly kind: 'challenge'; readonly nonce: Uint8Array }
   | { readonly kind: 'proof'; readonly mac: Uint8Array }
   | { readonly kind: 'hello'; readonly hello: Hello }
-  /** "Your hello fits mine." Other messages may follow. */
+  /** Confirms that the peer's hello is compatible. Other messages may follow. */
   | { readonly kind: 'accept' }
   | { readonly kind: 'refuse'; readonly code: RefusalCode; readonly reason: string }
 
 /**
- * Why a link is refused. `BadArguments`: both sides have the same replica id. `StorageFailed`:
- * another worker has claimed the peer's log since.
+ * Why a link is refused. `BadArguments` means that both sides have the same replica id.
+ * `StorageFailed` means that the peer is stale: another worker has since claimed its log.
  */
 export type RefusalCode = Extract<
   ErrorCode,
@@ -47,7 +47,7 @@ const CODES: readonly RefusalCode[] = [
   'WrongSecret',
 ]
 const NAME_LENGTH_MAX = 200
-/** The additions so far, one byte each, in this order. */
+/** The extension flags of a hello, one byte each, in this order. */
 const ADDITIONS = ['adopted', 'bulk', 'lasting', 'phone', 'flowControl', 'files', 'talk'] as const
 
 export const isGreeting = (bytes: Uint8Array): boolean => bytes[0] === GREETING
@@ -74,7 +74,7 @@ export function encodeGreeting(greeting: Greeting): Uint8Array<ArrayBuffer> {
   }
 }
 
-/** Throws DecodeError. */
+/** Decodes a handshake message. Throws DecodeError if it is invalid. */
 export function decodeGreeting(bytes: Uint8Array): Greeting {
   const reader = new Reader(bytes)
   if (reader.byte() !== GREETING) throw new DecodeError('no greeting')
@@ -121,7 +121,7 @@ function readHello(reader: Reader): Hello {
 function bytesOfLength(reader: Reader, length: number): Uint8Array {
   const bytes = reader.bytes()
   if (bytes.length !== length) throw new DecodeError(`${bytes.length} bytes instead of ${length}`)
-  // A copy that outlives the frame.
+  // Copy the bytes, because they must outlive the frame.
   return bytes.slice()
 }
 
@@ -132,7 +132,10 @@ function shortText(reader: Reader, lengthMax: number): string {
 }
 
 export interface HelloChecks {
-  /** The highest incarnation of that replica that this side has seen; 0 or undefined: none. */
+  /**
+   * Returns the highest incarnation seen of that replica, or 0 or undefined if none. The
+   * incarnation grows each time a worker claims the replica's log.
+   */
   readonly knownIncarnation?: (replica: ReplicaId) => number | undefined
 }
 
@@ -142,7 +145,7 @@ export interface HandshakeRefusal {
   readonly reason: string
 }
 
-/** Both sides show this text, so it must be true from the view of each. */
+/** Both sides display this text, so it must be correct from either side. */
 const describeOlder = (older: Hello, newer: Hello): string =>
   `Replica ${older.replica} runs an older release (${older.build}) that cannot work together with ${newer.build}: ${older.lasting === true ? 'update that gateway' : 'reload that page'}.`
 
@@ -165,7 +168,7 @@ export function checkHello(self: Hello, peer: Hello, checks: HelloChecks): Hands
   return null
 }
 
-/** What the core learns of a peer from its hello. */
+/** Extracts from a hello what the Zab core needs to know about the peer. */
 export const aboutOf = (peer: Hello): PeerAbout => ({
   incarnation: peer.incarnation,
   browser: peer.browser,

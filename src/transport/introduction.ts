@@ -4,21 +4,25 @@ import { Writer } from '../jute/writer.ts'
 import { BASE_LAYOUT } from './codec.ts'
 
 /**
- * A text from one member to another, or to all. It comes over a link between the two, or one member
- * passes it on. The replicas that carry it do not read the text.
+ * A signaling message that travels over existing links between replicas, so that members can
+ * connect to each other without a signaling server. It is sent directly or forwarded by one member.
+ * The replicas that carry it do not interpret the text.
  */
 export interface Introduction {
   readonly from: ReplicaId
-  /** Null: the receiver, and, with `forward`, all members to which it has a link. */
+  /**
+   * The addressee. Null addresses the receiver and, with `forward`, all members that it has a link
+   * to.
+   */
   readonly to: ReplicaId | null
-  /** Shall the receiver pass it on? The next one does not. */
+  /** True if the receiver should forward the message. It is forwarded at most once. */
   readonly forward: boolean
   readonly text: string
 }
 
 /** The type byte of an introduction. The types of Zab's messages count up from 1 (see codec.ts). */
 const TYPE = 128
-/** Of the text, in UTF-16 units. */
+/** The maximum length of the text, in UTF-16 code units. */
 export const INTRODUCTION_LENGTH_MAX = 64 * 1024
 
 export const isIntroduction = (message: Uint8Array): boolean => message[0] === BASE_LAYOUT && message[1] === TYPE
@@ -33,7 +37,7 @@ export const encodeIntroduction = ({ from, to, forward, text }: Introduction): U
     .string(text)
     .pack()
 
-/** Throws DecodeError. */
+/** Decodes an introduction. Throws DecodeError if it is invalid. */
 export function decodeIntroduction(message: Uint8Array): Introduction {
   if (message.length > 3 * INTRODUCTION_LENGTH_MAX) throw new DecodeError(`introduction of ${message.length} bytes`)
   const reader = new Reader(message)

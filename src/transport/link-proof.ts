@@ -4,21 +4,24 @@ import type { LinkBinding } from '../base/link.ts'
 export const PROOF_BYTES = 32
 
 /**
- * What one end of a link needs to prove that it knows the secret, and to check the other end's
- * proof.
+ * What one end of a link needs to prove that it knows the ensemble's secret, and to check the other
+ * end's proof.
  */
 export interface LinkSecret {
   readonly key: Uint8Array
-  /** PROOF_BYTES random bytes, made for this link. */
+  /** PROOF_BYTES random bytes, generated for this link. */
   readonly nonce: Uint8Array
-  /** Resolves once the mesh knows the descriptions of both ends. */
+  /**
+   * Resolves with both ends' DTLS fingerprints, and which side dialed, once the connection's
+   * descriptions are known.
+   */
   readonly binding: Promise<LinkBinding>
 }
 
 /**
- * HMAC-SHA-256, under the shared key, of the side whose proof it is (the dialer or the other one),
- * both fingerprints and both nonces. So a proof is valid for one side of one connection, once.
- * `by`: the side whose proof this is.
+ * Computes the proof of the side `by` for the challenge-response handshake. It is an HMAC-SHA-256,
+ * under the shared key, of that side's role (dialer or not), both fingerprints and both nonces. So
+ * a proof is valid only once, for one side of one connection.
  */
 export async function linkProof(
   key: Uint8Array,

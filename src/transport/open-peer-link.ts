@@ -22,35 +22,38 @@ import type { Hello, IntroducingLink } from './peer-link.ts'
 export interface PeerLinkOptions extends HelloChecks {
   readonly linkId: LinkId
   /**
-   * Both sides prove that they know this secret before either says hello. Without it, a peer that
-   * has a secret is refused.
+   * Both sides prove that they know this secret before either sends its hello. If it is omitted, a
+   * peer that has a secret is refused.
    */
   readonly secret?: LinkSecret
   /** A second channel to the same peer, for streams. It is closed if the peer has none. */
   readonly bulk?: ByteChannel
-  /** Each of these is closed if the peer has no such channel. */
+  /** Channels for files and for messaging between pages. Each is closed if the peer lacks it. */
   readonly further?: Further<ByteChannel>
-  /** The caller's deadline for the handshake. When it fires, the link is closed. */
+  /**
+   * The caller's deadline for the handshake. If it aborts before the handshake ends, the link is
+   * closed.
+   */
   readonly signal?: AbortSignal
 }
 
 /**
- * The most bytes that a greeting may have, so that a peer that is not accepted yet cannot fill the
- * memory of this side.
+ * The maximum size of a handshake message, so that a peer cannot fill this side's memory before it
+ * is accepted.
  */
 const GREETING_BYTES_MAX = 8 * 1024
 
-/** `reason`: both sides read it, so it must be true from the view of each. */
+/** Both sides display `reason`, so it must be correct from either side. */
 const refuseSecret = (reason: string): HandshakeRefusal => ({ kind: 'refuse', code: 'WrongSecret', reason })
 
 /**
- * Does the handshake: proves the secret, says hello, checks the peer's hello, and resolves once
- * each side has accepted the other. Sets the handlers of the channels before it returns.
+ * Performs the handshake with another replica: proves the secret, exchanges hellos, and resolves
+ * once each side has accepted the other. Sets the channels' handlers before it returns.
  *
- * Otherwise it closes the link and rejects with a KeeperError: `WrongSecret`, `EnsembleMismatch`,
+ * On failure it closes the link and rejects with a KeeperError: `WrongSecret`, `EnsembleMismatch`,
  * `UpdateNeeded`, `BadArguments` or `StorageFailed` (both sides get the same code);
- * `ConnectionLoss` (the link closed, or the peer did not do the handshake); `Timeout` or `Aborted`
- * (by the signal).
+ * `ConnectionLoss` (the link closed, or the peer broke the handshake protocol); `Timeout` or
+ * `Aborted` (by the signal).
  */
 export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLinkOptions): Promise<IntroducingLink> {
   return new Promise((resolve, reject) => {
@@ -71,8 +74,8 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
     let expectedProof: Uint8Array | null = null
     let hasEnded = false
     /**
-     * Frames of the other channels that have overtaken the peer's `accept`: channels are not
-     * ordered among each other.
+     * Frames on the other channels that arrived before the peer's `accept`. There is no ordering
+     * between channels.
      */
     const early: { readonly channel: ByteChannel; readonly frame: Uint8Array }[] = []
     let earlyBytes = 0
@@ -107,12 +110,14 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
     }
 
     /**
-     * Sends our proof, as soon as everything that it needs is known. Called once with all of it.
+     * Sends our proof once both the binding and the peer's nonce are known. Called when either
+     * arrives.
      */
     const prove = (): void => {
       if (secret === undefined || binding === null || peerNonce === null || hasEnded) return
       const terms = [binding, { mine: secret.nonce, theirs: peerNonce }] as const
-      // An honest peer says hello only after our proof, so both proofs are known by then.
+      // A correct peer sends its hello only after receiving our proof, so both proofs are computed
+      // by then.
       Promise.all([linkProof(secret.key, 'us', ...terms), linkProof(secret.key, 'them', ...terms)]).then(
         ([mac, theirs]) => {
           if (hasEnded) return
@@ -184,7 +189,7 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
             for (const channel of others) if (!used.includes(channel)) channel.close('the peer has no such channel')
             if (peer.flowControl === true) for (const channel of used) channel?.beginFlowControl?.()
             resolve(new FramedPeerLink(channels, peer, options.linkId, assembler, messages.slice(i + 1)))
-            // After the caller has set its handlers.
+            // Replay early frames in a microtask, after the caller has set its handlers.
             queueMicrotask(() => {
               for (const { channel, frame } of early) channel.onframe?.(frame)
             })

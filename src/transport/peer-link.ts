@@ -6,43 +6,45 @@ import type { ByteChannel } from './byte-channel.ts'
 import type { Introduction } from './introduction.ts'
 
 /**
- * What each side says of itself in the handshake. If the two hellos do not fit, the link is
- * refused, and both sides learn the reason. It also says which further channels the side has.
+ * How a replica describes itself in the handshake. If the two hellos are incompatible, the link is
+ * refused, and both sides learn the reason. The inherited flags list the replica's extra channels,
+ * for files and for messaging between pages.
  */
 export interface Hello extends Further<boolean> {
   readonly ensemble: EnsembleId
   readonly replica: ReplicaId
+  /** Grows each time a worker claims this replica's log, so a stale instance can be refused. */
   readonly incarnation: number
   /**
-   * The lowest and the highest version of the peer protocol that this build speaks. If two peers
-   * have none in common, their link is refused with `UpdateNeeded`.
+   * The lowest and highest peer protocol version that the replica supports. If two peers have none
+   * in common, their link is refused with `UpdateNeeded`.
    */
   readonly versionMin: number
   readonly versionMax: number
-  /** The highest log format that this build knows. */
+  /** The highest log format that the replica can read. */
   readonly format: number
   /**
-   * Replicas with the same value may fail at once. For pages it is the random id of the browser
-   * profile.
+   * The failure domain: replicas with the same value may fail together. For pages it is the random
+   * id of the browser profile.
    */
   readonly browser: string
-  /** The build's name, for people. */
+  /** The human-readable name of the library's version. */
   readonly build: string
-  /** This replica runs in the worker of another tab, because its own tab is dead. */
+  /** True if the replica runs in the worker of another tab, because its own tab is dead. */
   readonly adopted?: boolean
-  /** Streams can be sent to it over a channel of their own. */
+  /** True if the replica has a separate channel for streams. */
   readonly bulk?: boolean
-  /** It reports how many bytes it has taken from each channel: see FlowControl. */
+  /** True if the replica reports how many bytes it has received on each channel (FlowControl). */
   readonly flowControl?: boolean
-  /** It runs on a server, not in a page. */
+  /** True if the replica is a gateway, which runs in Node rather than in a page. */
   readonly lasting?: boolean
-  /** Its page runs on a phone, where the system stops pages to save power. */
+  /** True if the replica's page runs on a phone, where the system suspends pages to save power. */
   readonly phone?: boolean
 }
 
 /**
- * A link after its handshake. It carries whole messages in order. A message that cannot be decoded
- * closes the link (`bad` in `onclose`).
+ * A connection between two replicas after its handshake. It carries whole messages in order. A
+ * message that cannot be decoded closes the link, with `bad` set in `onclose`.
  */
 export interface PeerLink {
   readonly id: LinkId
@@ -53,30 +55,32 @@ export interface PeerLink {
   readonly sent: number
   readonly received: number
   /**
-   * Messages of one call share frames. Never blocks and never throws. If more than
-   * LIMITS.linkQueueBytesMax wait, the link closes.
+   * Queues the messages, which may share frames. Never blocks and never throws. The link closes if
+   * more than LIMITS.linkQueueBytesMax bytes are queued.
    */
   send(messages: readonly Message[]): void
   /**
-   * Sends messages that are read from the iterator one by one, as the link can take them. If the
-   * link closes before, the iterator is ended by its `return`. What is sent later waits for the end
-   * of the stream; only heartbeats and introductions do not.
+   * Sends messages with backpressure: they are read from the iterator only as the link has space.
+   * If the link closes first, the iterator's `return` is called. Later messages wait for the end of
+   * the stream, except for heartbeats and introductions.
    */
   sendStream(messages: Iterable<Message>): void
   close(reason: string): void
   onmessages: ((messages: readonly Message[]) => void) | null
-  /** Called once. `bad`: the peer broke the protocol. */
+  /** Called once. `bad` is true if the peer broke the protocol. */
   onclose: ((reason: string, bad: boolean) => void) | null
 }
 
-/** A link that also carries what members pass on for each other. */
+/**
+ * A link that also carries *introductions*: signaling messages that members relay for each other.
+ */
 export interface IntroducingLink extends PeerLink {
   /**
-   * The further channels that both sides have. The code that uses one sets its listeners. They
-   * close with the link.
+   * The extra channels that both sides have. The code that uses one sets its listeners. They close
+   * with the link.
    */
   readonly further: Further<ByteChannel>
-  /** Queues it as `send` does. */
+  /** Queues an introduction, without blocking or throwing. */
   introduce(introduction: Introduction): void
   /** Introductions are dropped while there is no listener. */
   onintroduction: ((introduction: Introduction) => void) | null

@@ -12,14 +12,17 @@ export interface Port {
 }
 
 /**
- * Sends frames over a MessagePort. A port does not tell how long its queue is, so each side reports
- * how many bytes it has taken. There are three kinds of messages: an ArrayBuffer is a frame; a
- * number is a report, sent after each 64 KiB, of the bytes taken since the last one; a string is
- * the reason why the other side has closed the link.
+ * Wraps a MessagePort as a ByteChannel. A port does not expose its queue length, so each side
+ * reports how many bytes it has received. There are three kinds of messages: an ArrayBuffer is a
+ * frame; a number reports the bytes received since the last report, and is sent after each 64 KiB;
+ * a string is the reason why the other side closed the channel.
  */
 export const portByteChannel = (port: Port): ByteChannel => new PortByteChannel(port)
 
-/** A port takes messages of any size, and a batch of some hundred writes is to be one of them. */
+/**
+ * A port accepts messages of any size. This limit lets a batch of several hundred writes fit into
+ * one frame.
+ */
 const FRAME_BYTES_MAX = 256 * 1024
 const REPORT_EVERY_BYTES = 64 * 1024
 const LOW_WATER = LIMITS.linkBufferedBytesMax / 4
@@ -40,12 +43,13 @@ class PortByteChannel implements ByteChannel {
     this.#port = port
     port.onmessage = ({ data }) => this.#receive(data)
     port.onmessageerror = () => this.close('message could not be read')
-    // Not every browser has this event. Without it, the replica notices the end by the silence.
+    // Not every browser has this event. Without it, the replica detects the close by missing
+    // heartbeats.
     port.addEventListener('close', () => this.#ended('port closed'))
   }
 
   /**
-   * Bytes that were sent and not reported as taken yet. The other side may have taken up to 64 KiB
+   * Bytes that were sent and not yet reported as received. The peer may already have up to 64 KiB
    * of them.
    */
   get bufferedBytes(): number {
@@ -68,7 +72,7 @@ class PortByteChannel implements ByteChannel {
     const whole = frame.byteLength === frame.buffer.byteLength && frame.buffer instanceof ArrayBuffer
     const buffer = (whole ? frame.buffer : frame.slice().buffer) as ArrayBuffer
     this.#buffered += buffer.byteLength
-    // Copied and not transferred: for frames of this size, a copy takes half the time.
+    // Copy instead of transferring: for frames of this size, a copy takes half the time.
     this.#port.postMessage(buffer, [])
   }
 
@@ -91,8 +95,8 @@ class PortByteChannel implements ByteChannel {
     } else if (typeof data === 'string') {
       this.#ended(data)
     } else {
-      // No part of the protocol. An empty frame, which no framing allows, ends the link as that of
-      // a bad peer.
+      // This is a protocol violation. Deliver an empty frame, which is always invalid, so that the
+      // link closes and blames the peer.
       this.onframe?.(EMPTY)
     }
   }

@@ -2,9 +2,9 @@ import { LIMITS } from '../base/limits.ts'
 import type { ByteChannel } from './byte-channel.ts'
 import { Assembler, FrameQueue } from './framing.ts'
 
-/** What has messages for the links, and decides which is next. */
+/** Supplies the messages for PulledLinks, and decides which one is next for each peer. */
 export interface MessageSource<P> {
-  /** The peers for which something may wait. PulledLinks takes them out. */
+  /** The peers that may have pending messages. PulledLinks removes each one that it visits. */
   readonly ready: Set<P>
   next(peer: P): Uint8Array | null
 }
@@ -15,19 +15,20 @@ interface Pulled {
 }
 
 /**
- * Links that ask for the next message only when they have room for it. So little is on its way, and
- * what waits can still change its order. Messages that leave at the same time share frames.
+ * Sends to a set of peers with backpressure: a message is pulled from the source only when its link
+ * has space. So little data is in flight, and the source can still reorder pending messages.
+ * Messages that are sent together share frames. Used to relay channel messages between pages.
  */
 export class PulledLinks<P> {
   readonly #bytesMax: number
   readonly #links = new Map<P, Pulled>()
 
-  /** `bytesMax`: what may be on its way on each link. */
+  /** `bytesMax` limits the bytes in flight on each link. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax
   }
 
-  /** Takes over the link. Returns what puts incoming frames together to messages. */
+  /** Adds a peer's link. Returns a function that reassembles its incoming frames into messages. */
   add(peer: P, link: ByteChannel): (frame: Uint8Array) => readonly Uint8Array[] {
     const assembler = new Assembler()
     this.#links.set(peer, { link, frames: new FrameQueue(LIMITS.frameBytesMax) })
@@ -42,7 +43,7 @@ export class PulledLinks<P> {
     this.#links.delete(peer)
   }
 
-  /** Sends what the links take now. */
+  /** Sends as many of the source's messages as the links have space for. */
   send(source: MessageSource<P>): void {
     for (const peer of source.ready) {
       source.ready.delete(peer)

@@ -4,9 +4,9 @@ import type { ByteChannel } from './byte-channel.ts'
 import { FlowControl } from './flow-control.ts'
 
 /**
- * Wraps a data channel that was transferred into this worker, or that a gateway has made. Call it
- * in the same task in which the channel arrived: handlers that are attached later miss earlier
- * frames.
+ * Wraps a WebRTC data channel that was transferred into this worker, or that a gateway created.
+ * Call it in the same event-loop task in which the channel arrived, because handlers that are
+ * attached later miss earlier frames.
  */
 export const rtcByteChannel = (channel: RTCDataChannel): ByteChannel => new RtcByteChannel(channel)
 
@@ -16,7 +16,7 @@ class RtcByteChannel implements ByteChannel {
   onclose: ((reason: string) => void) | null = null
   ondrain: (() => void) | null = null
   readonly #channel: RTCDataChannel
-  /** Frames that were sent before the channel opened. */
+  /** Frames that were passed to `send` before the channel opened. */
   #unsent: Uint8Array<ArrayBuffer>[] = []
   #unsentBytes = 0
   #open = true
@@ -30,8 +30,8 @@ class RtcByteChannel implements ByteChannel {
     channel.onmessage = ({ data }: MessageEvent<unknown>) => {
       if (!this.#open || (typeof data === 'string' && this.#takeReport(data))) return
       if (data instanceof ArrayBuffer) this.#report(this.#flow.countTaken(data.byteLength))
-      // Blobs and any other text are no part of the protocol. They are passed on as an empty frame,
-      // which no framing allows, so that the link ends as that of a bad peer.
+      // Blobs, and text other than flow-control reports, violate the protocol. They become an empty
+      // frame, which is always invalid, so that the link closes and blames the peer.
       this.onframe?.(data instanceof ArrayBuffer ? new Uint8Array(data) : EMPTY)
     }
     channel.onbufferedamountlow = () => {

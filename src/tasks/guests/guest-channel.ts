@@ -1,15 +1,19 @@
+// The wire protocol between a *member* (a page of the ensemble) and a *guest* (an untrusted page
+// that only runs the tasks that the member sends it).
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import type { FramePipe } from '../../base/frame-pipe.ts'
 import { binaryOf, isBlob, tagOf } from '../values/binary.ts'
 import type { Binary } from '../values/copier.ts'
 
-/** A value on its way. Its text refers to the parts by number. */
+/** An encoded value. `text` refers to the binary `parts` by number. */
 export interface Parcel {
   readonly text: string
   readonly parts: readonly Binary[]
 }
 
-/** What a member sends. `shared` and `run` have a parcel. */
+/**
+ * Messages from a member to a guest. `shared` and `run` come with a parcel. `tag` identifies a run.
+ */
 export type ToGuest =
   | { readonly kind: 'welcome'; readonly slots: number }
   | { readonly kind: 'shared'; readonly key: number; readonly forget?: number | undefined }
@@ -18,13 +22,16 @@ export type ToGuest =
       readonly tag: number
       readonly name: string
       readonly attempt: number
-      /** With a `budget`, in milliseconds, the parcel has the inputs of a batch. */
+      /**
+       * Set for items of a job. With a `budget` in milliseconds, the parcel holds a batch of
+       * inputs.
+       */
       readonly job?: { readonly key: number; readonly index: number; readonly budget?: number | undefined } | undefined
     }
   | { readonly kind: 'abort'; readonly tag: number }
   | { readonly kind: 'bye'; readonly reason: string; readonly ends?: 'revoked' | 'expired' | undefined }
 
-/** What an honest guest sends. `done` has a parcel with a list of results. */
+/** Messages from a well-behaved guest. `done` comes with a parcel that holds a list of results. */
 export type FromGuest =
   | {
       readonly kind: 'hello'
@@ -32,16 +39,23 @@ export type FromGuest =
       readonly slots: number
       readonly device?: string | undefined
     }
-  /** `busy`: the milliseconds that the handler took. `held`: those since the task arrived. */
+  /**
+   * `busy` is the handler's duration, and `held` the time since the task arrived, in milliseconds.
+   */
   | { readonly kind: 'done'; readonly tag: number; readonly busy: number; readonly held: number }
   | { readonly kind: 'failed'; readonly tag: number; readonly message: string }
   | { readonly kind: 'returned'; readonly tag: number }
 
 export interface ChannelListener<Message> {
-  /** Called before a parcel is read, with the bytes of its text and of all of it. It may throw. */
+  /**
+   * Called before a parcel is read, with the size of its text and its total size. Throwing refuses
+   * it and ends the channel.
+   */
   announced(message: Message, textBytes: number, bytes: number): void
   received(message: Message, parcel: Parcel): void
-  /** Called once, but not after `close`. `isViolation`: the other side has broken the protocol. */
+  /**
+   * Called once, but not after `stop`. `isViolation` is true if the other side broke the protocol.
+   */
   closed(reason: string, isViolation: boolean): void
 }
 
@@ -55,18 +69,18 @@ interface PartNote {
 
 interface Head<Message> {
   readonly message: Message
-  /** The text, or its size in bytes if it comes first in the body. */
+  /** The parcel's text, or its size in bytes if it is sent at the start of the body. */
   readonly text: string | number
   readonly parts: readonly PartNote[]
 }
 
-/** A packet is its length in four bytes, one of these, and the content. */
+/** Packet types. A packet consists of its length in four bytes, a type byte, and the content. */
 const PACKET = { head: 0, body: 1, ack: 2, ping: 3 } as const
 const INLINE_LENGTH_MAX = 8 * 1024
 const HEAD_BYTES_MAX = 128 * 1024
 const PARTS_MAX = 1024
 const CHUNK_BYTES = 32 * 1024
-/** So many chunks may be unacknowledged. A larger burst would overflow a slow uplink. */
+/** The maximum number of unacknowledged chunks. A larger burst would overflow a slow uplink. */
 const WINDOW = 8
 /** Chunks are moved into a Blob, which the browser may keep on its disk, in groups of this size. */
 const CHUNKS_IN_MEMORY = 32
@@ -90,22 +104,23 @@ async function restore({ as, type = '', name = '', modified = 0 }: PartNote, con
 }
 
 /**
- * Messages between a member and a guest, in order, each with a value of any size. The receiver
- * learns the size before it reads the value, and the sender waits for acknowledgements. So neither
- * side can make the other one hold more than that has accepted.
+ * An ordered message channel in which each message can carry a value of any size. A message is a
+ * JSON *head*, followed by an optional *body* in chunks. The receiver learns the size before it
+ * reads the body, and the sender waits for acknowledgements. So neither side can make the other
+ * buffer more than it has accepted.
  */
 export class GuestChannel<In, Out> {
   readonly #pipe: FramePipe
   readonly #listener: ChannelListener<In>
   #isOpen = true
-  /** Set while earlier messages wait for the body of one. */
+  /** Set while a body is being sent. Later messages wait for it. */
   #sending: Promise<void> | null = null
   #delivering: Promise<void> | null = null
   #unacknowledged = 0
   #wake = (): void => undefined
   /** The message whose body is arriving. */
   #arriving: { readonly head: Head<In>; missing: number; blobs: Blob[]; chunks: BlobPart[] } | null = null
-  /** The owner clears this in order to notice silence. */
+  /** Set whenever a frame arrives. The owner clears it periodically to detect silence. */
   wasHeard = true
 
   constructor(pipe: FramePipe, listener: ChannelListener<In>) {
@@ -142,7 +157,10 @@ export class GuestChannel<In, Out> {
     this.#write(PACKET.ping)
   }
 
-  /** Stops reading and sending. `last` overtakes what still waits. The caller closes the pipe. */
+  /**
+   * Stops reading and sending. `last` is sent immediately, and queued data is dropped. The caller
+   * closes the pipe.
+   */
   stop(last?: Out): void {
     if (last !== undefined) this.#write(PACKET.head, utf8(JSON.stringify({ message: last, text: '', parts: [] })))
     this.#isOpen = false
@@ -199,7 +217,7 @@ export class GuestChannel<In, Out> {
     const missing = sizes.reduce((sum, size) => sum + size)
     const inline = typeof text === 'string' ? text.length : 0
     this.#listener.announced(message, inline + (sizes[0] as number), inline + missing)
-    // A head ends the body before it, which only the last message of a side does.
+    // A new head discards an incomplete body. That only happens with the `last` message of `stop`.
     this.#arriving = missing > 0 ? { head, missing, blobs: [], chunks: [] } : null
     if (missing === 0) this.#deliver(head, [])
   }

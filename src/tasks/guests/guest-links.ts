@@ -1,6 +1,7 @@
-/*
- * What the tree has about guests. Below `/tk/guests/QUEUE` there is a node `link-ID` with the terms
- * of each link, and an ephemeral node `page-ID` with the report of each serving page.
+/**
+ * The znodes about *guests*: untrusted pages that only run tasks, and join through an invitation
+ * *link*. Under `/tk/guests/QUEUE`, a node `link-ID` stores the terms of each link, and an
+ * ephemeral node `page-ID` lists the guests of each page that serves them.
  */
 import { toBase64, toHex } from '../../base/bytes.ts'
 import type { ZnodeClient } from '../../client/api.ts'
@@ -14,14 +15,16 @@ import type { GuestInfo, GuestTerms } from './guest-types.ts'
 
 export interface GuestLink {
   readonly id: string
-  /** 32 random bytes in base64, from which the link's topic and its key for signals follow. */
+  /**
+   * 32 random bytes in base64, from which the link's signaling topic and signaling key are derived.
+   */
   readonly key: string
   readonly ensemble: string
   readonly tasks: readonly string[]
   readonly slots: number
   readonly timeout: number
   readonly labels: Labels
-  /** When it expires, in milliseconds since 1970. Null: never. */
+  /** When the link expires, in milliseconds since 1970; null for never. */
   readonly until: number | null
 }
 
@@ -31,7 +34,7 @@ export const guestsPath = (queue: string): string => `/tk/guests/${checkWord('qu
 
 const TIMER_MAX = 2 ** 31 - 1
 
-/** Stores a new link. Rejects with BadArguments. */
+/** Validates the terms and stores a new link. Rejects with BadArguments if they are invalid. */
 export async function createLink(
   { client, random, wallTime }: QueueContext,
   { queue, tasks, expires, slots = 64, timeout = 300_000, labels = {} }: GuestTerms,
@@ -56,7 +59,7 @@ export async function createLink(
   return link
 }
 
-/** Null: the node is gone, or another page wrote something else. */
+/** Reads a node as JSON. Returns null if the node is missing or its data is not JSON. */
 async function readJson(client: ZnodeClient, path: string): Promise<unknown> {
   const node = await dataOrNull(client, path)
   try {
@@ -73,7 +76,7 @@ export async function readLink(client: ZnodeClient, path: string): Promise<Guest
   return isWhole && path.endsWith(LINK + id) ? link : null
 }
 
-/** See `TaskQueue.guests`. */
+/** Returns the guests that all serving pages report. Implements `TaskQueue.guests`. */
 export async function listGuests(client: ZnodeClient, queue: string): Promise<readonly GuestInfo[]> {
   const parent = guestsPath(queue)
   const names = (await childrenOf(client, parent)).filter((name) => name.startsWith(REPORT)).sort()

@@ -15,17 +15,18 @@ import { packResults, unpackInput } from './guest-values.ts'
 export interface GuestRunnerParts {
   readonly clock: Clock
   readonly handlers: ReadonlyMap<string, Handler<unknown, unknown>>
-  /** The Web Workers that run these handlers; null: the page does. */
+  /** The Web Workers that run the handlers; null if the page runs them. */
   readonly pool: WorkerPool | null
   readonly slots: number
   readonly device?: string | undefined
   /** Calls `act` in a later task of the event loop. */
   readonly nextTurn: (act: () => void) => void
   readonly welcomed: () => void
-  /** Called with the number of results that were sent, or with why a task has none. */
+  /** Called after a run with the number of results sent, or with the error message if it failed. */
   readonly ran: (outcome: number | string) => void
 }
 
+/** Why a connection ended. `ends` is set if the guest's link is permanently invalid. */
 export type Goodbye = Pick<Extract<ToGuest, { readonly kind: 'bye' }>, 'reason' | 'ends'>
 
 interface Run {
@@ -37,8 +38,8 @@ interface Run {
 }
 
 /**
- * The member counts as gone after this many ticks without its ping. Ticks are counted in place of
- * time, because a handler may block this page while pings wait for it.
+ * The member counts as gone after this many ticks without any frame. Counting ticks instead of time
+ * avoids false alarms when a handler blocks this page while pings are queued.
  */
 const SILENT_TICKS_MAX = 24
 const TICK_MS = 250
@@ -47,14 +48,20 @@ let connections = 0
 
 const notForGuests = (name: string): Error => refuse(name, 'is not available to a guest, which only returns a result')
 
-/** A guest's side of one connection to a member: it runs what the member sends. */
+/**
+ * Runs in a *guest*, a page that only lends its CPU. It handles one connection to a *member* of the
+ * ensemble: it runs the tasks that the member sends, and returns their results.
+ */
 export class GuestRunner {
   /** Resolves when the connection is over. */
   readonly ended: Promise<Goodbye>
   readonly #parts: GuestRunnerParts
   readonly #pipe: FramePipe
   readonly #channel: GuestChannel<ToGuest, FromGuest>
-  /** Keeps the keys of different members apart in Web Workers, which outlive a connection. */
+  /**
+   * Makes job keys unique across connections, because Web Workers cache by key and outlive a
+   * connection.
+   */
   readonly #connection = ++connections
   readonly #shared = new Map<number | undefined, unknown>()
   readonly #waiting = new Map<number, Run>()
@@ -78,7 +85,10 @@ export class GuestRunner {
     this.#tick(0)
   }
 
-  /** Aborts the handlers. The member gives their tasks to others. Idempotent. */
+  /**
+   * Closes the connection and aborts the handlers. The member returns their tasks to the queue.
+   * Idempotent.
+   */
   close(goodbye: Goodbye): void {
     this.#resolve(goodbye)
     this.#stopTimer()
@@ -95,7 +105,7 @@ export class GuestRunner {
     this.#stopTimer = this.#parts.clock.after(TICK_MS, () => this.#tick(this.#channel.wasHeard ? 0 : silent + 1))
   }
 
-  /** A prefetched task must not wait behind a long one while other workers are idle. */
+  /** Returns prefetched tasks that have waited too long, so that idle workers can take them. */
   #returnLate(): void {
     const deadline = this.#parts.clock.now() - PREFETCH_WAIT_MAX
     for (const [tag, { since }] of this.#waiting) if (since <= deadline) this.#return(tag)
@@ -129,7 +139,8 @@ export class GuestRunner {
       this.#running.set(tag, run)
       void this.#answer(run).then(() => {
         this.#running.delete(tag)
-        // A handler that computes in the page would keep this answer from leaving.
+        // Start the next task in a later turn, or a CPU-bound handler would keep this answer from
+        // being sent.
         this.#parts.nextTurn(() => this.#startNext())
       })
     }
@@ -172,7 +183,10 @@ export class GuestRunner {
   }
 }
 
-/** Progress, log lines and checkpoints stay in the guest's page. */
+/**
+ * Builds a handler's context. Progress, log lines and checkpoints are discarded, not sent to the
+ * member.
+ */
 const contextOf = ({ order, shared, abort }: Run, id: string): TaskContext => ({
   id,
   attempt: order.attempt,

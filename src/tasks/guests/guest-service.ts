@@ -21,29 +21,38 @@ export interface GuestServiceParts extends Pick<ServedGuestParts, 'resultBytesMa
 
 // Times are in milliseconds.
 const REPORT_EVERY = 1000
-/** A link's topic stays open for this long after its end, so that the goodbyes can leave. */
+/**
+ * A link's signaling topic stays open this long after the link ends, so that `bye` messages can
+ * still be sent.
+ */
 const LINGER = 600
 const GONE_KEPT = 20
-/** A report must fit into one node. */
+/** The maximum number of guests in this page's report, which must fit into one znode. */
 const REPORTED_MAX = 1000
 
-/** Serves the guests of all links of one queue in this page, until `close`. */
+/**
+ * Serves guests from this page until it is closed. `queue.serveGuests` creates one.
+ *
+ * A guest is an untrusted page that joins through an invitation link and only runs tasks. The
+ * service accepts the guests of all links of one queue, sends them inputs, and checks and stores
+ * their results.
+ */
 export class GuestService extends Opaque implements AsyncDisposable {
-  /** Resolves after `close`. Rejects with the reason if the service has stopped by itself. */
+  /** Resolves after `close`. Rejects with the error if the service stops by itself. */
   readonly ended: Promise<void>
   readonly #parts: GuestServiceParts
   readonly #parent: string
   readonly #report: string
   readonly #stop = new AbortController()
-  /** What ends each link that is known here, by the name of its node. */
+  /** For each known link, by the name of its znode: the function that stops serving it. */
   readonly #links = new Map<string, (reason: string, ends?: 'revoked' | 'expired') => Promise<unknown>>()
   readonly #guests = new Set<ServedGuest>()
-  /** Set while a report is planned. */
+  /** Set while a write of the report, this page's list of guests, is scheduled. */
   #stopReporting: (() => void) | null = null
-  /** The session that has the report's node. */
+  /** The session that owns the report's ephemeral znode. */
   #reportedIn: ZnodeClient | null = null
 
-  /** @internal `started` is called when the links that exist are served. */
+  /** @internal `started` is called once the existing links are being served. */
   constructor(parts: GuestServiceParts, started: () => void) {
     super()
     this.#parts = parts
@@ -54,12 +63,16 @@ export class GuestService extends Opaque implements AsyncDisposable {
     this.ended.catch(() => undefined)
   }
 
-  /** Gives the guests' tasks back. The guests look for another serving page. Idempotent. */
+  /**
+   * Stops serving, and returns the guests' tasks to the queue. The guests then look for another
+   * serving page. Idempotent.
+   */
   async close(): Promise<void> {
     this.#stop.abort()
     await this.ended.catch(() => undefined)
   }
 
+  /** Calls `close`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
@@ -105,7 +118,7 @@ export class GuestService extends Opaque implements AsyncDisposable {
         void end('the link was revoked', 'revoked')
       }
       for (const link of links) if (link !== null) this.#open(link)
-      // The report's node ends with its session.
+      // The report's znode is ephemeral, so a new session must write it again.
       if (this.#guests.size > 0 && this.#reportedIn !== context.client) this.#changed()
       started()
     }
@@ -125,7 +138,7 @@ export class GuestService extends Opaque implements AsyncDisposable {
     }
     const expire = (): void => {
       void end('the link has expired', 'expired')
-      // The next serving page tries again.
+      // If the deletion fails, the next page that serves the queue tries again.
       deleteNode(context.client, `${this.#parent}/${LINK}${link.id}`).catch(() => undefined)
     }
     const left = link.ensemble === network.ensemble ? (link.until ?? Number.POSITIVE_INFINITY) - context.wallTime() : 0
@@ -145,7 +158,8 @@ export class GuestService extends Opaque implements AsyncDisposable {
     if (this.#stopReporting !== null || this.#stop.signal.aborted) return
     this.#stopReporting = this.#parts.context.clock.after(REPORT_EVERY, () => {
       this.#stopReporting = null
-      // The report is only displayed, and the next change writes it again.
+      // A failed write is harmless: the report is only displayed, and the next change writes it
+      // again.
       this.#writeReport().catch(() => undefined)
     })
   }

@@ -1,72 +1,113 @@
 import type { FramePipe } from '../../base/frame-pipe.ts'
 import type { Labels } from '../names.ts'
 
-/** The terms of a guest's link. See `Keeper.invitation`. */
+/**
+ * The terms of an invitation link for guests, as passed to `keeper.invitation`. A guest is an
+ * untrusted page that only runs tasks.
+ */
 export interface GuestTerms {
-  /** The queue whose tasks guests get. */
+  /** The name of the queue whose tasks the guests run. */
   readonly queue: string
-  /** The names of these tasks. A guest can come to see every input of them, and no other data. */
+  /**
+   * The task names that guests may run. A guest may see every input of these tasks, but no other
+   * data.
+   */
   readonly tasks: readonly string[]
-  /** Milliseconds after which the link ends, also for guests that are connected. Default: never. */
+  /**
+   * Milliseconds after which the link expires. Connected guests are then dropped too.
+   *
+   * @defaultValue never
+   */
   readonly expires?: number
   /**
-   * How many tasks the link's guests may run at a time, at each serving page: 1 to 1024, default 64.
-   * One guest gets at most 16.
+   * How many tasks the link's guests may run concurrently at each serving page: 1 to 1024. One
+   * guest gets at most 16 slots.
+   *
+   * @defaultValue 64
    */
   readonly slots?: number
-  /** Milliseconds after which a guest that still holds a task is dropped. Default: 300 000. */
+  /**
+   * Milliseconds after which a guest that still holds a task is dropped.
+   *
+   * @defaultValue 300000
+   */
   readonly timeout?: number
-  /** The guests' labels, for `requires`. They also have `guest: true`. */
+  /** The guests' labels, which tasks can select with `requires`. `guest: true` is always added. */
   readonly labels?: Labels
 }
 
-/** A result of a guest, before it is stored. */
+/** A guest's result, as passed to {@link ServeGuestsOptions.check} before it is stored. */
 export interface GuestResult {
+  /** The task's name. */
   readonly name: string
+  /** The input of the task, or of the job's item. */
   // biome-ignore lint/suspicious/noExplicitAny: a check may take it for what the author knows it to be
   readonly input: any
-  /** JSON values, Blobs and bytes of any shape: a guest may send anything. */
+  /**
+   * The value that the guest returned: JSON values, Blobs and bytes of any shape. It is untrusted.
+   */
   // biome-ignore lint/suspicious/noExplicitAny: as above
   readonly result: any
-  /** The `shared` of the task's job, if it has one. */
+  /** The `shared` value of the task's job, if there is one. */
   // biome-ignore lint/suspicious/noExplicitAny: as above
   readonly shared: any
-  /** The id of the guest's link, and its labels. */
+  /** The id of the link through which the guest joined. */
   readonly link: string
+  /** The labels of that link. */
   readonly labels: Labels
 }
 
+/** Options of `queue.serveGuests`. */
 export interface ServeGuestsOptions {
   /**
-   * Decides whether a result is stored. If it returns a falsy value or throws, the guest is dropped,
-   * and the task goes to another worker without using a retry. Default: every result is believed.
+   * Decides whether a result is stored. If it returns a falsy value or throws, the guest is
+   * dropped, and the task goes to another worker without using up a retry.
+   *
+   * @defaultValue every result is accepted
    */
   readonly check?: (result: GuestResult) => boolean | PromiseLike<boolean>
-  /** The largest result with its files, in bytes; default 16 MiB. Its JSON may have 1 MiB. */
+  /**
+   * The maximum size of a result including its files, in bytes. Its JSON part is limited to 1 MiB.
+   * A guest that sends more is dropped.
+   *
+   * @defaultValue 16 MiB
+   */
   readonly resultBytesMax?: number
-  /** Ends the service, as `close` does. */
+  /** Closes the service when it aborts. */
   readonly signal?: AbortSignal
 }
 
-/** What a serving page reports of a guest, about once a second. */
+/**
+ * The status of a guest, as listed by `queue.guests`. Serving pages update it about once a second.
+ */
 export interface GuestInfo {
-  /** A new connection of the same guest has another id. */
+  /** The id of the guest's connection. It changes when the guest reconnects. */
   readonly id: string
+  /** The id of the link through which the guest joined. */
   readonly link: string
   /** The name that the guest has given itself, or null. Do not trust it. */
   readonly device: string | null
+  /** How many tasks the guest may run concurrently. */
   readonly slots: number
-  /** The numbers of results that were accepted and refused, and of tasks in which it has thrown. */
+  /** The number of its results that were accepted. */
   readonly done: number
+  /** The number of its results that `check` refused or that were too large. */
   readonly refused: number
+  /** The number of tasks in which its handler threw. */
   readonly failed: number
-  /** Why it is gone. Null: it is connected. A page reports the last 20 that are gone. */
+  /**
+   * Why the guest was disconnected, or null while it is connected. Each page lists its last 20
+   * disconnected guests.
+   */
   readonly ended: string | null
 }
 
-/** How guests reach a page. */
+/** The transport through which guests connect to a serving page. */
 export interface GuestNetwork {
-  /** A link is valid only in the ensemble that has made it, and not in one under a new secret. */
+  /**
+   * The ensemble's id. A link is valid only in the ensemble that created it, so a change of the
+   * secret ends it.
+   */
   readonly ensemble: string
   /** Accepts the guests of this link until the signal aborts. */
   listen(

@@ -1,6 +1,8 @@
-/*
- * Inputs travel as they do to a Web Worker. Results are only JSON, Blobs and bytes, because the
- * richer format lets values share parts: a short text could become gigabytes when it is stored.
+/**
+ * Encodes the values that are exchanged with a guest, an untrusted page that only runs tasks.
+ * Inputs use the same rich format as for a Web Worker. Results are limited to JSON, Blobs and
+ * bytes, because the rich format allows shared references: a short message could expand to
+ * gigabytes when stored.
  */
 import { refuse } from '../../client/arguments.ts'
 import { isBinary, isBlob, tagOf } from '../values/binary.ts'
@@ -11,9 +13,9 @@ import type { Parcel } from './guest-channel.ts'
 
 export const RESULT_TEXT_BYTES_MAX: number = 1024 * 1024
 const DEPTH_MAX = 64
-/** Smaller bytes of an input travel within its text. */
+/** Binary values in an input that are smaller than this are embedded in its text. */
 const SEPARATE_BYTES_MIN = 1024
-/** The only key of an object that stands for a part. */
+/** The only key of a placeholder object. Its value is the index of a binary part. */
 const PART = 'tabkeeper:part'
 
 export function packInput(input: unknown): Parcel {
@@ -35,12 +37,15 @@ export function packResults(results: readonly unknown[]): Parcel {
     if (/^(Undefined|Null|Boolean|String|Array|Object)$/.test(tag) || Number.isFinite(value)) return value
     throw refuse('result', `of a guest may only have JSON values, Blobs and bytes, and it has a ${tag}`)
   }
-  // An object for each result keeps `undefined` apart from `null`.
+  // Wrapping each result in an object lets JSON distinguish `undefined` from `null`.
   const wrapped = results.map((value) => ({ value }))
   return { text: JSON.stringify(wrapped, replace), parts }
 }
 
-/** Throws if a guest has sent anything else than `packResults` makes. Time and memory are linear. */
+/**
+ * Decodes a guest's results in linear time and memory. Throws unless they have the format of
+ * `packResults`.
+ */
 export function unpackResults({ text, parts }: Parcel): unknown[] {
   const unused = new Map<unknown, Binary>(parts.entries())
   const restore = (value: unknown, depth: number): unknown => {

@@ -24,7 +24,7 @@ export interface ServedGuestParts {
   readonly id: string
   readonly clock: Clock
   readonly link: GuestLink
-  /** The slots of the link that no guest has. All of its guests share this object. */
+  /** The link's unused slots. All guests of the link share this object. */
   readonly free: { slots: number }
   readonly resultBytesMax: number
   readonly openWorker: OpenGuestWorker
@@ -35,33 +35,37 @@ export interface ServedGuestParts {
 /** A task that the guest has not answered yet. */
 interface Sent {
   readonly since: number
-  /** The most results that the answer may have. */
+  /** The maximum number of results in the answer. */
   readonly count: number
   readonly resolve: (results: readonly unknown[]) => void
   readonly reject: (error: Error) => void
   readonly stopTimer: () => void
   state: 'waiting' | 'answering'
-  /** Its run has ended, but the guest is still busy with it. */
+  /** True if the run has ended on this side while the guest is still working on it. */
   isAbandoned: boolean
 }
 
 const SLOTS_MAX = 16
-/** For each of its slots, a guest may hold this many further tasks that wait for the slot. */
+/** The maximum number of prefetched tasks for each of a guest's slots. */
 const PREFETCH_MAX = 3
 // Times are in milliseconds.
 const HELLO_WITHIN = 10_000
 const PING_EVERY = 1000
-/** The goodbye needs this long to leave before the connection closes. */
+/**
+ * The delay between the `bye` message and closing the connection, so that the message is delivered.
+ */
 const CLOSE_AFTER = 500
-/** The slots of a guest that has misbehaved stay taken for this long, so that it cannot churn. */
+/**
+ * The slots of a misbehaving guest stay taken for this long, which limits how fast it can rejoin.
+ */
 const PENALTY = 5000
 
 const inRange = (value: unknown, most: number): number => Math.min(most, Math.max(0, Number(value) || 0))
 
 /**
- * A member's side of one guest. It is a worker of the queue whose handlers send the input to the
- * guest, and check what comes back. Nothing that the guest sends is trusted: it can only answer a
- * task that it was given, once.
+ * The serving page's proxy for one *guest*, an untrusted page that joined through an invitation
+ * *link* and only runs tasks. It registers an ordinary worker whose handlers send the input to the
+ * guest and check the answer. A guest can only answer a task that it was sent, and only once.
  */
 export class ServedGuest implements GuestPlan {
   readonly info: { -readonly [Field in keyof GuestInfo]: GuestInfo[Field] }
@@ -70,7 +74,10 @@ export class ServedGuest implements GuestPlan {
   readonly #pipe: FramePipe
   readonly #channel: GuestChannel<FromGuest, ToGuest>
   readonly #sent = new Map<unknown, Sent>()
-  /** The keys of the jobs whose `shared` the guest has. The one that was used last is the last. */
+  /**
+   * Maps the jobs whose `shared` value the guest has cached to their keys, the most recently used
+   * last.
+   */
   readonly #jobs = new Map<string, number>()
   #tags = 0
   #pace: { duration: number; lag: number } | null = null
@@ -98,7 +105,10 @@ export class ServedGuest implements GuestPlan {
     })
   }
 
-  /** Ends the guest, and gives its tasks back. Resolves when its worker has closed. Idempotent. */
+  /**
+   * Disconnects the guest and returns its tasks to the queue. Resolves when its worker has closed.
+   * Idempotent.
+   */
   async drop(reason: string, ends?: 'revoked' | 'expired', penalty = 0): Promise<void> {
     const { clock, free, changed } = this.#parts
     if (this.info.ended === null) {
@@ -115,7 +125,7 @@ export class ServedGuest implements GuestPlan {
       for (const tag of [...this.#sent.keys()]) this.#take(tag).reject(new GivenBackError())
       changed()
     }
-    // If this fails, the worker's node goes with the session.
+    // If this fails, the worker's znode is deleted with the session.
     await (await this.#worker)?.close({ timeout: 0 }).catch(() => undefined)
   }
 
@@ -187,7 +197,10 @@ export class ServedGuest implements GuestPlan {
     changed()
   }
 
-  /** Resolves with checked results for the first inputs. `budget`: they are a batch. */
+  /**
+   * Sends the inputs to the guest, and resolves with the checked results. With a `budget`
+   * (milliseconds) they are a batch, and only the first inputs may have results.
+   */
   async #run(
     name: string,
     inputs: readonly unknown[],
@@ -248,7 +261,10 @@ export class ServedGuest implements GuestPlan {
     })
   }
 
-  /** Sends the job's `shared` unless the guest has it. The guest does not learn the job's id. */
+  /**
+   * Sends the job's `shared` value unless the guest has it, and returns its key. The key hides the
+   * job's id.
+   */
   #share({ id, shared }: TaskContext): number {
     const jobs = this.#jobs
     const job = id.slice(0, id.lastIndexOf(':'))
@@ -270,14 +286,20 @@ export class ServedGuest implements GuestPlan {
     return sent
   }
 
-  /** A guest that lies about its times only gains the largest prefetch. */
+  /**
+   * Updates the guest's pace. The times are clamped, so a lying guest gains at most the largest
+   * prefetch.
+   */
   #measure(elapsed: number, { busy, held }: { readonly busy: number; readonly held: number }): void {
     const [duration, lag] = [Math.max(1, inRange(busy, elapsed)), elapsed - inRange(held, elapsed)]
     const pace = this.#pace ?? { duration, lag }
     this.#pace = { duration: pace.duration + (duration - pace.duration) / 4, lag: pace.lag + (lag - pace.lag) / 4 }
   }
 
-  /** Asks for enough tasks that the guest has the next one when it has finished one. */
+  /**
+   * Resizes the worker's slots, with enough prefetch that the guest has its next task when it
+   * finishes one.
+   */
   #offer(): void {
     const [{ slots, ended }, pace] = [this.info, this.#pace]
     if (ended !== null) return

@@ -16,47 +16,56 @@ import { GivenBackError, unfitOf } from './unfit-error.ts'
 import type { WorkerPool } from './worker-pool.ts'
 import { GIVEN_BACK, type Outcome } from './write-outcome.ts'
 
-/** The guest that runs a worker's handlers. Nothing that it does counts as a failure of a task. */
+/**
+ * Connects a worker to the *guest* that runs its handlers: an untrusted page that only lends its
+ * CPU. Nothing that a guest does counts as a failure of the task.
+ */
 export interface GuestPlan {
   runItems(name: string, items: Items, context: TaskContext): Promise<ItemsOutcome>
-  /** The worker sets this. The guest's side calls it when it can take another number of tasks. */
+  /** Set by the worker. Called when the number of tasks that the guest can take changes. */
   onresize: (slots: number) => void
 }
 
 /** What all attempts of a worker share. */
 export interface AttemptPlan {
   readonly valueLimit: ValueLimit
-  /** The Web Workers that run the handlers; null: the page does. */
+  /** The Web Workers that run the handlers; null if the page runs them. */
   readonly pool: WorkerPool | null
   readonly guest?: GuestPlan | undefined
-  /** The page checks a schema for this name, so a Web Worker cannot run a whole batch by itself. */
+  /**
+   * True if the page validates this task name with a schema. A Web Worker then cannot run a whole
+   * batch by itself.
+   */
   readonly hasSchema: (name: string) => boolean
   readonly sharedValues: SharedValues
   /**
-   * Called with the milliseconds for which a run with a result has used its slot, and those that
-   * its files have taken.
+   * Called after a successful run with its handler's duration and the time of its file transfers,
+   * in milliseconds.
    */
   readonly onResult: (duration: number, transfers: number) => void
 }
 
-/** The part of a handler's context that follows from its lease. */
+/** The part of a handler's context that is derived from the lease. */
 export type RunContext = Omit<TaskContext, 'checkpoint' | 'index' | 'shared' | 'after'>
 
-/** A task that waits for a job looks again after a growing delay, within these milliseconds. */
+/** A task that waits for a job polls with a growing delay between these bounds, in milliseconds. */
 const LOOK_AFTER_MIN = 100
 const LOOK_AFTER_MAX = 3000
 const LOOK_GROWTH = 1.25
 
-/** What a run does with its task: it gets the input, calls the handler, and stores the result. */
+/**
+ * The part of a TaskRun that deals with values: it fetches the input, calls the handler, and stores
+ * the result. The task may be a *batch*, which holds several items of a job (`queue.map`).
+ */
 export class Attempt {
   readonly #run: { readonly queue: QueueContext; readonly paths: QueuePaths; readonly task: RunContext }
   readonly #plan: AttemptPlan
   readonly #record: TaskRecord
   readonly #by: string
-  /** Null: the task belongs to no job. */
+  /** The job's items that this task holds; null if the task is not part of a job. */
   readonly #range: ItemRange | null
 
-  /** `by`: see TaskRecord. */
+  /** `by` identifies the run in the task's record, as `<worker id>/<lease name>`. */
   constructor(
     queue: QueueContext,
     paths: QueuePaths,
@@ -72,12 +81,16 @@ export class Attempt {
     this.#range = rangeOf(task.id, record)
   }
 
-  /** The outcome if the handler is not to be called. Null, synchronously: it is. */
+  /**
+   * Returns the outcome if the handler must be skipped, and null if it must be called. Returns a
+   * promise only if the task may wait for a job.
+   */
   withoutHandler(): Promise<Outcome | null> | Outcome | null {
     const [range, record] = [this.#range, this.#record]
     if (range === null) return record.after.length > 0 && hasRevisionLabel(record.requires) ? this.#checkJobs() : null
     if (range.count === 1 || record.fails + record.crashes === 0) return null
-    // It is not known which item is at fault.
+    // The batch failed or crashed as a whole, and the faulty item is unknown. Split it into single
+    // items.
     const rest = passOnRest(this.#run, { range, record, by: this.#by }, { values: [] }, null)
     return this.#done(itemValue('[]'), rest, 0)
   }
@@ -91,8 +104,9 @@ export class Attempt {
   }
 
   /**
-   * Calls the handler, synchronously unless something must be fetched. `also` has what it wants
-   * committed. `release` frees the slot, so that the next task starts while files are stored.
+   * Calls the handler, synchronously unless something must be fetched first. `also` collects the
+   * operations that the handler wants committed with its result. `release` frees the slot, so that
+   * the next task can start while the result's files are stored.
    */
   async call(
     handler: Handler<unknown, unknown>,
@@ -122,7 +136,8 @@ export class Attempt {
     release()
     const { value, ops, mayBecomeUnreachable } = await storeResult(run, sent, record.near?.at(-1))
     onResult(handledAt - since, fetchedAt - since + clock.now() - handledAt)
-    // A second run would commit the operations twice.
+    // Keep the input for a rerun only if there are no extra operations, which a rerun would commit
+    // twice.
     const keepsInput = mayBecomeUnreachable && own.length === 0
     return this.#done(value, [...own, ...ops], items?.values.length, keepsInput)
   }
@@ -146,16 +161,18 @@ export class Attempt {
     const { values, failed } = outcome
     if (failed === undefined) return outcome
     const isTakenBack = context.signal.aborted || isInstance(failed.error, GivenBackError)
-    // The batch is split, so that an item at which a guest fails does not hold up the others.
+    // Drop the failure, which splits the batch: an item that fails on a guest must not block the
+    // others.
     if (guest !== undefined && !isTakenBack) return { values }
     const isOwn = isTakenBack || unfitOf(failed.error, value) !== null
     if (!isOwn) return outcome
-    // The item is not at fault. It is passed on, or given back with the whole batch.
+    // The worker is at fault, not the item. The item moves to a new task or, if there are no
+    // results yet, the whole batch is returned to the queue.
     if (values.length === 0) throw failed.error
     return { values }
   }
 
-  /** `count`: for a batch, how many results it has. */
+  /** Builds the outcome of a successful run. For a batch, `count` is the number of results. */
   #done(value: Value, also: readonly Op[], count: number | undefined, keepsInput = false): Outcome {
     const record = (before: TaskRecord): TaskRecord =>
       doneRecord(count === undefined ? before : { ...before, progress: count }, this.#by, value, keepsInput)

@@ -8,10 +8,10 @@ const platform = (): Partial<Pick<Navigator, 'hardwareConcurrency' | 'locks'>> =
 export const machineCores = (): number => Math.min(platform().hardwareConcurrency || 1, SLOTS_MAX)
 
 /**
- * Divides the machine's cores evenly among the workers of this browser and origin that ask for
- * them, until the signal aborts. `onShare` is called with this worker's share whenever a worker
- * comes or goes. The share is at least 1, because other workers may have other handlers. Without
- * Web Locks a worker gets all cores.
+ * Divides the machine's cores evenly among the task workers of this browser and origin that call
+ * this function, until the signal aborts. `onShare` is called with this worker's share whenever a
+ * worker joins or leaves. The share is at least 1, because other workers may have other handlers.
+ * Without Web Locks, a worker gets all cores.
  *
  * Each worker holds a Web Lock, so the others notice its end even if its tab crashes. It announces
  * its arrival on a BroadcastChannel.

@@ -18,10 +18,13 @@ import type { OutgoingValue } from '../values/outgoing.ts'
 import { fromValue, hasFiles, type Value } from '../values/value.ts'
 import { UnfitError } from './unfit-error.ts'
 
-/*
- * If no open browser has a file of a task, the task waits in the queue, and not at a worker, whose
- * slot other tasks need. A worker that finds this out gives the task back for a while. So does one
- * whose browser has no room for the task's files. This uses up none of the task's attempts.
+/**
+ * Fetches the files of a task's input, and stores the files of its result. Files live in the
+ * browsers' own storage, outside the log.
+ *
+ * If no open browser has an input file, the task should wait in the queue instead of occupying a
+ * slot. So the worker returns the task with a delay. It does the same if its browser has no space
+ * for the files. Neither case uses up a retry.
  */
 
 /** The run whose files are fetched or stored. */
@@ -34,15 +37,16 @@ export interface FileRun {
 /** A result whose files are stored in enough browsers. */
 export interface StoredResult {
   readonly value: Value
-  /** They must be committed with the completion. */
+  /** Operations that must be committed together with the task's completion. */
   readonly ops: readonly Op[]
-  /** Neither a gateway nor the browser that has added the task has the files. */
+  /** True if neither a gateway nor the browser that added the task has the files. */
   readonly mayBecomeUnreachable: boolean
 }
 
 /**
- * Keeps failures of the library from counting as the task's. The task is given back if this browser
- * has no room for its files, or cannot handle any now: another one may.
+ * Awaits a file operation, and keeps its errors from counting as failures of the task. If this
+ * browser has no space or cannot handle files now, the task returns to the queue for another
+ * worker.
  */
 async function withoutBlame<T>(run: FileRun, files: Promise<T>): Promise<T> {
   try {
@@ -52,15 +56,15 @@ async function withoutBlame<T>(run: FileRun, files: Promise<T>): Promise<T> {
       await giveBackAfter(run, `the worker had no room: ${error.message}`, run.task.signal, 0)
       throw error
     }
-    // The value is at fault, or the run has ended.
+    // Rethrow if the value itself is invalid, or the run has ended.
     if (hasCode(error, 'TooLarge', 'BadArguments', 'Unsupported') || run.task.signal.aborted) throw error
     throw new UnfitError(`its files cannot be stored: ${(error as Error).message}`, true)
   }
 }
 
 /**
- * Fetches the files of an input. If no open browser has one of them, the task is given back after a
- * while, and this waits for the end of the run.
+ * Fetches the files of an input. If no open browser has one of them, the task returns to the queue
+ * after a while, and the promise stays pending until the run is aborted.
  */
 export async function fetchInput(run: FileRun, value: Value): Promise<unknown> {
   if (!hasFiles(value)) return fromValue(value)
@@ -69,7 +73,7 @@ export async function fetchInput(run: FileRun, value: Value): Promise<unknown> {
     waiting.abort()
     waiting = new AbortController()
     if (missing === undefined) return
-    // If that is refused, or the file has come meanwhile, the run continues.
+    // If the write is refused, or the file arrives first, the run continues.
     giveBackAfter(run, missingFileMessage(missing), waiting.signal).catch(() => undefined)
   }
   try {
@@ -79,7 +83,10 @@ export async function fetchInput(run: FileRun, value: Value): Promise<unknown> {
   }
 }
 
-/** Stores the files of a result. `origin`, the browser that has added the task, gets the copy. */
+/**
+ * Stores the files of a result. The second copy preferably goes to `origin`, the browser that added
+ * the task.
+ */
 export async function storeResult(
   run: FileRun,
   sent: OutgoingValue,
@@ -106,8 +113,8 @@ export async function storeResult(
     const record = readRecord((await readNode(client, owner))?.data ?? null)
     if (record === null || !equalBytes(record.value.bytes, value.bytes)) await dropAll()
   }
-  // The lease is deleted with the completion, or was lost before. If the session ends first, so do
-  // the reservations.
+  // Once the lease is gone, the run has either completed or lost the task: drop the uploads unless
+  // the record refers to them. If the session ends first, their reservations end with it.
   untilGone(client, task.token.path)
     .then(dropUnlessWritten)
     .catch(() => undefined)
@@ -119,12 +126,12 @@ export async function storeResult(
 }
 
 /**
- * Milliseconds for which a run waits for a browser that has the file: a page that is reloaded is
- * back by then.
+ * How long a run waits for a browser that has the file, in milliseconds. This covers a page reload.
  */
 const WAIT_FOR_FILE = 5000
 /**
- * Milliseconds until a worker looks for the file again. Doubled each time, up to the second number.
+ * The delay before the task is tried again, in milliseconds. It doubles each time, up to
+ * RETRY_AFTER_MAX.
  */
 const RETRY_AFTER = 2000
 const RETRY_AFTER_MAX = 30_000
@@ -132,7 +139,8 @@ const RETRY_AFTER_MAX = 30_000
 const MISSING_FILE = 'FileAway'
 
 /**
- * Does the task wait because no open browser has its files, or because there was no room for them?
+ * True if the task is delayed because no open browser has its files, or there was no space for
+ * them.
  */
 export const lacksFiles = ({ state, delay, failure }: TaskRecord): boolean =>
   state === 'wait' && delay > 0 && failure?.name === MISSING_FILE
@@ -144,9 +152,9 @@ function waitingRecord(record: TaskRecord, message: string): TaskRecord {
 }
 
 /**
- * Gives the task of this run back after `wait` milliseconds, or after half of its timeout if that
- * is shorter, unless the signal aborts before. `why` says what is missing. The run learns that its
- * lease is gone, as it does when the dispatcher takes it.
+ * Returns the task to the queue after `wait` milliseconds, or after half its timeout if that is
+ * shorter, unless the signal aborts first. `why` describes what is missing. The run then sees its
+ * lease deleted, as if the dispatcher had revoked it.
  */
 async function giveBackAfter(
   { queue: { client, clock }, paths, task: { id, worker, token } }: FileRun,
@@ -155,27 +163,28 @@ async function giveBackAfter(
   wait: number = WAIT_FOR_FILE,
 ): Promise<void> {
   const lease = paths.parse(token.path)
-  // A speculative run has no lease of its own to give back.
+  // A speculative run has no lease of its own to return.
   if (lease.kind !== 'lease' || lease.wid !== worker) return
   for (let hasWaited = false; ; hasWaited = true) {
     const node = await readNode(client, paths.record(id))
     const record = readRecord(node?.data ?? null)
-    // The task has ended otherwise, and the worker learns that by its lease.
+    // The task has already ended. The worker learns that through its lease.
     if (node === null || record === null || isTerminal(record)) return
     if (!hasWaited && wait > 0) {
-      // Before the attempt times out, which would count as a failure.
+      // Act before the attempt times out, which would count as a failure.
       await sleep(clock, record.timeout > 0 ? Math.min(wait, record.timeout / 2) : wait, signal)
     }
     const returned = settleRun(paths, lease, node.stat.version, waitingRecord(record, why), [])
     try {
-      // Without a connection the transaction waits. The file may come meanwhile, and then the
-      // signal aborts: the run has begun, and keeps its task.
+      // While disconnected, the transaction stays queued. If the file arrives meanwhile, the signal
+      // cancels it, and the run keeps its task.
       await client.multi(returned, { signal })
       return
     } catch (error) {
       if (signal.aborted) return
       if (hasCode(error, 'ConnectionLoss')) await untilConnected(client, signal)
-      // The lease is gone: deleted by this transaction, whose reply was lost, or by another one.
+      // The lease is gone: either this transaction deleted it and the reply was lost, or another
+      // one did.
       else if (failedOp(error)?.index === 0) return
       else if (!hasCode(error, 'BadVersion')) throw error
     }

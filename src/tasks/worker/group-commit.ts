@@ -12,18 +12,21 @@ interface GroupCommitParts {
   readonly clock: Clock
   readonly nextTurn: (act: () => void) => void
   readonly multi: (ops: readonly Op[]) => Promise<readonly OpResult[]>
-  /** True if the page may get no further turn of its event loop. */
+  /** True if the page may be frozen or closed before the next turn of its event loop. */
   readonly isUrgent: () => boolean
 }
 
-/** Milliseconds for which a group waits for the reply to the one before it, at most. */
+/**
+ * The longest time for which a group waits for the reply to the previous group, in milliseconds.
+ */
 const LINGER = 10
 const PARTS_MAX = 64
 const BYTES_MAX: number = 256 * 1024
 
 /**
- * Commits the writes of a worker's runs in groups. A group leaves in the next turn of the event
- * loop. While an earlier group is in flight, it collects further parts for a little longer.
+ * Group commit: merges the transactions (*parts*) of a worker's runs into one `multi`. A group is
+ * sent in the next turn of the event loop. While an earlier group is in flight, it collects parts
+ * for a little longer.
  *
  * If a group is refused, or its reply is lost, each part is committed separately, so each caller
  * learns the outcome of its own part.
@@ -40,7 +43,7 @@ export class GroupCommit {
     this.#host = host
   }
 
-  /** Settles as a `multi` of these operations does. */
+  /** Queues the operations, and settles as a separate `multi` of them would. */
   commit(ops: readonly Op[]): Promise<readonly OpResult[]> {
     const { clock, isUrgent } = this.#host
     return new Promise((resolve, reject) => {

@@ -5,8 +5,9 @@ import type { RunEnding } from './run-ending.ts'
 import type { RunJournal } from './run-journal.ts'
 
 /**
- * The part of a handler's context that follows from its lease. `path` and `stat` are those
- * of its lease. What the handler wants committed with its result is added to `also`.
+ * Builds the part of a handler's context that is derived from its lease, the znode that assigns
+ * this attempt to the worker. `path`, `czxid` and `version` describe the lease and form the fencing
+ * token. `alsoCommit` appends to `also`, which is committed with the result.
  */
 export function handlerContext(
   { id, attempt, worker }: Pick<TaskContext, 'id' | 'attempt' | 'worker'>,
@@ -29,10 +30,10 @@ export function handlerContext(
     progress: (value: unknown) => journal.progress(value),
     log: (line: string) => journal.log(line),
     alsoCommit: (ops: readonly Op[]) => {
-      // Copied here, so that an operation that cannot be read makes the handler fail.
+      // Copy the operations now, so that an unreadable one throws inside the handler.
       const copies = ops.map((op) => ({ ...op }))
-      // The completion deletes the lease, which checks the same. After that, a check of the lease
-      // would always fail.
+      // Drop checks of the lease. The completion deletes the lease first, which is an equivalent
+      // check and would make a later one always fail.
       also.push(...copies.filter((op) => op.op !== 'check' || op.path !== path))
     },
   }

@@ -4,9 +4,9 @@ import { checkTaskName } from '../names.ts'
 import type { Handler } from '../task-types.ts'
 
 /**
- * The handlers by the names of their tasks. `handlers` is an object of functions, a module, a Map,
- * or an instance of a class, which offers its methods. Throws BadArguments, which names what cannot
- * be a handler.
+ * Normalizes the `handlers` argument to a map from task name to function. It accepts an object of
+ * functions, a module namespace, a Map, or a class instance, whose methods become the handlers.
+ * Throws BadArguments for anything else.
  */
 export function handlersOf(handlers: unknown): ReadonlyMap<string, Handler<unknown, unknown>> {
   if (typeof handlers !== 'object' || handlers === null || Array.isArray(handlers)) {
@@ -22,7 +22,7 @@ export function handlersOf(handlers: unknown): ReadonlyMap<string, Handler<unkno
   if (!isPlain(handlers) && !(handlers instanceof Map)) {
     throw refuse('handlers', 'must be functions by name: this object has no methods')
   }
-  // Not refused, because released programs may do this.
+  // Only a warning, because existing applications may pass no handlers.
   warn('this worker has no handlers, so it gets no tasks')
   return byName
 }
@@ -35,7 +35,7 @@ const isPlain = (of: object): boolean => {
 function entriesOf(handlers: object): Iterable<readonly [string, unknown]> {
   if (isPlain(handlers)) return Object.entries(handlers)
   const methods = new Map<string, unknown>()
-  // What an instance inherits from the platform, such as `then` of a Promise, is no handler.
+  // Stop at built-in prototypes: an inherited method such as a Promise's `then` is not a handler.
   for (let of: object = handlers; !isOfPlatform(of); of = Object.getPrototypeOf(of) as object) {
     for (const [name, { value }] of Object.entries(Object.getOwnPropertyDescriptors(of))) {
       if (name !== 'constructor' && typeof value === 'function' && !methods.has(name)) methods.set(name, value)
@@ -44,7 +44,7 @@ function entriesOf(handlers: object): Iterable<readonly [string, unknown]> {
   return methods
 }
 
-/** Is it the prototype of a built-in class? */
+/** True if `of` is the prototype of a built-in class. */
 const isOfPlatform = (of: object): boolean =>
   Object.hasOwn(of, 'constructor') &&
   /\{\s*\[native code\]\s*\}\s*$/.test(Function.prototype.toString.call(of.constructor))

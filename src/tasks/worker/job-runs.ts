@@ -1,4 +1,8 @@
-/* What a task worker does for the tasks of jobs, and for tasks that wait for others. */
+/**
+ * The worker's support for jobs (`queue.map`) and for task dependencies (`after`). A job's items
+ * are packed into *batches*: tasks that hold a range of items. A batch runs items until its time
+ * budget is spent, and passes the remaining items on to new tasks.
+ */
 import type { Op } from '../../client/api.ts'
 import { randomFraction } from '../../recipes/context.ts'
 import { readNodes } from '../../recipes/nodes.ts'
@@ -27,9 +31,9 @@ import { SHARED_KEPT } from './pool-message.ts'
 import type { ItemsOutcome } from './run-items.ts'
 import { CHECKPOINT_BYTES } from './run-journal.ts'
 
-/** The `shared` values of the jobs that a worker has run last. */
+/** An LRU cache of the jobs' `shared` values, which all items of a job receive. */
 export class SharedValues {
-  /** By the prefix of the job's tasks. The one that was used last is the last. */
+  /** Keyed by the id prefix of the job's tasks, the most recently used last. */
   readonly #values = new Map<string, unknown>()
 
   async of(run: FileRun, { job, prefix }: ItemRange): Promise<unknown> {
@@ -40,7 +44,7 @@ export class SharedValues {
       if (head === null) throw new NonRetryable(`the job ${job} was deleted`)
       fetched = await fetchInput(run, head.value)
     }
-    // Another run may have fetched it meanwhile, and all get the same object.
+    // Another run may have fetched the value meanwhile. All runs must get the same object.
     const shared = values.has(prefix) ? values.get(prefix) : fetched
     values.delete(prefix)
     values.set(prefix, shared)
@@ -52,19 +56,21 @@ export class SharedValues {
 /** Milliseconds after which a batch starts no further item. */
 const BATCH_MS = 300
 /**
- * A batch passes its other items on in at most so many tasks, because one slow item may mislead.
+ * A batch splits its remaining items into about this many tasks at most, because one slow item can
+ * distort the estimate.
  */
 const PARTS_MAX = 32
 
 /**
- * A batch that overruns the timeout of an item is run again item by item, so it stays well below.
+ * Returns a batch's time budget in milliseconds. It stays well below the timeout of one item,
+ * because a batch that times out is rerun item by item.
  */
 export const budgetOf = ({ timeout }: TaskRecord): number => (timeout > 0 ? Math.min(BATCH_MS, timeout / 4) : BATCH_MS)
 
 /**
- * The operations that add tasks for the items of a batch that have no result. `took`: the
- * milliseconds of its run. Null: it has failed or crashed as a whole, so each item gets a task of
- * its own.
+ * Returns the operations that add new tasks for the items of a batch that have no result. `took` is
+ * the run's duration in milliseconds, or null if the batch failed or crashed as a whole. In that
+ * case each item gets its own task.
  */
 export function passOnRest(
   { queue: { client, random }, paths }: Pick<FileRun, 'queue' | 'paths'>,
@@ -93,13 +99,16 @@ export function passOnRest(
   }
   const rest = range.count - at
   const fitting = took === null ? 1 : Math.max(rest / PARTS_MAX, (budgetOf(record) * at) / Math.max(took, 1))
-  // After a failure there are two parts at least, so that many failures take few rounds.
+  // After a failure, split into at least two parts, so that many failures need only a few rounds.
   const size = Math.max(1, Math.floor(Math.min(fitting, failed === undefined ? rest : Math.ceil(rest / 2))))
   while (at < range.count) add(size)
   return ops
 }
 
-/** The results of the tasks and jobs in `after`. */
+/**
+ * Resolves with the results of the tasks and jobs in `after`. One that did not succeed yields its
+ * error.
+ */
 export function resultsOfAfter(
   queue: QueueContext,
   paths: QueuePaths,
@@ -117,13 +126,16 @@ export function resultsOfAfter(
   return Promise.all(after.map(resultOf))
 }
 
-/** So many of a job's last tasks are read first, because one of them is most probably open. */
+/**
+ * This many of a job's last tasks are read first, because they are the most likely to be
+ * unfinished.
+ */
 const LAST_TASKS = 8
 
 /**
- * Checks the jobs in `after`. Their batches add tasks as they run, so the dispatcher cannot know
- * when they end. Returns why the task cannot start: with the name JOB_OPEN for now, and with
- * another one permanently. Null: it can.
+ * Checks whether the jobs in `after` have ended. The dispatcher cannot know that, because batches
+ * add tasks as they run. Returns null if the task can start. Otherwise returns the reason: named
+ * JOB_OPEN if the task must wait, or DependencyFailed if it must fail.
  */
 export async function checkJobs(
   queue: QueueContext,

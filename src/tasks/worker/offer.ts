@@ -5,20 +5,20 @@ import { after } from '../../recipes/deadline.ts'
 import type { WorkerPool } from './worker-pool.ts'
 
 /**
- * Milliseconds for which a handler that ignores its signal keeps its slot. Doubled for each handler
- * that was given up before and still runs.
+ * How long a handler that ignores its abort signal keeps its slot, in milliseconds. The time
+ * doubles for each abandoned handler that is still running.
  */
 const KEPT_MAX = 60_000
 /**
- * Milliseconds until a worker that could not do a task for now offers itself again for such tasks.
- * Doubled each time, up to the second number.
+ * The delay before a worker retries tasks that it temporarily could not run, in milliseconds. It
+ * doubles each time, up to TRY_AGAIN_AFTER_MAX.
  */
 const TRY_AGAIN_AFTER = 10_000
 const TRY_AGAIN_AFTER_MAX = 300_000
 
 /**
- * How many tasks a worker can run at a time now, and whether it can do what it could not do before.
- * It outlives sessions, as handlers and Web Workers do.
+ * The capacity that a task worker currently offers to the dispatcher. Pausing, the Web Worker pool
+ * and stuck handlers all affect it. It outlives sessions, as handlers and Web Workers do.
  */
 export class Offer {
   readonly #clock: Clock
@@ -27,12 +27,15 @@ export class Offer {
   readonly #pool: WorkerPool | null
   readonly #changes = new EventTarget()
   /**
-   * Handlers that continue although their run has ended: those that keep their slot, and the
-   * others.
+   * The numbers of handlers that still run although their run has ended: `#kept` still occupy a
+   * slot, and `#givenUp` no longer do.
    */
   #kept = 0
   #givenUp = 0
-  /** See WorkerRecord. */
+  /**
+   * Incremented to let the dispatcher assign tasks again that this worker temporarily could not
+   * run.
+   */
   edition = 0
   #tryAgainAfter = TRY_AGAIN_AFTER
   #editionSince = Number.NEGATIVE_INFINITY
@@ -49,7 +52,7 @@ export class Offer {
     pool.onFailure = () => this.unfitForNow()
   }
 
-  /** Its worker has closed. */
+  /** Stops all timers. Called when the worker has closed. */
   close(): void {
     this.#isClosed = true
     for (const stop of this.#timers) stop()
@@ -100,7 +103,8 @@ export class Offer {
   }
 
   /**
-   * The handler of this task continues although its run has ended. It keeps its slot for a while.
+   * Keeps a slot occupied, for at most `patience`, by a handler that still runs although its run
+   * has ended.
    */
   keepSlot(id: string, ended: Promise<unknown>): void {
     if (this.#isClosed) return
@@ -125,7 +129,10 @@ export class Offer {
     this.#changed()
   }
 
-  /** The handler of this task has ignored its signal for too long. Its slot is for other tasks. */
+  /**
+   * Abandons a handler that has ignored its signal for too long. Its slot is available to other
+   * tasks.
+   */
   giveUp(id: string, ended: Promise<unknown>): void {
     warn(`the handler of the task ${id} still runs long after its signal has aborted: its slot is free for other tasks`)
     this.#givenUp++
@@ -135,13 +142,14 @@ export class Offer {
   }
 
   /**
-   * The worker could not do a task for now. After a while it has another edition, and tries again.
+   * Records that the worker temporarily cannot run a task. After a backoff, `edition` is
+   * incremented.
    */
   unfitForNow(): void {
     if (this.#isUnfit || this.#isClosed) return
     this.#isUnfit = true
     const wait = this.#tryAgainAfter
-    // It was fit for longer than it had waited before.
+    // Reset the backoff if the worker ran without problems for longer than its last wait.
     const isNew = this.#clock.now() - this.#editionSince > wait
     this.#tryAgainAfter = isNew ? TRY_AGAIN_AFTER : backoff(wait, 1, TRY_AGAIN_AFTER_MAX)
     this.#after(this.#tryAgainAfter, () => {

@@ -1,19 +1,23 @@
 import type { Clock } from '../../client/clock.ts'
 import type { WorkerPace } from '../records/worker-record.ts'
 
-/** The pace is published again once it has changed by this factor, and by so many milliseconds. */
+/** The pace is published again once it has changed by this factor plus CHANGE_MIN milliseconds. */
 const CHANGE_FACTOR = 1.25
 const CHANGE_MIN = 2
 /** The least time between two publications, in milliseconds. */
 const PUBLISH_EVERY = 1000
-/** The lag is the median of so many of the latest writes. */
+/** The lag is based on the median latency of this many recent writes. */
 const LAG_SAMPLES = 9
-/** The time that files take counts towards the lag with at most so many milliseconds. */
+/** File transfers add at most this many milliseconds to the lag. */
 const TRANSFERS_MAX = 300
 
 const differs = (a: number, b: number): boolean => Math.max(a, b) > CHANGE_FACTOR * Math.min(a, b) + CHANGE_MIN
 
-/** Measures a worker's pace, by which the dispatcher plans its next leases. */
+/**
+ * Measures a worker's *pace*: the typical `duration` of its handlers, and its `lag`, the time for a
+ * write and file transfers. The dispatcher uses the pace to assign tasks just before a slot is
+ * free.
+ */
 export class PaceMeter {
   /** The pace to publish in the worker's node. Undefined until a task has taken measurable time. */
   pace: WorkerPace | undefined
@@ -27,20 +31,20 @@ export class PaceMeter {
     this.#clock = clock
   }
 
-  /** A write was answered after so many milliseconds. */
+  /** Records the latency of a write, in milliseconds. */
   wrote(ms: number): void {
     if (this.#lags.push(ms) > LAG_SAMPLES) this.#lags.shift()
   }
 
   /**
-   * A handler has returned after so many milliseconds, and its files have taken `transfers`.
-   * Returns true if `pace` has changed.
+   * Records the duration of a handler and of its file transfers, in milliseconds. Returns true if
+   * `pace` has changed and should be published.
    */
   ran(ms: number, transfers = 0): boolean {
     const files = Math.min(transfers, TRANSFERS_MAX)
     this.#transfers = this.#duration === null ? files : this.#transfers + (files - this.#transfers) / 4
     const mean = this.#duration ?? ms
-    // The sample is capped, because one long task says little about the next ones.
+    // The sample is capped, because one long task is a poor predictor of the next ones.
     this.#duration = mean + (Math.min(ms, 3 * mean + 1) - mean) / 4
     const now = this.#clock.now()
     if (now - this.#publishedAt < PUBLISH_EVERY) return false

@@ -1,30 +1,35 @@
+// The postMessage protocol between a page and the Web Workers that run its task handlers (the
+// *pool*). The two sides may run different versions of the library, so newer fields are optional.
 import type { Op } from '../../client/api.ts'
 import type { FencingToken } from '../../recipes/hold.ts'
 import type { TaskFailure } from '../records/task-record.ts'
 import type { RunEnd } from '../task-error.ts'
 import type { Items } from './run-items.ts'
 
-/** How many lines of the log are kept, and how many characters of each. */
+/** The number of log lines that are kept for a task, and the maximum length of each. */
 export const LOG_LINES = 50
 export const LOG_LINE = 300
 export const PROGRESS_DROPPED =
   'a progress value of more than 4 KiB was dropped: report less, or put it into the result'
-/** A page and each of its Web Workers keep the `shared` of so many jobs. */
+/** A page and each of its Web Workers cache the `shared` values of this many jobs. */
 export const SHARED_KEPT = 4
 
-/** What a run needs of its job. */
+/** The job data for a run whose task is part of a job (`queue.map`). */
 export interface PoolJob {
-  /** Names the job's `shared`, which is only sent to a Web Worker that does not have it. */
+  /**
+   * The cache key of the job's `shared` value, which is sent only if the Web Worker does not have
+   * it.
+   */
   readonly key: string
   readonly shared?: { readonly value: unknown }
-  /** The key of a `shared` that is not needed any more. */
+  /** The key of a `shared` value to evict from the cache. */
   readonly forget?: string | undefined
   readonly index: number
-  /** Replaces `input`, and makes the output a list. */
+  /** Set for a batch of items. It replaces `input`, and the output is then a list. */
   readonly items?: Items | undefined
 }
 
-/** Messages of a page to a Web Worker of its pool, which has one run at a time. */
+/** Messages from a page to one of its Web Workers, which runs one task at a time. */
 export type ToPool =
   | {
       readonly kind: 'run'
@@ -32,11 +37,11 @@ export type ToPool =
       readonly input: unknown
       readonly id: string
       readonly attempt: number
-      /** Missing if the page has an earlier build, which expects values as they are. */
+      /** Missing if the page runs an older version, which expects values unencoded. */
       readonly worker?: string
-      /** True: the page accepts `files` with a result. Missing if it has an earlier build. */
+      /** Set if the page accepts `files` with a result. Older versions do not. */
       readonly takesFiles?: true
-      /** True: the page answers `after`. */
+      /** Set if the page answers `after` requests. */
       readonly knowsAfter?: true
       readonly token: FencingToken
       readonly checkpoint: unknown
@@ -47,17 +52,17 @@ export type ToPool =
   | { readonly kind: 'saved'; readonly call: number; readonly failure: TaskFailure | null; readonly value?: unknown }
 
 /**
- * `isText`: `toPageText` has written the value. Web Workers of earlier builds post the value
- * itself.
+ * `isText` is true if the value was encoded with `toPageText`. Web Workers of older versions post
+ * the value itself.
  */
 interface MayBeText {
   readonly isText?: boolean
 }
 
 /**
- * Messages of the Web Worker to its page. `ready` comes first, and once. `tellsEnd`: a Web Worker
- * that closes itself says so by `closes`, for the page gets no event then. Those of earlier builds
- * do not.
+ * Messages from a Web Worker to its page. `ready` is sent first, and only once. `tellsEnd` promises
+ * that the Web Worker sends `closes` before it closes itself, because the page gets no event for
+ * that. Older versions do not send it.
  */
 export type FromPool =
   | {
@@ -77,7 +82,7 @@ export type FromPool =
       readonly also: readonly Op[]
       /** The Blobs and bytes of the output. Its text refers to them by number. */
       readonly files?: readonly unknown[]
-      /** The item that has ended a batch. */
+      /** Set if a failing item ended the batch. */
       readonly failed?: PoolFailure & { readonly checkpoint: unknown }
     } & MayBeText)
   | ({ readonly kind: 'failed' } & PoolFailure)
@@ -87,7 +92,7 @@ export interface PoolFailure {
   readonly isFinal?: boolean
 }
 
-/** What is needed of the global scope of a Web Worker. */
+/** The parts of a Web Worker's global scope that are used. */
 export interface PoolScope {
   postMessage(message: FromPool): void
   close(): void

@@ -11,8 +11,9 @@ import type { Items } from './run-items.ts'
 import { breaksWorker, GivenBackError, UnfitError } from './unfit-error.ts'
 
 /**
- * The URL of a module that calls `serveTasks`, or a function that starts a Worker with it, so that
- * bundlers find the module.
+ * A module that calls {@link serveTasks}, so that its handlers run in Web Workers. Pass either the
+ * module's URL, or a function that starts a new `Worker` with it, which lets bundlers find the
+ * module.
  */
 export type HandlerModule = URL | (() => Worker)
 
@@ -21,17 +22,20 @@ export type HandlerModule = URL | (() => Worker)
  * terminated. A Web Worker that closes itself has as long to send its result.
  */
 const ABORT_GRACE = 250
-/** Milliseconds after which the console names a module that still loads. */
+/** Milliseconds after which a warning is logged if the module is still loading. */
 const WARN_AFTER = 30_000
 /**
- * Milliseconds without a message after which a run is taken for dead if its Web Worker does not
- * tell when it closes itself: it has the code of an earlier build.
+ * A run counts as dead after this many milliseconds without a message. This applies only to Web
+ * Workers of older versions, which do not report that they close themselves.
  */
 const SILENT_MAX: number = 30 * 60_000
 
 type RunDone = Extract<FromPool, { readonly kind: 'done' }>
 
-/** Throws if the Web Worker belongs to a later build that writes values in another way. */
+/**
+ * Decodes a value from a Web Worker. Throws UnfitError if a newer version encoded it in an unknown
+ * format.
+ */
 export function decode(value: unknown, isText = false, files: readonly unknown[] = []): unknown {
   if (!isText) return value
   try {
@@ -44,23 +48,32 @@ export function decode(value: unknown, isText = false, files: readonly unknown[]
 export const failed = (why: string): KeeperError =>
   new KeeperError('WorkerFailed', `a Worker with task handlers ${why}`)
 
-/** A Web Worker with at most one run at a time. */
+/**
+ * The page's handle of one Web Worker in a WorkerPool. It runs at most one task at a time. Errors
+ * of the Web Worker itself may become a GivenBackError (requeue the task) or an UnfitError (requeue
+ * it for other workers only), which do not count as failures of the task.
+ */
 export class PoolWorker {
   readonly #worker: Worker
   readonly #clock: Clock
   readonly #terminate: () => void
-  /** Rejects with WorkerFailed if the module does not load. */
+  /**
+   * The task names that the module has handlers for. Rejects with WorkerFailed if it does not load.
+   */
   readonly names: Promise<readonly string[]>
   #onMessage: (message: FromPool) => void = () => {}
   #fail: (error: Error) => void = () => {}
   #tellsEnd = false
   #knowsJobs = false
-  /** The keys of the `shared` values that it has. The one that was used last is the last. */
+  /**
+   * The keys of the jobs' `shared` values that the Web Worker has cached, the most recently used
+   * last.
+   */
   readonly #shared = new Set<string>()
   isLoaded = false
-  /** It has ended, or is about to. */
+  /** True if the Web Worker has ended or is about to. */
   isDead = false
-  /** How many runs it has had. */
+  /** The number of runs that it has started. */
   runs = 0
   /** When its latest run ended, in milliseconds. */
   idleSince = 0
@@ -70,7 +83,8 @@ export class PoolWorker {
     this.#worker = worker
     this.#clock = clock
     this.#terminate = worker.terminate.bind(worker)
-    // The application may end the Worker that it has started. No event tells that.
+    // Intercept `terminate`, because the application may call it on its own Worker, and no event
+    // reports that.
     worker.terminate = () => {
       this.#terminate()
       this.#closed('was terminated by the page')
@@ -98,7 +112,7 @@ export class PoolWorker {
     worker.addEventListener('message', ({ data }) => {
       const message = data as FromPool
       if (message.kind !== 'closes') return this.#onMessage(message)
-      // It may still send the result of the code that has closed it.
+      // Wait briefly, because the handler that closed the Web Worker may still send its result.
       this.isDead = true
       clock.after(ABORT_GRACE, () => this.#closed('has closed itself'))
     })
@@ -111,15 +125,18 @@ export class PoolWorker {
   }
 
   /**
-   * It has ended without an error. If it had other runs before, something that they have left
-   * behind may have closed it.
+   * Handles a Web Worker that ended without an error. If it had earlier runs, code that they left
+   * behind may have closed it, so the task is simply requeued.
    */
   #closed(why: string): void {
     const { message } = failed(why)
     this.end(this.runs > 1 ? new GivenBackError(message) : this.isLoaded ? new UnfitError(message) : failed(why))
   }
 
-  /** Ends it. Its run, if there is one, or the wait for its module rejects with the error. */
+  /**
+   * Terminates the Web Worker. The current run, or `names` if it is still loading, rejects with the
+   * error.
+   */
   end(error: Error): void {
     this.isDead = true
     this.#terminate()
@@ -137,7 +154,10 @@ export class PoolWorker {
     return { key, index, items, forget, ...(isKnown ? {} : { shared: { value: shared } }) }
   }
 
-  /** A wasm module that has trapped, or could not be loaded, often stays broken. */
+  /**
+   * Terminates the Web Worker after a wasm trap or load error, because such a module often stays
+   * broken.
+   */
   #endIfBroken(failure: TaskFailure | undefined): void {
     if (failure !== undefined && breaksWorker(failure)) this.end(failed(`was terminated after ${failure.name}`))
   }
@@ -206,8 +226,8 @@ export class PoolWorker {
   }
 
   /**
-   * A value that cannot be stored fails the run. In the page the handler could
-   * catch the error; here its Web Worker is terminated.
+   * Forwards progress and log lines. A value that cannot be stored terminates the Web Worker and
+   * fails the run. (A handler that runs in the page could catch that error instead.)
    */
   #report(message: FromPool, context: TaskContext): void {
     try {

@@ -1,19 +1,22 @@
 import { type FromPool, LOG_LINES, type PoolScope } from './pool-message.ts'
 
-/** A token bucket: so many messages may leave together, and one more after each MS_PER_MESSAGE. */
+/**
+ * A token bucket allows a burst of this many messages, and refills one token every MS_PER_MESSAGE.
+ */
 const BURST = 100
 const MS_PER_MESSAGE = 10
-/** Milliseconds after which reports that were held back are sent, unless the handler blocks. */
+/** Delayed reports are sent after this many milliseconds, unless the handler blocks the thread. */
 const HELD_MAX = 200
 
 type Report = Extract<FromPool, { readonly kind: 'log' | 'progress' | 'save' }>
 
 /**
- * Keeps the reports of one run from flooding its page. Beyond the rate, only the latest lines,
- * progress and checkpoint are sent, which are all that the task's record would keep.
+ * Keeps a handler in a Web Worker from flooding its page with reports (log lines, progress and
+ * checkpoints). Above the rate limit, only the latest ones are sent, which is all that the task's
+ * record would keep anyway.
  */
 export class ReportLimiter {
-  /** How many reports there were. */
+  /** The number of reports so far, including dropped ones. */
   count = 0
   readonly #scope: PoolScope
   readonly #lines: Report[] = []
@@ -29,8 +32,8 @@ export class ReportLimiter {
   }
 
   report(message: Report): void {
-    // What the handler has started may report after its end. The page would take it for the next
-    // run's.
+    // Code that the handler started may report after the run has ended. The page would attribute
+    // that to the next run.
     if (this.#isClosed) return
     this.count++
     if (message.kind !== 'log') this.#latest.set(message.kind, message)

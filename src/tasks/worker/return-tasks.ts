@@ -11,9 +11,10 @@ interface ReplicaNode {
 }
 
 /**
- * For a page that is being closed: the transactions that give back the tasks of its workers, so
- * that these do not count as crashes. `ephemerals` are the paths of its session's ephemeral znodes.
- * Each run has a transaction of its own: if one is refused, only that run counts as a crash.
+ * Builds the transactions that return a closing page's tasks to their queues, so that they do not
+ * count as crashes. The replica calls this with `ephemerals`, the paths of the session's ephemeral
+ * znodes, which include its task workers. Each run gets its own transaction: if one is refused,
+ * only that run counts as a crash.
  */
 export function returnTasks(
   ephemerals: Iterable<string>,

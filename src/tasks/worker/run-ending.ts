@@ -11,26 +11,31 @@ const MESSAGES: Readonly<Record<RunEnd, string>> = {
 
 export const runEnded = (code: RunEnd): RunEndedError => new RunEndedError(code, MESSAGES[code])
 
-/** Ends a run whose handler has not ended: aborts the handler's signal, and the wait for it. */
+/**
+ * Interrupts one run of a task on timeout, cancellation, loss of its lease or shutdown. It aborts
+ * the handler's signal, and decides when the run stops waiting for the handler.
+ */
 export class RunEnding {
   readonly #clock: Clock
   readonly #patience: () => number
-  /** Created when the handler asks for its signal: most do not. */
+  /** Created lazily, because most handlers never use their signal. */
   #abort: AbortController | null = null
-  /** Why the handler's signal has aborted, or would have if the handler had asked for it. */
+  /** The reason for the abort, even if the signal was never created. Null until then. */
   aborted: RunEnd | null = null
-  /** Why the run no longer waits for its handler. Null: it does, or the handler has ended. */
+  /** Why the run stopped waiting for its handler. Null if it was not interrupted. */
   ended: RunEnd | null = null
   /** Resolves with `ended` as soon as that is set. */
   readonly interrupted: Promise<RunEnd>
   #interrupt: (end: RunEnd) => void = () => {}
-  /** The handler has been called, and has not ended. */
+  /** True while the handler is running. */
   isHandling = false
   #stopTimer: (() => void) | null = null
   /** When the attempt times out, in milliseconds. */
   #endsAt = Number.POSITIVE_INFINITY
 
-  /** `patience`: milliseconds for which a handler may go on after its task was cancelled. */
+  /**
+   * `patience` returns how many milliseconds a handler may continue after its task was cancelled.
+   */
   constructor(clock: Clock, patience: () => number) {
     this.#clock = clock
     this.#patience = patience
@@ -48,8 +53,8 @@ export class RunEnding {
   }
 
   /**
-   * Aborts the handler's signal, and ends the wait for the handler. Only a run that was cancelled
-   * goes on waiting, and so keeps its slot until its handler has ended, for a bounded time.
+   * Aborts the handler's signal and stops waiting for the handler. After a cancellation only, the
+   * run keeps waiting, and so keeps its slot, until the handler returns or `patience` runs out.
    */
   end(code: RunEnd): void {
     if (this.aborted === null) {
@@ -68,13 +73,13 @@ export class RunEnding {
     this.#interrupt(this.ended)
   }
 
-  /** The attempt may take so many milliseconds from now on. */
+  /** Starts the attempt's timeout of `ms` milliseconds. */
   limit(ms: number): void {
     this.#endsAt = this.#clock.now() + ms
     this.#stopTimer = after(this.#clock, ms, () => this.end('Timeout'))
   }
 
-  /** The handler has ended, or this run no longer waits for it. */
+  /** Cancels the timer. Call it when the handler has ended, or the run no longer waits for it. */
   stopTimer(): void {
     this.#stopTimer?.()
   }

@@ -2,26 +2,27 @@ import type { Op } from '../../client/api.ts'
 import type { Handler, TaskContext } from '../task-types.ts'
 import { CopiedInput } from '../values/copier.ts'
 
-/** The items of a batch. */
+/** A batch: consecutive items of a job (`queue.map`) that run as one task. */
 export interface Items {
   readonly inputs: readonly unknown[]
-  /** The id of an item is this and its index. */
+  /** An item's id is this prefix followed by its index. */
   readonly prefix: string
+  /** The index of the batch's first item within the job. */
   readonly first: number
-  /** No further item starts after so many milliseconds. */
+  /** No further item starts after this many milliseconds. */
   readonly budget: number
 }
 
 export interface ItemsOutcome {
-  /** The results of the first items. */
+  /** The results of the items that succeeded, from the first on. */
   readonly values: readonly unknown[]
-  /** What the item after those has thrown, if it has run, and its latest checkpoint. */
+  /** Set if the next item failed: what it threw, and its latest checkpoint. */
   readonly failed?: { readonly error: unknown; readonly checkpoint: unknown }
 }
 
 /**
- * Runs the items of a batch one after the other, until one fails or the time is used up. It runs in
- * the page or in a Web Worker. The operations of an item that fails are dropped.
+ * Runs the items of a batch sequentially, until one fails or the time budget is spent. It is used
+ * both in the page and in Web Workers. The `alsoCommit` operations of a failing item are dropped.
  */
 export async function runItems(
   handler: Handler<unknown, unknown>,
@@ -57,7 +58,7 @@ export async function runItems(
     }
     try {
       const value = await handler(input, context)
-      // The handler may use the same object for the next item.
+      // Copy the result, because the handler may reuse the object for the next item.
       values.push(typeof value === 'object' ? new CopiedInput(value).copy : value)
     } catch (error) {
       return { values, failed: { error, checkpoint: saved } }

@@ -9,14 +9,14 @@ import { LOG_LINE, LOG_LINES, PROGRESS_DROPPED } from './pool-message.ts'
 const PROGRESS_BYTES: number = 4 * 1024
 export const CHECKPOINT_BYTES: number = 16 * 1024
 /**
- * The least time between two writes of progress and log, in milliseconds. A checkpoint does not
- * wait, and both are written with it.
+ * The minimum interval between writes of progress and log lines, in milliseconds. A checkpoint is
+ * written immediately, and includes both.
  */
 const WRITE_EVERY = 1000
 
 /**
- * What a handler reports while it runs: progress, log and checkpoint, until they are written into
- * the record.
+ * Buffers what a handler reports while it runs (progress, log lines and checkpoint), and throttles
+ * the writes to the task's record.
  */
 export class RunJournal {
   readonly #clock: Clock
@@ -39,7 +39,7 @@ export class RunJournal {
     this.#wroteAt = clock.now() - WRITE_EVERY
   }
 
-  /** The record with all that was reported so far. */
+  /** Returns the record with everything that was reported so far. */
   into(record: TaskRecord): TaskRecord {
     const { progress, checkpoint, log } = record
     if (progress === this.#progress && checkpoint === this.#checkpoint && log === this.#log) return record
@@ -63,7 +63,7 @@ export class RunJournal {
 
   save(state: unknown): Promise<void> {
     const saved = this.#save(state)
-    // A handler that does not wait for this must not cause an unhandled rejection.
+    // A handler that does not await the promise must not cause an unhandled rejection.
     saved.catch(() => {})
     return saved
   }
@@ -73,7 +73,7 @@ export class RunJournal {
     return this.#writeNow()
   }
 
-  /** Writes nothing more by itself. Resolves when no write is in progress. */
+  /** Cancels scheduled writes, and resolves when no write is in progress. */
   async stop(): Promise<void> {
     this.#timer?.()
     this.#timer = null
@@ -87,12 +87,12 @@ export class RunJournal {
     const wait = Math.max(0, this.#wroteAt + WRITE_EVERY - this.#clock.now())
     this.#timer = this.#clock.after(wait, () => {
       this.#timer = null
-      // If the run has lost its lease, the handler's signal says so.
+      // The error can be ignored: if the run has lost its lease, the handler's signal reports that.
       if (this.#hasUnwritten) this.#writeNow().catch(() => {})
     })
   }
 
-  /** One write follows the other. Each has all that was reported before it began. */
+  /** Writes are serialized. Each includes everything that was reported before it started. */
   #writeNow(): Promise<void> {
     const write = this.#writing
       .catch(() => {})

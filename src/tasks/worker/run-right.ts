@@ -9,11 +9,11 @@ import type { QueuePaths } from '../queue-paths.ts'
 import { limitsStarts, readConfig } from '../records/queue-config.ts'
 import { RIGHT_PROVEN_FOR as PROVEN_FOR } from '../records/worker-record.ts'
 
-/** For how many milliseconds a page does not ask again that could not get the right. */
+/** After failing to get the right, a page waits this many milliseconds before it tries again. */
 const ASK_AGAIN_AFTER = 250
 
 /**
- * A time by the monotonic clock, which may stop while the machine sleeps, and by the wall clock.
+ * A time on both the monotonic clock, which may stop while the machine sleeps, and the wall clock.
  */
 interface Moment {
   readonly at: number
@@ -21,31 +21,32 @@ interface Moment {
 }
 
 /**
- * A worker's right to start prefetched and speculative runs, whose start the dispatcher does not
- * decide. A worker can get it while the queue is not paused and does not limit starts. Pages of the
- * previous release use the same node to run their own quick tasks.
+ * A worker's time-limited permission to start prefetched and speculative runs. The dispatcher does
+ * not control when those start, so it cannot enforce a pause or a limit on them. A worker can get
+ * the right only while the queue is not paused and has no start limits. Pages of the previous
+ * release use the same znode to run their own short tasks.
  *
- * That no such handler starts after a `pause()` has resolved rests on three rules:
+ * Three rules ensure that no such handler starts after `queue.pause()` has resolved:
  *
- * 1. The page watches the configuration. The event of a change comes before the reply to any later
- *    write, and ends the right.
- * 2. The right ends PROVEN_FOR after the page has sent the last write that was answered. So it also
- *    ends in a page that sleeps or hears nothing.
- * 3. While a page has the right, the node `a/<wid>/own` exists. `pause()` waits until the pages
- *    have deleted theirs, or until their rights have ended by rule 2.
+ * 1. The page watches the queue's configuration. The watch event for a change arrives before the
+ *    reply to any later write, and ends the right.
+ * 2. The right expires PROVEN_FOR after the page sent its last acknowledged write (the *proof*). So
+ *    it also ends in a page that is asleep or disconnected.
+ * 3. While a page has the right, the znode `a/<worker id>/own` exists. `pause()` waits until all
+ *    pages have deleted theirs, or until their rights have expired by rule 2.
  */
 export class RunRight {
   readonly #context: QueueContext
   readonly #paths: QueuePaths
   readonly #path: string
   readonly #unsubscribe = new AbortController()
-  /** Null: there is no right. */
+  /** When the last acknowledged write was sent. Null if the worker does not have the right. */
   #proven: Moment | null = null
-  /** How often the right was lost. */
+  /** Counts the losses of the right, so that async code can detect one that happened meanwhile. */
   #losses = 0
-  /** How many deletions of its node are in progress. */
+  /** The number of deletions of the znode that are in progress. */
   #deletions = 0
-  /** When the latest write was sent that proves the right once it is answered. */
+  /** When the latest renewing write was sent, whether or not it has been acknowledged. */
   #lastSentAt = Number.NEGATIVE_INFINITY
   #asking: Promise<void> | null = null
   #refusedAt = Number.NEGATIVE_INFINITY
@@ -63,7 +64,7 @@ export class RunRight {
     return { at: this.#context.clock.now(), wall: this.#context.wallTime() }
   }
 
-  /** May a handler start now? */
+  /** True if the right is valid, so a handler may start now. */
   get isThere(): boolean {
     const { at, wall } = this.#now
     const proven = this.#proven
@@ -71,14 +72,14 @@ export class RunRight {
   }
 
   /**
-   * Resolves immediately if the right is there, or cannot be had now. Otherwise this takes a write,
-   * with which the page gets the right or proves that it still has it.
+   * Acquires or renews the right with a write. Resolves immediately if the right is valid or cannot
+   * be requested now. Check `isThere` afterwards.
    */
   async obtain(): Promise<void> {
     if (!this.isThere) await this.#renew()
   }
 
-  /** Gets or renews the right in the background, unless more than half of its time is left. */
+  /** Acquires or renews the right in the background, unless more than half of its time is left. */
   keepFresh(): void {
     const sent = this.#proven === null ? Number.NEGATIVE_INFINITY : this.#lastSentAt
     if (this.#context.clock.now() - sent > PROVEN_FOR / 2) void this.#renew()
@@ -87,7 +88,7 @@ export class RunRight {
   async #renew(): Promise<void> {
     const { client, clock } = this.#context
     if (client.state !== 'connected' || this.#unsubscribe.signal.aborted) return
-    // A deletion that is repeated would take away the next right's node.
+    // Wait for pending deletions, because a retried one would delete the znode of the next right.
     if (this.#deletions > 0 || clock.now() - this.#refusedAt < ASK_AGAIN_AFTER) return
     this.#asking ??= this.#ask().finally(() => {
       this.#asking = null
@@ -96,7 +97,10 @@ export class RunRight {
     await this.#asking
   }
 
-  /** Returns the result of a write, which proves the right if the page still has it then. */
+  /**
+   * Performs any write and returns its result. Success renews the right, unless it was lost
+   * meanwhile.
+   */
   async prove<T>(write: () => Promise<T>): Promise<T> {
     const sent = this.#now
     const losses = this.#losses
@@ -111,7 +115,8 @@ export class RunRight {
     if (this.#proven === null) return
     this.#proven = null
     this.#deletions++
-    // If this fails, the node goes with the session, and others wait no longer than PROVEN_FOR.
+    // If this fails, the znode is deleted with the session, and `pause()` waits at most about
+    // PROVEN_FOR.
     deleteNode(this.#context.client, this.#path)
       .catch(() => undefined)
       .finally(() => this.#deletions--)
@@ -123,7 +128,7 @@ export class RunRight {
       if (this.#proven !== null) await this.prove(() => client.setData(this.#path, null))
       else await this.#acquire(client)
     } catch {
-      // Prefetched tasks are given back, and the next one asks again.
+      // Without the right, prefetched tasks return to the queue. The next such task tries again.
       this.#lose()
     }
   }
@@ -136,7 +141,8 @@ export class RunRight {
     try {
       await client.create(this.#path, null, { mode: 'ephemeral' })
     } catch (error) {
-      // A node that was to be deleted still exists, or the reply to an earlier request was lost.
+      // NodeExists: an earlier deletion did not succeed, or the reply to an earlier create was
+      // lost.
       if (hasCode(error, 'NodeExists')) await deleteNode(client, this.#path)
       return
     }
@@ -144,7 +150,7 @@ export class RunRight {
     if (this.#losses !== losses || this.#unsubscribe.signal.aborted) this.#lose()
   }
 
-  /** Gives the right back permanently. Resolves when its node is gone. */
+  /** Gives up the right permanently. Resolves when its znode is deleted. */
   async end(): Promise<void> {
     this.#unsubscribe.abort()
     this.#proven = null
@@ -153,8 +159,8 @@ export class RunRight {
 }
 
 /**
- * Resolves when no page has a right any more that it got before the change `since` of the
- * configuration.
+ * Resolves when every right that was acquired before the configuration change with the zxid `since`
+ * has been given up or has expired.
  */
 export async function untilRightsEnd(
   { client, clock }: Pick<QueueContext, 'client' | 'clock'>,
@@ -162,7 +168,7 @@ export async function untilRightsEnd(
   since: number,
 ): Promise<void> {
   const stop = new AbortController()
-  // The clocks of two machines may differ a little in speed.
+  // Add 10 %, because the clocks of two machines may run at slightly different speeds.
   const timeout = sleep(clock, PROVEN_FOR * 1.1, stop.signal)
   const isOver = (right: NodeData | null): boolean => right === null || right.stat.czxid > since
   const untilOver = (path: string) =>
@@ -176,7 +182,7 @@ export async function untilRightsEnd(
   }
   const gone = findAll()
     .then((nodes) => Promise.all(nodes.map(untilOver)))
-    // This session has ended, and cannot tell.
+    // If the znodes cannot be read because this session has ended, wait for the rights to expire.
     .catch(() => timeout)
   try {
     await Promise.race([gone, timeout])

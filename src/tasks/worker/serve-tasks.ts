@@ -18,13 +18,13 @@ import {
 import { ReportLimiter } from './report-limiter.ts'
 import { runItems } from './run-items.ts'
 
-/** Fewer bytes are sent within the text. */
+/** Binary values smaller than this are embedded in the encoded text. */
 const SEPARATE_BYTES_MIN = 1024
-/** A longer text of a progress value is certainly too large, and is not even sent. */
+/** An encoded progress value longer than this is certainly too large, so it is not sent at all. */
 const PROGRESS_TEXT_MAX: number = 32 * 1024
 /**
- * A run fails if it neither ends nor reports within so many milliseconds of an unhandled rejection,
- * because its handler probably waits for what has failed.
+ * A run fails if it neither ends nor reports within this many milliseconds of an unhandled
+ * rejection, because its handler is probably waiting for the operation that failed.
  */
 const STUCK_AFTER = 5000
 
@@ -36,8 +36,8 @@ const poolFailure = (error: unknown): PoolFailure => ({
 })
 
 /**
- * Puts Blobs, and copies of bytes, into the list, because browsers pass these on without making
- * text of them.
+ * Collects Blobs and copies of large binary values in `files`, because postMessage can carry them
+ * without encoding them as text.
  */
 const collectBinary =
   (files: unknown[]): TakeBinary =>
@@ -48,16 +48,22 @@ const collectBinary =
   }
 
 /**
- * Offers these handlers to the page that has started this module Worker by `queue.worker`. They are
- * written like those of a page. Each Worker has one run at a time. If that does not end within
- * 250 ms after its signal has aborted, the Worker is terminated.
+ * Registers task handlers inside a module Web Worker. Call it once, in the module that the page
+ * passes to `queue.worker`. The handlers are written like those that run in a page.
+ *
+ * Each Web Worker runs one task at a time. If a handler does not end within 250 ms after its signal
+ * aborts, the Web Worker is terminated.
+ *
+ * @param handlers - The handler functions, by task name.
+ * @throws {@link KeeperError} `BadArguments` if a handler is not a function or a task name is
+ * invalid.
  */
 export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<NoInfer<M>>): void {
   const scope = globalThis as unknown as PoolScope
   const byName = handlersOf(handlers)
   let abort = new AbortController()
   let calls = 0
-  /** The calls that wait for the page, by their numbers. */
+  /** Requests that wait for the page's answer, by call number. */
   const waiting = new Map<number, { readonly isSave: boolean; readonly settle: (answer: Answer) => void }>()
   const sharedValues = new Map<string, unknown>()
   let onRejection = (_: unknown): void => undefined
@@ -70,7 +76,7 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
         settle: ({ failure, value }) => (failure ? reject(errorOf(failure)) : resolve(value as T)),
       })
     })
-    // A handler that does not wait for this must not cause an unhandled rejection.
+    // A handler that does not await the promise must not cause an unhandled rejection.
     answered.catch(() => {})
     return answered
   }
@@ -151,7 +157,8 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
     const message = data as ToPool
     if (message.kind === 'run') return void run(message)
     if (message.kind === 'abort') return abort.abort(new RunEndedError(message.code, message.message))
-    // A checkpoint also answers for earlier ones, which it may have replaced.
+    // The answer for a checkpoint also settles earlier checkpoints, which the ReportLimiter may
+    // have dropped.
     const isSave = waiting.get(message.call)?.isSave
     for (const [call, one] of waiting) {
       if (call > message.call) break

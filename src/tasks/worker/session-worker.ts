@@ -27,9 +27,9 @@ const CLOSE: WrongNames<CloseOptions> = { timeout: 'grace wait ms' }
 
 interface LeavingPage {
   /**
-   * Watches the page until the signal aborts, because a browser may end the page's requests long
-   * before the page goes. The returned function returns null, or, since a navigation has begun, a
-   * promise that resolves when the page has stayed all the same.
+   * Watches for navigation until the signal aborts, because a browser may cancel a page's requests
+   * long before it unloads the page. The returned function returns null normally. Once a navigation
+   * has begun, it returns a promise that resolves if the page stays after all.
    */
   watchLeaving?(signal: AbortSignal): () => Promise<void> | null
 }
@@ -38,20 +38,22 @@ type WhenHidden = 'keep' | 'pause' | 'return'
 
 export interface WorkerPlan
   extends Pick<RunPlan, 'handlerOf' | 'hasSchema' | 'valueLimit' | 'pool' | 'guest' | 'offer'> {
-  /** Its slots are a share of the machine's cores. */
+  /** True if the worker's slots are a share of the machine's cores. */
   readonly sharesCores: boolean
   readonly whenHidden: WhenHidden
 }
 
 /**
- * A worker within one session. When that ends, the signals of its runs abort, and `ended` rejects.
- * See TaskWorker.
+ * The part of a TaskWorker that lives for one session. It publishes its capacity (its *offer*) in
+ * an ephemeral znode, and watches its *mailbox*, the znode under which the dispatcher creates a
+ * *lease* for each assigned task. It starts a TaskRun for each lease. When the session ends, the
+ * runs' signals abort, and `ended` rejects.
  */
 export class SessionWorker implements AsyncDisposable {
   readonly id: string
   /**
-   * Resolves after `close`. Rejects with what has made the worker stop, such as SessionExpired or
-   * Closed.
+   * Resolves after `close`. Rejects with the error that stopped the worker, such as SessionExpired
+   * or Closed.
    */
   readonly ended: Promise<void>
   readonly #context: QueueContext
@@ -63,11 +65,14 @@ export class SessionWorker implements AsyncDisposable {
   #writingOffer: Promise<void> = Promise.resolve()
   readonly #runPlan: RunPlan
   readonly #meter: PaceMeter
-  /** The zxid of the latest transaction that has announced prefetched leases. */
+  /**
+   * The zxid of the latest write to the mailbox znode, which marks that transaction's leases as
+   * prefetched.
+   */
   #prefetchZxid = ZXID_NONE
   /** Set while the worker takes a share of the machine's cores. */
   #sharing: AbortController | null = null
-  /** By the path of the lease or the speculation. */
+  /** The current runs, by the path of their lease or speculation znode. */
   readonly #runs = new Map<string, { readonly run: TaskRun; readonly finished: Promise<void> }>()
   readonly #stop = new AbortController()
   #resolve: () => void = () => {}
@@ -75,8 +80,8 @@ export class SessionWorker implements AsyncDisposable {
   #closing: Promise<void> | null = null
   #leaving: (() => Promise<void> | null) | undefined
   /**
-   * Runs that begin now are given back immediately: the page is frozen, the page is hidden and
-   * `whenHidden` is `return`, or the worker has no more time to close.
+   * While true, new runs return their tasks immediately: the page is frozen, the page is hidden and
+   * `whenHidden` is `return`, or the timeout of `close` has passed.
    */
   #givesBack = false
 
@@ -142,24 +147,26 @@ export class SessionWorker implements AsyncDisposable {
     return worker
   }
 
-  /** How many tasks run now. */
+  /** The number of running tasks. */
   get running(): number {
-    // A run that only waits for its commit has passed its slot on.
+    // Cap the count, because a run that only waits for its commit has already released its slot.
     return Math.min(this.#runs.size - this.#runPlan.slots.waiting, this.#record.slots)
   }
 
-  /** How many tasks it offers to run now: 0 once it closes, or if the page's state allows none. */
+  /**
+   * The number of slots currently offered: 0 once closing, or if the page's state allows no tasks.
+   */
   get slots(): number {
     return this.#offeredSlots
   }
 
-  /** The page's state has changed, or what the worker can do. */
+  /** Recomputes the offer after the page's state or the worker's capacity has changed. */
   #update(): void {
     const state = this.#context.page?.state ?? 'visible'
     const { whenHidden } = this.#plan
     const mustGiveBack = state === 'frozen' || (state === 'hidden' && whenHidden === 'return')
     if (mustGiveBack) this.#giveBackAll()
-    // A closing worker offers nothing any more, but may still get a lease that was given before.
+    // A closing worker offers no slots, but may still receive a lease that was assigned earlier.
     if (this.#closing !== null) return
     const { offer, sharesCores } = this.#plan
     const takesTasks = !offer.isPaused && (state === 'visible' || (state === 'hidden' && whenHidden === 'keep'))
@@ -189,7 +196,7 @@ export class SessionWorker implements AsyncDisposable {
     }
   }
 
-  /** The worker closes or has failed. */
+  /** Sets the offered slots to 0, because the worker is closing or has failed. */
   #withdrawOffer(): void {
     this.#offeredSlots = 0
     this.#runPlan.slots.resize(0)
@@ -203,7 +210,7 @@ export class SessionWorker implements AsyncDisposable {
     if (gainsByPrefetch(meter.pace) || this.#record.speculative) this.#runPlan.right.keepFresh()
   }
 
-  /** Writes what the worker offers. One write follows the other, so that the last one counts. */
+  /** Writes the offer to the worker's znode. Writes are serialized, so the latest offer wins. */
   #writeOffer(): Promise<void> {
     this.#writingOffer = this.#writingOffer.then(async () => {
       const { client } = this.#context
@@ -212,7 +219,7 @@ export class SessionWorker implements AsyncDisposable {
         return untilAnswered(client, () => client.setData(this.#paths.worker(this.id), data))
       }
       try {
-        // The pace makes the node larger, and the worker can do without it.
+        // If a quota is exceeded, write without the pace, which is only an optimization.
         await write(this.#meter.pace).catch((error) =>
           hasCode(error, 'QuotaExceeded') ? write() : Promise.reject(error),
         )
@@ -223,7 +230,10 @@ export class SessionWorker implements AsyncDisposable {
     return this.#writingOffer
   }
 
-  /** See TaskWorker. */
+  /**
+   * Takes no more tasks, and resolves when all runs have ended. After `timeout`, running tasks are
+   * returned.
+   */
   async close(options: CloseOptions = {}): Promise<void> {
     const { timeout } = checkOptions(options, CLOSE)
     if (timeout !== undefined) checkNumber('timeout', timeout, 0, Number.POSITIVE_INFINITY)
@@ -242,8 +252,8 @@ export class SessionWorker implements AsyncDisposable {
   async #close(): Promise<void> {
     const { client } = this.#context
     try {
-      // Once this is written, no assignment to this worker can commit: each checks the version of
-      // its node.
+      // Once the empty offer is written, no assignment to this worker can commit, because each one
+      // checks the version of the worker's znode.
       this.#withdrawOffer()
       for (const { run } of this.#runs.values()) if (run.isSpeculative) run.end('Closing')
       await this.#writeOffer()
@@ -262,15 +272,16 @@ export class SessionWorker implements AsyncDisposable {
   }
 
   /**
-   * The worker has failed, or its session is over. It deletes its node, so that the dispatcher
-   * assigns its tasks to other workers.
+   * Shuts down after an error or the end of the session. Deleting the worker's znode lets the
+   * dispatcher reassign its tasks.
    */
   #fail(error: unknown): void {
     for (const { run } of this.#runs.values()) run.end('LeaseLost')
     this.#stop.abort()
     this.#withdrawOffer()
     this.#reject(error)
-    // `ended` has the reason. If this fails, the node goes with the session.
+    // `ended` already reports the cause. If this cleanup fails, the znode is deleted with the
+    // session.
     this.#runPlan.right
       .end()
       .then(() => unregisterWorker(this.#context.client, this.#paths, this.id))
@@ -282,8 +293,8 @@ export class SessionWorker implements AsyncDisposable {
       for await (const notice of notices) {
         if (notice.type === 'resync') {
           await this.#compareWithMailbox()
-          // A lease may have been given and taken away meanwhile, without an answer from this
-          // worker. The dispatcher then assigns it no tasks until it writes its node.
+          // While events were missed, a lease may have been assigned and revoked without a response
+          // from this worker. The dispatcher then assigns it no tasks until it writes its znode.
           if (!this.#stop.signal.aborted) void this.#writeOffer()
         } else if (notice.type !== 'lost' && notice.type !== 'resumed') this.#onNotice(notice)
       }
@@ -304,12 +315,11 @@ export class SessionWorker implements AsyncDisposable {
   }
 
   /**
-   * Compares the runs with the leases in the mailbox, so that it does not matter if the watch has
-   * missed a change.
+   * Reconciles the runs with the leases in the mailbox, which recovers from missed watch events.
    */
   async #compareWithMailbox(): Promise<void> {
     const { client } = this.#context
-    // The list of leases says nothing about runs that begin after the request for it.
+    // Only runs that existed before the read can be judged by its result.
     const before = [...this.#runs]
     const mailbox = this.#paths.mailbox(this.id)
     const paths = new Set((await childrenOf(client, mailbox)).map((name) => `${mailbox}/${name}`))
@@ -318,7 +328,7 @@ export class SessionWorker implements AsyncDisposable {
     await Promise.all([...paths].map((path) => this.#runs.get(path)?.run.endIfStopped()))
   }
 
-  /** Starts a run if the node at this path of the mailbox asks for one. */
+  /** Starts a run if the znode at this path is a lease or a request for a speculative run. */
   #startRun(path: string, event: Pick<RunOrder, 'leaseZxid' | 'task'>): void {
     const place = this.#paths.parse(path)
     if (place.kind !== 'lease' && place.kind !== 'speculation') return
@@ -345,10 +355,10 @@ export class SessionWorker implements AsyncDisposable {
 
 interface Registration {
   readonly wid: string
-  /** Every change in its mailbox, from before the first lease on. */
+  /** Every change in the worker's mailbox, starting before the first lease. */
   readonly notices: AsyncIterable<WatchNotice>
   readonly stop: () => void
-  /** Milliseconds that the registration has taken. */
+  /** How long the registration took, in milliseconds. */
   readonly lag: number
 }
 
@@ -376,8 +386,8 @@ async function registerWorker(context: QueueContext, paths: QueuePaths, record: 
 }
 
 /**
- * Resolves with the milliseconds that the write has taken, or with null if the worker's node is
- * not, or no longer, one of this session.
+ * Creates the worker's znode and mailbox. Resolves with the write's latency in milliseconds, or
+ * with null if a znode already existed and this session does not own the worker's.
  */
 async function register(
   context: QueueContext,

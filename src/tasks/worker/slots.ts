@@ -2,10 +2,10 @@ import type { Clock } from '../../client/clock.ts'
 import { PREFETCH_WAIT_MAX } from '../records/worker-record.ts'
 import type { RunRight } from './run-right.ts'
 
-/** A run that has come before a slot is free: a prefetched or a speculative one. */
+/** A prefetched or speculative run that asks for a slot. It may arrive before one is free. */
 interface SlotRequest {
   readonly priority: number
-  /** Called once. True: the run has a slot. False: it must give its task back. */
+  /** Called once: with true if the run gets a slot, or with false if it must return its task. */
   readonly decide: (hasSlot: boolean) => void
 }
 
@@ -18,12 +18,12 @@ interface Waiting {
 }
 
 /**
- * Counts a worker's busy slots, and queues runs until one is free. A slot is free as soon as its
- * handler has ended, before the outcome is committed.
+ * Counts a worker's busy slots, and queues prefetched and speculative runs until one is free. A
+ * slot is free as soon as its handler has ended, before the outcome is committed.
  *
- * A queued run gets a slot by priority, only while the worker has its RunRight, and only within
- * PREFETCH_WAIT_MAX. After that its task goes back to the queue, so that a long task does not hold
- * up others.
+ * Queued runs get slots by priority, and only while the worker has its RunRight (which it loses
+ * when the queue is paused or limited). A run that has waited for PREFETCH_WAIT_MAX returns its
+ * task to the queue, so that one long task does not hold up others.
  */
 export class Slots {
   /** The speculative runs that have a slot. */
@@ -56,8 +56,9 @@ export class Slots {
   }
 
   /**
-   * Takes a slot for an ordinary lease, which the dispatcher has given to a free slot. If a
-   * speculative run uses that, the returned promise resolves when it has left.
+   * Takes a slot for a regular lease, for which the dispatcher counted a free slot. If a
+   * speculative run occupies it, that run is preempted, and the returned promise resolves when it
+   * has left.
    */
   take(): Promise<void> | null {
     const [preempt] = this.#busy++ < this.#size ? [] : this.preemptible
@@ -110,7 +111,7 @@ export class Slots {
     const deadline = this.#clock.now() - PREFETCH_WAIT_MAX
     this.#refuse(({ since }) => since <= deadline)
     const oldest = Math.min(...this.#waiting.map(({ since }) => since))
-    // The delay is rounded up, because a remainder of rounding may not advance the clock.
+    // Round the delay up, because a tiny fractional delay may not advance the clock.
     this.#stopTimer = this.#waiting.length === 0 ? null : this.#clock.after(Math.ceil(oldest - deadline), this.#expire)
   }
 

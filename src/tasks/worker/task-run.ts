@@ -28,48 +28,53 @@ import type { Preempt, Slots } from './slots.ts'
 import { GivenBackError, UnfitError, unfitOf } from './unfit-error.ts'
 import { GIVEN_BACK, type Outcome, UNSTARTED, writeOutcome } from './write-outcome.ts'
 
-/** What a run knows of its lease. */
+/** The lease that a run was started for, with the data that its watch event carried. */
 export interface RunOrder {
   readonly lease: TaskLease
   /**
-   * The czxid of the lease, if the watch has reported its creation; else 0, and the run reads it.
+   * The lease's czxid if the watch reported its creation. Otherwise 0, and the run reads the lease.
    */
   readonly leaseZxid: Zxid
-  /** The task's record, if that event has brought it. Else the run reads it. */
+  /** The task's record if the event included it. Otherwise the run reads it. */
   readonly task?: NodeData | undefined
-  /** The event has announced the lease as prefetched. */
+  /** True if the lease was announced as prefetched. */
   readonly isPrefetched?: boolean
 }
 
 /** What all runs of a worker share. */
 export interface RunPlan extends AttemptPlan {
-  /** The worker's id. If the lease has another one, the run is speculative. */
+  /** The worker's id. A run whose lease belongs to another worker is speculative. */
   readonly wid: string
   readonly slots: Slots
   readonly right: RunRight
   readonly commits: GroupCommit
   readonly nextTurn: (act: () => void) => void
-  /** The handler of a task's name, wrapped so that schemas are checked. */
+  /** Returns the handler for a task name, wrapped with its schema checks. */
   readonly handlerOf: (name: string) => Handler<unknown, unknown> | null
   readonly offer: Offer
-  /** Resolves when the worker's node says what `offer` does. */
+  /**
+   * Resolves when the current offer (the worker's capacity) has been written to the worker's znode.
+   */
   readonly isOffered: () => Promise<void>
-  /** Null, or, since the page has begun to navigate, a promise that resolves when it has stayed. */
+  /**
+   * Returns null normally. During a navigation, returns a promise that resolves if the page stays
+   * after all.
+   */
   readonly leaving: () => Promise<void> | null
   /**
-   * Is the worker closing? A run also ends with `Closing` if its page is hidden or frozen, and then
-   * the worker continues later.
+   * True if the worker is closing. The code `Closing` does not imply that: it is also used when the
+   * page is hidden or frozen, and the worker then resumes later.
    */
   readonly isClosing: () => boolean
 }
 
 /**
- * Milliseconds that a handler has to end after its signal has aborted, before it counts as one that
- * ignores it. A Web Worker is terminated within this time.
+ * Milliseconds that a handler has to end after its signal aborts, before it counts as ignoring the
+ * signal. A Web Worker is terminated within this time.
  */
 const HANDLER_GRACE = 300
 
-/** The input and the checkpoint. Throws UnfitError if this build cannot read them. */
+/** Decodes the input and the checkpoint. Throws UnfitError if this version cannot read them. */
 function readParts(record: TaskRecord): { readonly input: unknown; readonly checkpoint: unknown } {
   try {
     return { input: fromValue(record.value), checkpoint: fromJsonPart(record.checkpoint) }
@@ -80,12 +85,16 @@ function readParts(record: TaskRecord): { readonly input: unknown; readonly chec
 
 /**
  * One attempt at a task: reads the record, runs the handler, and commits the outcome in the
- * transaction that deletes the lease.
+ * transaction that deletes the *lease*, the znode that assigns the attempt to a worker.
+ *
+ * A *prefetched* run was assigned before a slot was free, and waits for one. A *speculative* run
+ * duplicates a late run of another worker and competes for that run's lease. A task that is *given
+ * back* returns to the queue without using up a retry.
  */
 export class TaskRun {
   readonly lease: TaskLease
   readonly #order: RunOrder
-  /** The node that asks for this run if it is speculative; else null. */
+  /** The path of the znode that requests this run if it is speculative; otherwise null. */
   readonly #speculation: string | null
   readonly #context: QueueContext
   readonly #paths: QueuePaths
@@ -93,22 +102,26 @@ export class TaskRun {
   readonly #path: string
   readonly #ending: RunEnding
   /**
-   * The lease is gone. The dispatcher may have taken it away because the run had timed out or the
-   * task had expired. Then it assigns this worker no tasks until the worker writes its node.
+   * True if the run found its lease deleted. The dispatcher may have done that after a timeout or
+   * expiry, and then assigns this worker no tasks until the worker writes its znode.
    */
   wasLeaseTaken = false
-  /** The outcome is being committed, which deletes the lease. */
+  /** True while the outcome is being committed, which deletes the lease. */
   isSettling = false
   /**
-   * The zxid with which the run has written its start into a prefetched lease; 0 if that write was
-   * refused. Null: there is no such write.
+   * The zxid of this run's write that marks a prefetched lease as started, or 0 if that write was
+   * refused. Null if the run made no such write.
    */
   #startZxid: Promise<Zxid> | null = null
-  /** Set while it is not known whether a change of the lease was a stop. */
+  /**
+   * Set while the run checks whether a change of the lease was a stop request from the dispatcher.
+   */
   #checkingStop: Promise<void> | null = null
-  /** The run is prefetched or speculative, and needs the worker's RunRight to start. */
+  /** True for a prefetched or speculative run, which needs the worker's RunRight to start. */
   #needsRight = false
-  /** Set while the run waits for a slot or for its turn. Ends that wait. */
+  /**
+   * Cancels the wait for a slot or for the next event-loop turn. Null if the run is not waiting.
+   */
   #stopWaiting: (() => void) | null = null
   /** The input with its files, if they have arrived while the run waited for a slot. */
   #fetched: { readonly input: unknown } | null = null
@@ -127,13 +140,15 @@ export class TaskRun {
     this.#ending = new RunEnding(context.clock, () => plan.offer.patience)
   }
 
-  /** See RunEnding. */
+  /** Aborts the handler's signal with this code, and cancels any wait for a slot. */
   end(code: RunEnd): void {
     this.#ending.end(code)
     this.#stopWaiting?.()
   }
 
-  /** Ends the run, unless this change of its lease was its own write of the start. */
+  /**
+   * Handles a write to the lease. It is a stop request, unless it was this run's own start marker.
+   */
   leaseChanged(zxid: Zxid): void {
     if (this.#startZxid === null) return this.end('Cancelled')
     const checking = this.#startZxid
@@ -160,15 +175,15 @@ export class TaskRun {
   }
 
   /**
-   * Resolves when this run has nothing more to write, or if the session ends. Without room or
-   * permission to write the outcome it tries again and again; it rejects only if the worker closes
-   * and the task cannot be given back, and after other errors.
+   * Performs the run. Resolves when there is nothing more to write, or the session has ended. After
+   * QuotaExceeded or NoAuth it keeps retrying the outcome, and rejects only if the worker is
+   * closing and the task cannot be given back. Other errors reject immediately.
    */
   async run(): Promise<void> {
     try {
       const isWritten = await this.#run()
       this.#releaseSlot?.()
-      // The signal aborts for whatever the handler has left running.
+      // Abort the signal to stop any work that the handler left running.
       this.end('LeaseLost')
       if (this.#speculation !== null && !isWritten) await deleteNode(this.#context.client, this.#speculation)
     } catch (error) {
@@ -190,7 +205,7 @@ export class TaskRun {
     const record = readRecord(task?.data ?? null)
     if (task === null || record === null || isTerminal(record)) return this.#dropLease()
     const { isSpeculative } = this
-    // Only the first run stores its progress and checkpoints, so that they never go backwards.
+    // Only the original run stores progress and checkpoints, so that they never go backwards.
     const journal = new RunJournal(clock, record, async () => (isSpeculative ? undefined : this.#report(journal)))
     this.#needsRight = isSpeculative || isAnnounced || transitions.isPrefetched(lease.data)
     const slot = this.#needsRight ? this.#waitForSlot(record) : this.#takeSlot()
@@ -198,7 +213,8 @@ export class TaskRun {
     const { czxid, version } = lease.stat
     const outcome = await this.#handle(record, { czxid, version: this.#startZxid === null ? version : 1 }, journal)
     await journal.stop()
-    // A speculative run can only win. Whether the attempt has failed is up to the first run.
+    // A speculative run only writes a success. The original run decides whether the attempt has
+    // failed.
     if (outcome === null || (isSpeculative && !outcome.isResult)) return false
     const left = await writeOutcome(this.#context, this.#paths, outcome, {
       lease: this.lease,
@@ -217,7 +233,8 @@ export class TaskRun {
     const path = this.#speculation
     this.isSettling = true
     const committed = this.#plan.commits.commit(path === null ? ops : [...ops, { op: 'delete', path }])
-    // The start of the next prefetched task joins the same group.
+    // Release the slot now, so that the next prefetched task's start marker joins the same group
+    // commit.
     this.#releaseSlot?.()
     try {
       await committed
@@ -236,7 +253,10 @@ export class TaskRun {
     return slots.take()
   }
 
-  /** Resolves when the run has a slot and its start has left the page, or when it gets no slot. */
+  /**
+   * Resolves when the run has a slot and its start marker has been sent, or when it is refused a
+   * slot.
+   */
   #waitForSlot(record: TaskRecord): Promise<void> | null {
     const { slots, commits, nextTurn } = this.#plan
     if (this.#ending.aborted !== null) return null
@@ -248,11 +268,12 @@ export class TaskRun {
       }
       const decide = (hasSlot: boolean): void => {
         if (!hasSlot) return proceed()
-        // A page that freezes gets no further turn, and must give the task back before.
+        // Stay interruptible: a page that freezes gets no further event-loop turn, and must give
+        // the task back first.
         this.#stopWaiting = proceed
         this.#occupySlot()
-        // The handler starts in a turn of its own, because one that computes in the page would keep
-        // the writes from leaving, and a pause or a cancellation from arriving.
+        // Start the handler in its own event-loop turn. A CPU-bound handler would otherwise keep
+        // the writes from being sent, and a pause or cancellation from being received.
         commits.whenSent(() => nextTurn(proceed))
       }
       const request = { priority: this.isSpeculative ? Number.POSITIVE_INFINITY : record.priority, decide }
@@ -265,11 +286,14 @@ export class TaskRun {
     try {
       this.#fetched = { input: await fetchValue(this.#context, value, { signal: this.#ending.signal }) }
     } catch {
-      // The run fetches the files again, and handles the failure.
+      // The run fetches the files again later, and handles the error then.
     }
   }
 
-  /** A queued run has got its slot. A speculative one must leave it when a lease needs it. */
+  /**
+   * Occupies the slot that a queued run was granted. A speculative run registers for preemption by
+   * regular leases. A prefetched run marks its lease as started.
+   */
   #occupySlot(): void {
     const { slots, commits } = this.#plan
     let onReleased = (): void => {}
@@ -345,8 +369,8 @@ export class TaskRun {
   }
 
   /**
-   * The handler has not ended, although its signal has aborted. If it does not end soon, it keeps
-   * its slot.
+   * Deals with a handler that still runs although its signal has aborted. If it does not end soon,
+   * its slot stays occupied.
    */
   async #leaveHandler(ended: RunEnd, handling: Promise<unknown>): Promise<void> {
     const { offer, isOffered } = this.#plan
@@ -359,11 +383,14 @@ export class TaskRun {
     // A page that closes or freezes must give back the task immediately.
     if (ended === 'Closing') return
     await kept
-    // Otherwise the dispatcher would give the slot to the next task.
+    // Publish the reduced capacity first, or the dispatcher would assign the next task to this
+    // slot.
     if (this.#ending.isHandling) await isOffered()
   }
 
-  /** Never rejects. */
+  /**
+   * Prepares and calls the handler, and converts its result or error to an outcome. Never rejects.
+   */
   async #call(record: TaskRecord, context: RunContext, also: readonly Op[]): Promise<Outcome> {
     const { handlerOf, pool, right, offer } = this.#plan
     let release = (): void => {}
@@ -376,7 +403,7 @@ export class TaskRun {
       const early = check && (await check)
       if (early !== null) return early
       if (pool) release = await pool.take(context, record.timeout > 0, record.crashes > 0)
-      // The turn lets the worker take the events that have come with the reply.
+      // The extra turn lets the worker process watch events that arrived with the reply.
       if (this.#needsRight && !right.isThere) await right.obtain().then(() => new Promise<void>(this.#plan.nextTurn))
       while (this.#checkingStop !== null) await this.#checkingStop
       // Nothing may be awaited between this check and the handler.
@@ -396,7 +423,10 @@ export class TaskRun {
     }
   }
 
-  /** Blames the task only for what its handler has done with its input. */
+  /**
+   * Converts an error to an outcome. If the worker is at fault, the task is given back instead of
+   * failing.
+   */
   async #outcomeOfError(error: unknown, record: TaskRecord): Promise<Outcome> {
     this.#ending.isHandling = false
     this.#ending.stopTimer()
@@ -408,7 +438,7 @@ export class TaskRun {
     }
     const worker = unfit?.isForNow ? thisEdition(wid, offer) : wid
     if (unfit?.isForNow) offer.unfitForNow()
-    // The worker may have fewer slots now. Otherwise the dispatcher would give them to other tasks.
+    // The worker may have fewer slots now. Publish that first, or the dispatcher would fill them.
     await isOffered()
     if (unfit === null) return GIVEN_BACK
     const { message: why } = unfit
@@ -416,13 +446,15 @@ export class TaskRun {
   }
 
   /**
-   * Browsers end a page's requests as soon as it begins to navigate, and then handlers fail. If the
-   * page goes, this never resolves, and the task is given back. So it is if the page only freezes.
+   * Delays a failure during a navigation. Browsers cancel a page's requests as soon as it begins to
+   * navigate, which makes handlers fail. If the page then unloads or freezes, this does not
+   * resolve, and the task is given back instead.
    */
   async #untilPageStays(): Promise<void> {
     const staying = this.#plan.leaving()
     if (staying === null) return
-    // Later the dispatcher would end the attempt, and blame the worker.
+    // Wait only until the timeout. After that, the dispatcher would end the attempt and blame the
+    // worker.
     const { left } = this.#ending
     await (left < Number.POSITIVE_INFINITY ? Promise.race([staying, sleep(this.#context.clock, left)]) : staying)
   }
@@ -434,7 +466,8 @@ export class TaskRun {
   #failure(error: unknown): Outcome {
     const failure = failureOf(error)
     const { guest, wid: worker } = this.#plan
-    // A guest could otherwise fail a task by stalling, or by a result that cannot be stored.
+    // An untrusted guest must not be able to fail a task, for example by stalling or by a result
+    // that cannot be stored.
     if (guest !== undefined)
       return { ...GIVEN_BACK, record: (before) => transitions.unfitRecord(before, { worker, why: failure.message }) }
     const final = isFinal(error)
@@ -452,7 +485,7 @@ export class TaskRun {
     return false
   }
 
-  /** The task has ended otherwise. Only the lease is left to delete. */
+  /** Deletes the lease of a task that has already ended or no longer exists. */
   async #dropLease(): Promise<false> {
     const { client } = this.#context
     this.end('Cancelled')

@@ -1,11 +1,11 @@
-/*
- * Runs tasks of a queue in this page.
+/**
+ * Runs the tasks of a queue in this page.
  *
- * Begin here. A TaskWorker lives until it is closed, and has a SessionWorker in each session
- * (session-worker.ts). That watches its mailbox, and starts a TaskRun for each lease that it gets
- * there (task-run.ts), whose handler attempt.ts calls. Prefetched leases wait in slots.ts. Handlers
- * run in the page, or in Web Workers: worker-pool.ts starts these, and serve-tasks.ts offers the
- * handlers there.
+ * Start here. A TaskWorker lives until it is closed, and has one SessionWorker for each session
+ * (session-worker.ts). The SessionWorker watches its *mailbox*, the znode under which the
+ * dispatcher creates a *lease* for each assigned task, and starts a TaskRun for each (task-run.ts).
+ * attempt.ts calls the handler. Prefetched leases wait in slots.ts. Handlers run in the page or in
+ * Web Workers: worker-pool.ts starts those, and serve-tasks.ts is the code inside them.
  */
 
 import { hasCode } from '../../base/errors.ts'
@@ -19,23 +19,37 @@ import type { WorkerRecord } from '../records/worker-record.ts'
 import { Offer } from './offer.ts'
 import { SessionWorker, type WorkerPlan } from './session-worker.ts'
 
+/** Options of {@link TaskWorker.close}. */
 export interface CloseOptions {
   /**
-   * Milliseconds that running handlers may still take. After that they are aborted, and their tasks
-   * are given back. Default: no limit.
+   * How long running handlers may continue, in milliseconds. After that their signals abort, and
+   * their tasks return to the queue without using up a retry.
+   *
+   * @defaultValue no limit
    */
   readonly timeout?: number
 }
 
 /**
- * Runs tasks of a queue in this page until `close`. If the session ends, the signals of the running
- * handlers abort, other workers get their tasks, and this worker continues in the next session.
+ * Runs the tasks of a queue in this page until it is closed. `queue.worker` creates one.
+ *
+ * If the session ends, the signals of the running handlers abort, their tasks are reassigned, and
+ * this worker continues in the next session.
+ *
+ * @example
+ * ```ts
+ * const queue = keeper.queue('math')
+ * const worker = await queue.worker({ double: (n) => Number(n) * 2 })
+ * const task = await queue.add('double', 21)
+ * console.log(await task.result()) // 42
+ * await worker.close({ timeout: 1000 })
+ * ```
  */
 export class TaskWorker extends Opaque implements AsyncDisposable {
   /**
-   * Resolves after `close`. Rejects with the reason if a task could not be given back (see
-   * `close`), or if the worker has stopped permanently by itself: SessionExpired or Closed if there
-   * is no further session.
+   * Resolves after `close`. Rejects if a task could not be returned to the queue (`QuotaExceeded`,
+   * `NoAuth`), or if the worker has stopped permanently by itself, for example with
+   * `SessionExpired` or `Closed` when there is no further session.
    */
   readonly ended: Promise<void>
   #worker: SessionWorker
@@ -85,20 +99,21 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
     return worker
   }
 
-  /** The worker's id. It has another one in each session. */
+  /** The worker's id, which changes with each session. */
   get id(): string {
     return this.#worker.id
   }
 
-  /** How many tasks run now. Prefetched tasks do not count until they start. */
+  /** The number of tasks that are running. Prefetched tasks do not count until they start. */
   get running(): number {
     return this.#worker.running
   }
 
   /**
-   * How many tasks it runs at a time; 0 from `close` on, while it is paused, and while the page is
-   * frozen, or hidden and `whenHidden` does not allow more. A handler that ignores its signal keeps
-   * its slot for a while, and a Web Worker that cannot be loaded has none.
+   * How many tasks the worker can currently run concurrently. This is 0 after `close`, while the
+   * worker is paused, while the page is frozen, and while it is hidden unless `whenHidden` is
+   * `keep`. It is reduced while a handler ignores its abort signal, or a Web Worker cannot be
+   * loaded.
    */
   get slots(): number {
     return this.#worker.slots
@@ -110,8 +125,9 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
   }
 
   /**
-   * Starts no further task until `resume`, also in later sessions. Running tasks continue, and
-   * prefetched ones go to other workers. Its share of the cores goes to other tabs. Idempotent.
+   * Starts no further tasks until `resume`, even in later sessions. Running tasks continue, and
+   * prefetched ones go to other workers. The worker's share of the CPU cores goes to other tabs.
+   * Idempotent.
    */
   pause(): void {
     this.#offer.isPaused = true
@@ -123,10 +139,14 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
   }
 
   /**
-   * Takes no more tasks, and resolves when the running ones have ended. Idempotent; a later call
-   * with a shorter timeout counts, too. If there is no room or no permission to give back a task,
-   * the dispatcher takes it, which counts as a lost worker, and `ended` rejects (QuotaExceeded,
-   * NoAuth).
+   * Shuts the worker down gracefully: takes no more tasks, and resolves when the running ones have
+   * ended. Idempotent; a later call can shorten the timeout.
+   *
+   * If a task cannot be returned to the queue because of a quota or a missing permission, it is
+   * reassigned, which counts towards its `maxCrashes`, and `ended` rejects with `QuotaExceeded` or
+   * `NoAuth`.
+   *
+   * @throws {@link KeeperError} `BadArguments` if `timeout` is not a number of 0 or more.
    */
   async close(options: CloseOptions = {}): Promise<void> {
     const closing = this.#worker.close(options)
@@ -135,6 +155,7 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
     await this.ended.catch(() => undefined)
   }
 
+  /** Calls `close` without a timeout, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -4,12 +4,15 @@ import type { TaskFailure } from '../records/task-record.ts'
 import type { Value } from '../values/value.ts'
 
 /**
- * Thrown in place of a handler's error if this page cannot do the task, whatever its input is worth
- * elsewhere. The worker gives the task back, and does not get it again.
+ * Signals that this worker cannot run the task, although another one may. The task returns to the
+ * queue without using up a retry, and is not assigned to this worker again.
  */
 export class UnfitError extends Error {
   override readonly name = 'UnfitError'
-  /** The page may be able to do it later: its code does not load now, for example. */
+  /**
+   * True if the problem is temporary, such as code that does not load, so the worker may try again
+   * later.
+   */
   readonly isForNow: boolean
 
   constructor(message: string, isForNow = false) {
@@ -18,19 +21,22 @@ export class UnfitError extends Error {
   }
 }
 
-/** The task is given back, and any worker may have it next, also this one. */
+/**
+ * Returns the task to the queue without using up a retry. Any worker may get it next, including
+ * this one.
+ */
 export class GivenBackError extends Error {}
 
 /**
- * How browsers and bundlers say that a module that is imported while the page runs cannot be
- * loaded. Most often a new release has replaced it, or there is no network.
+ * Matches the messages of browsers and bundlers for a failed dynamic import. Usually a deployment
+ * has replaced the module, or there is no network.
  */
 const NOT_LOADED =
   /dynamically imported module|^Importing a module script failed|^Loading (CSS )?chunk \S+ failed|^Unable to preload CSS/
 
 /**
- * The same for a wasm file, by browsers and Emscripten: it cannot be fetched, or the server has
- * answered with an error or a page of HTML.
+ * Matches the messages of browsers and Emscripten for a wasm file that cannot be fetched, or for
+ * which the HTTP server returned an error or an HTML page.
  */
 const WASM_NOT_LOADED =
   /fetching of the wasm failed|failed to load wasm binary|WebAssembly.*(HTTP status code|MIME type)|wasm.*(bad HTTP status|unsupported MIME type)|expected magic word.*found 3c/i
@@ -44,7 +50,10 @@ export const breaksWorker = ({ name, message, cause }: TaskFailure): boolean =>
   WASM_NOT_LOADED.test(message) ||
   (cause !== undefined && breaksWorker(cause))
 
-/** The error as one of this page, and not of the task; else null. */
+/**
+ * Returns an UnfitError if the error is this page's fault rather than the task's, and null
+ * otherwise.
+ */
 export function unfitOf(error: unknown, input: Value): UnfitError | null {
   if (isInstance(error, UnfitError)) return error
   const failure = failureOf(error)
@@ -53,8 +62,8 @@ export function unfitOf(error: unknown, input: Value): UnfitError | null {
 }
 
 /**
- * Did the handler fail because a part of the page's code could not be loaded? Not if the task's
- * input has the address of that part.
+ * True if the handler failed because some of the page's code could not be loaded. If the failing
+ * URL comes from the task's input, the task is at fault, and this returns false.
  */
 export function isLoadFailure({ name, message }: TaskFailure, input: Value): boolean {
   if (name !== 'ChunkLoadError' && !NOT_LOADED.test(message) && !WASM_NOT_LOADED.test(message)) return false

@@ -9,15 +9,19 @@ import type { Items, ItemsOutcome } from './run-items.ts'
 import { GivenBackError, UnfitError } from './unfit-error.ts'
 
 /**
- * Milliseconds for which an attempt waits for a new Web Worker: with a timeout, and without. The
- * dispatcher counts them for the attempt, and ends it 2000 ms after its timeout.
+ * How long an attempt waits for a new Web Worker to load, in milliseconds. The wait is shorter if
+ * the task has a timeout, because the dispatcher counts it as part of the attempt, and ends the
+ * attempt 2000 ms after its timeout.
  */
 const LOAD_WAIT_TIMED = 1000
 const LOAD_WAIT = 10_000
 /** Milliseconds after which an idle Web Worker ends, unless it is the only idle one. */
 const IDLE_MAX = 60_000
 
-/** Numbers of tasks and of milliseconds; infinite: no limit. See WorkerOptions. */
+/**
+ * A Web Worker is replaced after `renewAfter` tasks, and must load within `loadTimeout`
+ * milliseconds. Infinity means no limit.
+ */
 export interface PoolLimits {
   readonly renewAfter: number
   readonly loadTimeout: number
@@ -26,30 +30,36 @@ export interface PoolLimits {
 const NO_LIMITS: PoolLimits = { renewAfter: Number.POSITIVE_INFINITY, loadTimeout: Number.POSITIVE_INFINITY }
 
 /**
- * Web Workers that run the handlers of a module. Each has one run at a time, and is used again. A
- * run that does not stop is stopped by terminating its Web Worker.
+ * A pool of Web Workers that run the task handlers of one module. Each runs one task at a time and
+ * is reused. A handler that ignores its abort signal is stopped by terminating its Web Worker.
+ *
+ * Problems of the pool do not count as failures of a task: GivenBackError returns the task to the
+ * queue, and UnfitError also keeps it away from this worker.
  */
 export class WorkerPool {
   readonly names: readonly string[]
   readonly #module: HandlerModule
   readonly #limits: PoolLimits
-  /** Set while a task that has crashed a page runs alone, or waits for that. */
+  /** Set while a task that crashed a page before runs alone, or waits to do so. */
   #alone: WakeSignal | null = null
   /** How many attempts have a Web Worker, or wait for one to load. */
   #running = 0
   readonly #clock: Clock
-  /** The one that was used last is the last. */
+  /** The idle Web Workers, the most recently used last. */
   readonly #idle: PoolWorker[]
   readonly #all: Set<PoolWorker>
-  /** Those that run an attempt, by the name of its lease. */
+  /** The Web Workers that run an attempt, by the path of the attempt's lease. */
   readonly #taken = new Map<string, PoolWorker>()
-  /** Those that an attempt no longer waits for, although they still load. */
+  /** Web Workers that are still loading although their attempt has stopped waiting. */
   readonly #loading = new Set<PoolWorker>()
-  /** How many may load at a time: one after a failure, so that a broken module costs little. */
+  /**
+   * How many Web Workers may load concurrently. After a load failure it is 0, and 1 after
+   * `tryAgain`, so that a broken module costs little.
+   */
   #loadsMax = Number.POSITIVE_INFINITY
   /**
-   * Tasks whose Web Worker has ended during their run. Code that earlier tasks had left behind may
-   * have ended it, so each of them gets a new one next time.
+   * Ids of tasks whose Web Worker ended during their run. Code left behind by earlier tasks may be
+   * the cause, so each gets a fresh Web Worker next time.
    */
   readonly #suspects = new Set<string>()
   #stopSweep: (() => void) | null = null
@@ -92,7 +102,7 @@ export class WorkerPool {
     }
   }
 
-  /** How many runs it can have at a time now. */
+  /** How many tasks the pool can currently run concurrently. */
   get capacity(): number {
     if (this.#alone !== null) return 1
     const more = this.#loading.size > 0 ? 0 : this.#loadsMax
@@ -107,10 +117,10 @@ export class WorkerPool {
   }
 
   /**
-   * Has a Web Worker ready for an attempt, until the returned function is called. Rejects with
-   * UnfitError if none can be loaded, and with GivenBackError if that takes long: loading is no
-   * part of the attempt, so the task is given back, and this worker offers fewer slots until it is
-   * done.
+   * Reserves a loaded Web Worker for an attempt, until the returned function is called. Rejects
+   * with UnfitError if none can be loaded. Rejects with GivenBackError if loading is slow: it
+   * should not count as part of the attempt, so the task returns to the queue, and this worker
+   * offers fewer slots until loading is done.
    */
   async take(
     run: Pick<TaskContext, 'id' | 'token' | 'signal'>,
@@ -144,8 +154,9 @@ export class WorkerPool {
   }
 
   /**
-   * A task that runs out of memory takes its whole page with it. So after a crash it runs alone: no
-   * other task takes memory, and another crash counts against no other task.
+   * Waits until no other task runs in the pool. A task that runs out of memory crashes its whole
+   * page, so after a crash it runs alone: no other task uses memory, and a second crash counts
+   * against no other task.
    */
   async #untilAlone(signal: AbortSignal, hasTimeout: boolean): Promise<void> {
     const alone = new WakeSignal()
@@ -161,12 +172,12 @@ export class WorkerPool {
     if (this.#running > 1) throw new GivenBackError()
   }
 
-  /** For attempts that `take` has made ready. */
+  /** Returns a handler that runs the task in the Web Worker that `take` reserved. */
   handler(name: string): Handler<unknown, unknown> {
     return async (input, context) => (await this.#run(name, input, context)).value
   }
 
-  /** Runs a batch in the Web Worker of an attempt that `take` has made ready. */
+  /** Runs a batch of a job's items in the Web Worker that `take` reserved. */
   async runItems(name: string, items: Items, context: TaskContext): Promise<ItemsOutcome> {
     const { value, failed } = await this.#run(name, undefined, context, items)
     const values = value as readonly unknown[]
@@ -192,8 +203,8 @@ export class WorkerPool {
   }
 
   /**
-   * An idle one. One may have died after its last run, by code that the handler has left running.
-   * `isNew`: only one that has had no run.
+   * Takes an idle Web Worker; with `isNew`, only an unused one. Discards those that died after
+   * their last run, which code left running by a handler can cause.
    */
   #free(isNew: boolean): PoolWorker | undefined {
     for (let at = this.#idle.length - 1; at >= 0; at--) {
@@ -261,7 +272,7 @@ export class WorkerPool {
     this.#sweepLater()
   }
 
-  /** Ends Web Workers that were idle for long, but for the one that was used last. */
+  /** Schedules the termination of long-idle Web Workers, except for the most recently used one. */
   #sweepLater(): void {
     const [first, second] = this.#idle
     if (first === undefined || second === undefined || this.#stopSweep !== null) return

@@ -12,33 +12,33 @@ import * as transitions from '../transitions.ts'
 import { type FailedOp, failedOp } from '../transitions.ts'
 import type { RunJournal } from './run-journal.ts'
 
-/** What a run has to write: a function of the record, which may have to be read again. */
+/**
+ * What a run writes when it ends. `record` computes the task's new record from the current one,
+ * which may have to be read again. `also` is committed in the same transaction.
+ */
 export interface Outcome {
   readonly record: (before: TaskRecord) => TaskRecord
   readonly also: readonly Op[]
   /**
-   * A result that cannot be written becomes a failure. Other outcomes have to be written as they
-   * are.
+   * True for a handler's result, which becomes a failure if it cannot be written. Other outcomes
+   * must be written as they are.
    */
   readonly isResult: boolean
-  /** The task is given back. */
+  /** True if the task returns to the queue without using up a retry. */
   readonly isGivenBack?: boolean
 }
 
 export const GIVEN_BACK: Outcome = { record: transitions.givenBackRecord, also: [], isResult: false, isGivenBack: true }
 
-/** The handler has not started. */
+/** Returns a task whose handler never started. This does not count as an attempt. */
 export const UNSTARTED: Outcome = { ...GIVEN_BACK, record: transitions.unstartedRecord }
 
-/**
- * Milliseconds after which an outcome is written again for which there was no room or no
- * permission.
- */
+/** The delay before retrying a write that failed with QuotaExceeded or NoAuth, in milliseconds. */
 const WRITE_AGAIN_AFTER = 5000
 
 /**
- * Was the `multi` refused because the lease or the record has changed? Otherwise it was refused
- * because of what it would write.
+ * True if the `multi` was refused because the lease (operation 0) or the record (operation 1) has
+ * changed, rather than because of what it writes.
  */
 const hasChanged = ({ index, code }: FailedOp): boolean =>
   index === 0 || (index === 1 && (code === 'BadVersion' || code === 'NoNode'))
@@ -49,19 +49,19 @@ interface EndedRun {
   readonly record: TaskRecord
   readonly version: number
   readonly journal: RunJournal
-  /** What to write if the result is refused. Null: nothing. */
+  /** Returns the outcome to write if the result is refused, or null to write nothing. */
   readonly failure: (error: unknown) => Outcome | null
   readonly commit: (ops: readonly Op[]) => Promise<void>
   readonly mustGiveBack: () => boolean
-  /** Is the worker closing, so that it cannot wait for room? */
+  /** True if the worker is closing, and so cannot wait for a quota or permission error to clear. */
   readonly isClosing: () => boolean
 }
 
 /**
- * Writes the outcome, and repeats that until it is known to be written or void. The lease decides:
- * only the transaction that deletes it writes the end of this attempt. Gives what is left: nothing;
- * or another transaction has taken the lease; or the task has ended otherwise, and the lease is
- * still there.
+ * Commits a run's outcome, retrying until it is written or obsolete. The transaction deletes the
+ * run's *lease* (the znode that assigns the attempt), so only one transaction can end an attempt.
+ * Returns `written`; `lease lost` if the lease is already gone; or `task ended` if the task ended
+ * in another way and the lease may still have to be deleted.
  */
 export async function writeOutcome(
   { client, clock }: QueueContext,
@@ -89,8 +89,8 @@ export async function writeOutcome(
       refused = failedOp(error)
       if (refused === null || !hasChanged(refused)) {
         if (sessionIsOver(error)) throw error
-        // The result is refused, or an operation of the handler: the attempt has failed.
-        // But it is not the task's fault if the reservation of a file has ended.
+        // The result or one of the handler's operations was refused, which fails the attempt. But
+        // if a file's reservation has expired, the task is not at fault and is given back.
         if (outcome.also[(refused?.index ?? 0) - 2]?.path.startsWith(`${FILES}/`) && refused?.code === 'NoNode') {
           if (run.failure(error) === null) return 'lease lost'
           outcome = GIVEN_BACK
@@ -99,9 +99,10 @@ export async function writeOutcome(
           if (failure === null) return 'lease lost'
           outcome = failure
         } else if (!hasCode(error, 'QuotaExceeded', 'NoAuth')) throw error
-        // There may be room without the latest progress, checkpoint and log.
+        // The record may fit the quota without the latest progress, checkpoint and log.
         else if (!isWithoutJournal) isWithoutJournal = true
-        // The worker must not wait for ever. Once it is gone, the dispatcher takes the lease.
+        // A closing worker must not wait forever. Once it is gone, the dispatcher revokes the
+        // lease.
         else if (outcome.isGivenBack && run.isClosing()) throw error
         else {
           await sleep(clock, WRITE_AGAIN_AFTER)
@@ -109,8 +110,8 @@ export async function writeOutcome(
         }
       }
     }
-    // The lease is gone: another transaction has taken it, or this run's own, whose reply was lost.
-    // In both cases nothing is left to write.
+    // The lease is gone. Either another transaction deleted it, or this run's own did and the reply
+    // was lost. In both cases nothing is left to write.
     if (refused?.index === 0) return 'lease lost'
     const task = await readNode(client, paths.record(lease.id))
     const now = readRecord(task?.data ?? null)
