@@ -2,7 +2,7 @@ import { BASE_LAYOUT, isHeartbeat } from './codec.ts'
 import { endStream, FrameQueue } from './framing.ts'
 import { isIntroduction } from './introduction.ts'
 
-/**
+/*
  * A link between replicas has two channels, so that large transfers do not delay heartbeats:
  * `control`, and `bulk` for streams (snapshots) and for data beyond CONTROL_BYTES_MAX. A *mark*
  * message on `control` shows where a stream belongs in the order, and a mark on `bulk` shows where

@@ -1,4 +1,4 @@
-/**
+/*
  * Assigns the waiting tasks of all queues to workers, and ends tasks that take too long.
  *
  * Start here. A Dispatcher discovers the queues and creates a QueueDispatcher for each

@@ -5,7 +5,7 @@ import type { TaskFacts } from '../task-facts.ts'
 import { Heap } from './heap.ts'
 import { RateBook, WHOLE_QUEUE } from './rate-book.ts'
 
-/**
+/*
  * The tasks that are ready to run and only wait for a worker and for their group's turn.
  *
  * All tasks that can go to the same workers are in one DemandQueue. It has a GroupQueue for each

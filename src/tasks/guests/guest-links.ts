@@ -1,4 +1,4 @@
-/**
+/*
  * The znodes about *guests*: untrusted pages that only run tasks, and join through an invitation
  * *link*. Under `/tk/guests/QUEUE`, a node `link-ID` stores the terms of each link, and an
  * ephemeral node `page-ID` lists the guests of each page that serves them.

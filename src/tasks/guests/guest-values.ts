@@ -1,4 +1,4 @@
-/**
+/*
  * Encodes the values that are exchanged with a guest, an untrusted page that only runs tasks.
  * Inputs use the same rich format as for a Web Worker. Results are limited to JSON, Blobs and
  * bytes, because the rich format allows shared references: a short message could expand to

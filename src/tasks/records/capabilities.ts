@@ -1,4 +1,4 @@
-/**
+/*
  * Capabilities that a task needs from a worker besides a handler, such as decoding values that JSON
  * cannot express, or fetching files. They are stored as labels with the prefix `tabkeeper:`:
  * workers offer them, tasks require them, and dispatchers match them like any other label. The

@@ -1,4 +1,4 @@
-/**
+/*
  * Computes the occurrences of a cron expression in a time zone. The Croner library parses the
  * expression and finds matching calendar dates. Its `Cron` class is not used, because every worker
  * would load its timers and options, and because it skips a day's run if a clock change jumps from

@@ -1,4 +1,4 @@
-/**
+/*
  * A task may be running when a newer task with the same deduplication key replaces it. The current
  * attempt continues, but no further attempt may start. Tabs of every version must respect that, so
  * it is expressed in fields that all versions obey: the record requires a label that no worker has,

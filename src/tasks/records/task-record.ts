@@ -1,4 +1,4 @@
-/**
+/*
  * The stored formats of a queue's znodes.
  *
  * Start here: each task has one TaskRecord, from its creation to its deletion. The other files in

@@ -1,4 +1,4 @@
-/**
+/*
  * A worker is *unfit* for a task if it has the handler but cannot run the task, because its page
  * runs another release or cannot load its code. The worker returns the task and adds itself to
  * `unfit` in the task's record, and dispatchers no longer assign the task to it. For a temporary

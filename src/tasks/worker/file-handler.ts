@@ -18,7 +18,7 @@ import type { OutgoingValue } from '../values/outgoing.ts'
 import { fromValue, hasFiles, type Value } from '../values/value.ts'
 import { UnfitError } from './unfit-error.ts'
 
-/**
+/*
  * Fetches the files of a task's input, and stores the files of its result. Files live in the
  * browsers' own storage, outside the log.
  *

@@ -1,4 +1,4 @@
-/**
+/*
  * The worker's support for jobs (`queue.map`) and for task dependencies (`after`). A job's items
  * are packed into *batches*: tasks that hold a range of items. A batch runs items until its time
  * budget is spent, and passes the remaining items on to new tasks.

@@ -1,4 +1,4 @@
-/**
+/*
  * Runs the tasks of a queue in this page.
  *
  * Start here. A TaskWorker lives until it is closed, and has one SessionWorker for each session
