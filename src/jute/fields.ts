@@ -2,7 +2,7 @@ import type { Reader } from './reader.ts'
 import type { Codec } from './records.ts'
 import type { Writer } from './writer.ts'
 
-// The codecs of single fields, and what makes the codec of a record of them.
+// Codecs for single fields, and combinators that build the codecs of records from them.
 
 const field = <T>(write: (writer: Writer, value: T) => void, read: (reader: Reader) => T): Codec<T> => ({ write, read })
 
@@ -43,7 +43,7 @@ export const buffer: Codec<Uint8Array | null> = field(
   (from) => from.buffer(),
 )
 
-/** `size`: the least number of bytes that one of them takes. */
+/** Builds the codec of a vector. `size` is the minimum size of one element, in bytes. */
 export const listOf = <T>({ write, read }: Codec<T>, size: number): Codec<readonly T[]> =>
   field(
     (to, list) => to.vector(list, write),
@@ -73,8 +73,8 @@ export function record<T extends object>(fields: Fields<T>): Codec<T> {
 type OfKind<T, K> = Extract<T, { readonly kind: K }>
 
 /**
- * The codecs of records of several kinds, by kind. The kind itself is not among the bytes: what is
- * read has it from the name of its codec.
+ * Builds one codec for each kind of a union of records. The `kind` field is not encoded: the
+ * decoder fills it in from the codec's name.
  */
 export function kinds<T extends { readonly kind: string }>(
   fields: {

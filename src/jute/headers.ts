@@ -5,28 +5,28 @@ import { statCodec } from './records.ts'
 import { Writer } from './writer.ts'
 
 /**
- * The version of what this library's client and server add to ZooKeeper's protocol.
- * docs/protocol.md says what each version adds.
+ * The version of the *additions*: this library's extensions to ZooKeeper's client protocol.
+ * docs/protocol.md describes each version.
  */
 export const ADDITIONS_VERSION = 3
 /** The version of the previous release. Clients and servers refuse a lower one. */
 export const ADDITIONS_VERSION_MIN = 3
 
 /**
- * The offer of a client to use the additions. It follows the connect request, where ZooKeeper's
- * server does not look.
+ * A client's offer to use the extensions. It is appended to the connect request, where a ZooKeeper
+ * server ignores it.
  */
 export interface Offer {
   readonly version: number
   /**
-   * The id of the client's request numbering: a random number below 2^48, never 0, which each
-   * client object draws once. By these numbers a write that is sent again is not carried out twice
-   * (see tree/replies.ts).
+   * Identifies the client's *numbering*, its sequence of request numbers across reconnects, by
+   * which a resent write is recognized and not executed twice (tree/replies.ts). Each client object
+   * generates it once: a random number below 2^48, never 0.
    */
   readonly numberingId: number
   /**
-   * The zxid with which the numbering began, as the last grant said. 0: not known yet. Left out if
-   * the last server did not say it, and by earlier builds.
+   * The zxid at which the numbering began, from the last grant; 0 if not known yet. Absent if the
+   * last server did not send one, and in older versions.
    */
   readonly since?: number
 }
@@ -35,13 +35,11 @@ export interface Offer {
 export interface Grant {
   readonly version: number
   /**
-   * The ensemble still has the replies of this numbering. False: the numbering begins now, or it
-   * was begun anew without the client's knowledge. Then older numbers mean nothing.
+   * True if the ensemble still has the stored replies of this numbering. False if the numbering
+   * begins now, or was restarted without the client's knowledge; older numbers are then invalid.
    */
   readonly continued: boolean
-  /**
-   * The zxid with which the numbering began. Left out if the offer had none, and by earlier builds.
-   */
+  /** The zxid at which the numbering began. Absent if the offer had none, and in older versions. */
   readonly since?: number
 }
 
@@ -49,11 +47,11 @@ export interface Grant {
 export interface ConnectRequest {
   readonly protocolVersion: number
   readonly lastZxidSeen: number
-  /** Asked-for session timeout, milliseconds. */
+  /** The requested session timeout, in milliseconds. */
   readonly timeOut: number
   readonly sessionId: SessionId
   readonly passwd: Uint8Array
-  /** May the server be one that has lost its quorum? Clients before 3.4 leave the byte out. */
+  /** True if the client accepts a server without a quorum. Clients before 3.4 omit the byte. */
   readonly readOnly: boolean
   readonly offer?: Offer
 }
@@ -82,7 +80,7 @@ const withSince = (writer: Writer, since: number | undefined): Uint8Array =>
 const readSince = (reader: Reader): { readonly since?: number } =>
   reader.remaining >= 8 ? { since: reader.long() } : {}
 
-/** A later version may have appended more. */
+/** Reads an offer. Ignores trailing bytes, which a later version may have appended. */
 function readOffer(reader: Reader): Offer {
   const offer = { version: reader.int(), numberingId: reader.long(), ...readSince(reader) }
   if (offer.version < 1 || offer.numberingId === 0) throw new DecodeError('an offer of nothing')
@@ -140,7 +138,7 @@ export interface ReplyHeader {
    * 0 if the server reports missed changes in no order, −1 from ZooKeeper before 3.9.
    */
   readonly zxid: number
-  /** One of ERROR_CODES. Not 0: no record follows. */
+  /** One of ERROR_CODES. Unless it is 0, no record follows. */
   readonly err: number
 }
 
@@ -152,7 +150,7 @@ export const readReplyHeader = (reader: Reader): ReplyHeader => ({
   err: reader.int(),
 })
 
-/** A znode that a watch event brings along, as a read at the event's zxid would give it. */
+/** A znode attached to a watch event, as a read at the event's zxid would return it. */
 export interface BroughtNode {
   readonly data: Uint8Array | null
   readonly stat: Stat

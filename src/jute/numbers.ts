@@ -1,8 +1,10 @@
+// Request numbers, and size estimates for the replies that the ensemble stores so that a resent
+// write is not executed twice (tree/replies.ts).
 import type { Request } from './protocol.ts'
 
-/** Request numbers run from 1 to this and begin again at 1. */
+/** Request numbers run from 1 to this value, and then wrap around to 1. */
 const NUMBER_MAX = 0x7fffffff
-/** About how many bytes of memory a remembered reply takes, and each outcome in it. */
+/** The estimated size in bytes of a stored reply, and of each operation's result in it. */
 const REPLY_BYTES = 128
 const OUTCOME_BYTES = 128
 /** The number of digits that a server appends to the name of a sequential node. */
@@ -11,19 +13,19 @@ const SEQUENCE_LENGTH = 10
 export const nextNumber = (number: number): number => (number === NUMBER_MAX ? 1 : number + 1)
 
 /**
- * Is `number` newer than `other`? Numbers begin again after NUMBER_MAX, so the shorter way round
- * decides.
+ * True if `number` is newer than `other`. Numbers wrap around, so this uses serial number
+ * arithmetic: the shorter distance decides.
  */
 export const isAfter = (number: number, other: number): boolean => (number - other) << 1 > 0
 
 /**
- * About how many bytes a reply takes. `pathLengths`: the length of all paths in its outcomes
- * together.
+ * Estimates the size of a stored reply in bytes. `outcomes` is the number of its results, and
+ * `pathLengths` the total length of their paths.
  */
 export const replyWeight = (outcomes: number, pathLengths: number): number =>
   REPLY_BYTES + OUTCOME_BYTES * outcomes + pathLengths
 
-/** At least as many bytes as the reply to this request will take, whatever its outcome is. */
+/** Returns an upper bound on the `replyWeight` of this request's reply, whatever its outcome. */
 export function requestWeight(request: Request): number {
   if (request.kind !== 'multi') return replyWeight(1, 'path' in request ? request.path.length + SEQUENCE_LENGTH : 0)
   let lengths = 0

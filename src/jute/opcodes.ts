@@ -33,8 +33,8 @@ export const OPCODES = {
   closeSession: -11,
   error: -1,
   /**
-   * These two are not ZooKeeper's. They are sent only over a connection that has negotiated the
-   * additions.
+   * These two are Tabkeeper's extensions. They are sent only over a connection that has negotiated
+   * them.
    */
   acknowledge: 1001,
   resumeWatches: 1002,
@@ -60,7 +60,7 @@ export const EVENT_TYPES = {
 export type EventTypeName = keyof typeof EVENT_TYPES
 
 /**
- * Watcher.Event.KeeperState: what a watch event's `state` says; a change always comes as
+ * Watcher.Event.KeeperState: the values of a watch event's `state`. A change to a znode always has
  * `SyncConnected`.
  */
 export const KEEPER_STATES = {

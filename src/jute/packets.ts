@@ -21,7 +21,7 @@ export class PacketBatch {
     return this
   }
 
-  /** The frame, in a buffer of its own; the batch is empty afterwards. */
+  /** Returns the frame in a new buffer, and empties the batch. */
   take(): Uint8Array<ArrayBuffer> {
     const writer = new Writer(new Uint8Array(this.#length))
     for (const packet of this.#packets) writer.buffer(packet)
@@ -32,8 +32,8 @@ export class PacketBatch {
 }
 
 /**
- * The packets of a frame that has only whole ones, as views into it. Throws DecodeError for any
- * other frame.
+ * Splits a frame into its packets, which are views into it. Throws DecodeError if a packet is
+ * incomplete or too large.
  */
 export function splitPackets(frame: Uint8Array, packetBytesMax: number = LIMITS.packetBytesMax): Uint8Array[] {
   const packets: Uint8Array[] = []
@@ -42,7 +42,7 @@ export function splitPackets(frame: Uint8Array, packetBytesMax: number = LIMITS.
   return packets
 }
 
-/** Finds the packets in a stream that is cut anywhere, as by mesh/channel-pipe.ts. */
+/** Reassembles length-prefixed packets from a byte stream that may be split at any point. */
 export class PacketSplitter {
   readonly #packetBytesMax: number
   #chunks: Uint8Array[] = []
@@ -54,7 +54,7 @@ export class PacketSplitter {
     this.#packetBytesMax = packetBytesMax
   }
 
-  /** The packets that these bytes complete. They may be views of `bytes`. */
+  /** Adds bytes, and returns the packets that are now complete. They may be views of `bytes`. */
   push(bytes: Uint8Array): Uint8Array[] {
     this.#chunks.push(bytes)
     this.#held += bytes.length

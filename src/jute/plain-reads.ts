@@ -1,8 +1,8 @@
 import type { Request } from './protocol.ts'
 
 /**
- * Can any replica answer this request from its tree alone? Such a request sets no watch, concerns
- * no session, and needs no order among others.
+ * True if any replica can answer this request from its tree alone: it sets no watch, needs no
+ * session, and need not be ordered with other requests.
  */
 export function isPlainRead(request: Request): boolean {
   switch (request.kind) {

@@ -86,7 +86,7 @@ export function encodeReply<K extends ResponseKind>(
 export const encodeError = (header: ReplyHeader): Uint8Array<ArrayBuffer> =>
   packet((writer) => writeReplyHeader(writer, header))
 
-/** `zxid`: see `ReplyHeader`. */
+/** Encodes a watch event. `zxid` is that of the change, or 0 for unordered missed changes. */
 export const encodeEvent = (event: WatcherEvent, zxid: number): Uint8Array<ArrayBuffer> =>
   packet((writer) => writeWatcherEvent(writeReplyHeader(writer, { xid: XIDS.watchEvent, zxid, err: 0 }), event))
 

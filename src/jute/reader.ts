@@ -1,6 +1,6 @@
 import { fromUtf8 } from '../base/bytes.ts'
 
-/** Bytes that cannot be decoded. Their sender loses its link; other links go on. */
+/** Thrown for malformed bytes. Only the link or connection that sent them is closed. */
 export class DecodeError extends Error {
   override readonly name = 'DecodeError'
 }
@@ -20,13 +20,13 @@ export const int32 = (bytes: Uint8Array, at: number): number =>
   ((bytes[at + 2] as number) << 8) |
   (bytes[at + 3] as number)
 
-/** Longer strings are not remembered. */
+/** The maximum length of a cached string, in bytes. */
 const SHORT = 128
 /**
- * Up to 1024 short ASCII strings that were read lately, each at the index that its bytes give. The
- * same path is read several times on the way of one write, and often by the next write, too. To
- * find it here takes a tenth of the time of the browser's decoder, and no memory; and a map that
- * has looked it up before need not hash it again.
+ * A cache of up to 1024 recently decoded short ASCII strings, indexed by a hash of their bytes. One
+ * write decodes the same path several times, and the next write often does too. A cache hit takes a
+ * tenth of the time of the browser's decoder and allocates nothing, and a Map that has seen the
+ * same string before need not hash it again.
  */
 const remembered: string[] = []
 
@@ -90,7 +90,7 @@ export class Reader {
     return int32(this.#bytes, this.#take(4)) >>> 0
   }
 
-  /** A long that must be a safe, non-negative integer. */
+  /** Reads a long that must be a safe, non-negative integer. */
   long(): number {
     const at = this.#take(8)
     const value = int32(this.#bytes, at) * 2 ** 32 + (int32(this.#bytes, at + 4) >>> 0)
@@ -98,7 +98,7 @@ export class Reader {
     return value
   }
 
-  /** Any long. */
+  /** Reads any signed long, as a BigInt. */
   bigLong(): bigint {
     const at = this.#take(8)
     const high = int32(this.#bytes, at)
@@ -111,7 +111,7 @@ export class Reader {
     return lastBig
   }
 
-  /** Bytes after their length, or null. */
+  /** Reads a length-prefixed buffer, which may be null. */
   buffer(): Uint8Array | null {
     const length = this.int()
     if (length === -1) return null
@@ -127,13 +127,13 @@ export class Reader {
     return value
   }
 
-  /** Bytes without a length before them. */
+  /** Reads bytes that have no length prefix. */
   raw(length: number): Uint8Array {
     const at = this.#take(length)
     return this.#bytes.subarray(at, at + length)
   }
 
-  /** A string, or null. */
+  /** Reads a length-prefixed UTF-8 string, which may be null. */
   string(): string | null {
     const length = this.int()
     if (length === -1) return null
@@ -155,8 +155,8 @@ export class Reader {
   }
 
   /**
-   * ZooKeeper writes a null vector as −1; it is read as an empty one. `elementBytesMin` is the
-   * smallest size of an element: a count that the rest of the input cannot hold is refused.
+   * Reads a vector. ZooKeeper's null vector (−1) is read as an empty one. `elementBytesMin` is the
+   * smallest size of an element; a count that the remaining input cannot hold is rejected.
    */
   vector<T>(read: (reader: this) => T, elementBytesMin = 1): T[] {
     const count = this.int()

@@ -11,7 +11,7 @@ export interface Codec<T> {
   readonly read: (reader: Reader) => T
 }
 
-/** 68 bytes. */
+/** The codec of ZooKeeper's Stat record, which takes 68 bytes. */
 export const statCodec: Codec<Stat> = {
   write: (writer, stat) => {
     writer.long(stat.czxid).long(stat.mzxid).long(stat.ctime).long(stat.mtime)

@@ -84,13 +84,13 @@ export interface SimpleRecords extends MultiRecords, MultiReadRecords {
   readonly whoAmI: Bare
   readonly closeSession: Bare
   /**
-   * The client has read the replies to its requests up to the number `repliesRead`. This has no
-   * reply.
+   * Tabkeeper's extension: confirms that the client has read the replies up to the request number
+   * `repliesRead`, so their stored copies can be dropped. It has no reply.
    */
   readonly acknowledge: { readonly repliesRead: number }
   /**
-   * Like setWatches2, but the replica also reports what the watches have missed. All packets up to
-   * the `last` one count together.
+   * Tabkeeper's extension: like setWatches2, but the replica also replays the events that the
+   * watches have missed. All packets up to the one with `last` form a single request.
    */
   readonly resumeWatches: SimpleRecords['setWatches2'] & { readonly last: boolean }
 }

@@ -2,8 +2,9 @@ import { EMPTY, utf8 } from '../base/bytes.ts'
 
 const SHARED_BYTES = 16 * 1024
 /**
- * The buffer in which almost all packets are built, one after the other: allocating one for each
- * packet would cost more than filling it. Null: a writer uses it, or there is none with room.
+ * The pooled buffer in which almost all packets are built, one after the other, because allocating
+ * one per packet would cost more than filling it. Null while a writer is using it, or if it is
+ * full.
  */
 let shared: Uint8Array<ArrayBuffer> | null = null
 let sharedAt = 0
@@ -17,9 +18,9 @@ let lastHigh = 0
 let lastLow = 0
 
 /**
- * Writes ZooKeeper's jute encoding: big-endian numbers of fixed width, buffers after their length
- * (−1 is null), vectors. The buffer grows as needed. `finish` or `pack` gives exactly what was
- * written, and leaves the writer empty.
+ * Writes ZooKeeper's jute encoding: fixed-width big-endian numbers, length-prefixed buffers (−1 for
+ * null), and vectors. The buffer grows as needed. `finish` and `pack` return exactly what was
+ * written, and leave the writer empty.
  */
 export class Writer {
   #bytes: Uint8Array<ArrayBuffer>
@@ -28,8 +29,8 @@ export class Writer {
   readonly #shares: boolean
 
   /**
-   * `capacity`, in bytes: too much costs little, too little a copy or two. Or a buffer of the
-   * caller's to write into; later writers do not get it.
+   * `capacity` is a size hint in bytes: too much costs little, and too little a copy or two. It may
+   * instead be the caller's own buffer to write into, which is never pooled.
    */
   constructor(capacity: number | Uint8Array<ArrayBuffer> = 128) {
     this.#shares = typeof capacity === 'number'
@@ -78,7 +79,7 @@ export class Writer {
     return this.byte(value ? 1 : 0)
   }
 
-  /** Signed or unsigned: the low 32 bits. */
+  /** Writes the low 32 bits of a signed or unsigned number. */
   int(value: number): this {
     const at = this.#room(4)
     const bytes = this.#bytes
@@ -93,7 +94,7 @@ export class Writer {
     return this.int(value)
   }
 
-  /** A 64-bit long from a safe integer (zxid, time, replica id). */
+  /** Writes a safe integer (zxid, time, replica id) as a 64-bit long. */
   long(value: number): this {
     return this.int(Math.floor(value / 2 ** 32)).int(value)
   }
@@ -112,7 +113,7 @@ export class Writer {
     return this.int(value.length).raw(value)
   }
 
-  /** Bytes without a length prefix. */
+  /** Writes bytes without a length prefix. */
   raw(value: Uint8Array): this {
     const at = this.#room(value.length)
     this.#bytes.set(value, at)
@@ -121,7 +122,7 @@ export class Writer {
 
   string(value: string | null): this {
     if (value === null) return this.int(-1)
-    // Most strings are ASCII: one byte for each unit. At the first other character it begins again.
+    // Fast path for ASCII. At the first other character, start over with the UTF-8 encoder.
     const before = this.length
     this.int(value.length)
     const at = this.#room(value.length)
@@ -143,7 +144,7 @@ export class Writer {
     return this
   }
 
-  /** What was written, in a buffer of its own. */
+  /** Returns what was written, in a buffer of its own. */
   finish(): Uint8Array<ArrayBuffer> {
     const [bytes, start, end] = [this.#bytes, this.#start, this.#at]
     // If the packet fills the whole buffer, the caller gets the buffer itself, and no later packet
@@ -154,9 +155,8 @@ export class Writer {
   }
 
   /**
-   * What was written, as a view into a buffer that other packets share. This is for packets that
-   * are soon copied into a frame. The view must not be transferred; and as long as it is kept, so
-   * is the whole buffer.
+   * Returns what was written, as a view into the pooled buffer. This is for packets that are soon
+   * copied into a frame. The view must not be transferred, and it retains the whole buffer.
    */
   pack(): Uint8Array<ArrayBuffer> {
     const [bytes, start, end] = [this.#bytes, this.#start, this.#at]

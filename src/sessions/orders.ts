@@ -194,7 +194,7 @@ export interface ReplicaServer {
 export interface ServerStatus {
   /** The number of znodes in the tree. */
   readonly znodes: number
-  /** The approximate size of the tree, in bytes. */
+  /** The total size of all znodes' data, in bytes. */
   readonly dataBytes: number
   /** All sessions of the ensemble. */
   readonly sessions: readonly {

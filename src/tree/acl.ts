@@ -17,8 +17,8 @@ export interface Identity {
 }
 
 /**
- * Is this an identity that a client proves by an `auth` packet, and that an ACL can name? In an ACL
- * the scheme `auth` stands for these. (`super` needs no entry in an ACL.)
+ * True if a client proves this identity with an `auth` packet, and an ACL can name it. In an ACL
+ * the scheme `auth` stands for all such identities. (`super` needs no entry in an ACL.)
  */
 const isProved = ({ scheme }: Identity): boolean => scheme === 'digest' || scheme === 'key'
 
@@ -32,7 +32,7 @@ export const digestId = (userPassword: string): string =>
 const KEY_ID = /^[A-Za-z0-9+/]{43}=$/
 
 /**
- * Has a session with these identities one of these permissions? An empty list allows everything.
+ * True if the ACL grants one of `perms` to one of these identities. An empty ACL allows everything.
  * ZooKeeper: PrepRequestProcessor.checkACL.
  */
 export function allows(acl: Acls, perms: number, identities: readonly Identity[]): boolean {
@@ -43,7 +43,7 @@ export function allows(acl: Acls, perms: number, identities: readonly Identity[]
   return identities.some((identity) => identity.scheme === 'super')
 }
 
-/** Lists of up to this number of entries are searched one by one; longer ones get an index. */
+/** ACLs of up to this many entries are searched linearly; longer ones get an index. */
 const SHORT = 8
 
 function matches(entry: AclRecord, identities: readonly Identity[]): boolean {
@@ -56,9 +56,8 @@ function matches(entry: AclRecord, identities: readonly Identity[]): boolean {
 }
 
 /**
- * An index of an ACL by the identities that it names. A list may be as long as a packet, and is
- * consulted at each read and for each watch; a search through all of it could take a quarter of a
- * second.
+ * An index of an ACL by the identities that it names. An ACL may be as long as a packet, and is
+ * checked for each read and each watch; a linear search could take a quarter of a second.
  */
 class Rights {
   #everybody = 0
@@ -73,7 +72,7 @@ class Rights {
     }
   }
 
-  /** The permissions of all these identities together. */
+  /** Returns the union of the permissions of these identities. */
   of(identities: readonly Identity[]): number {
     let perms = this.#everybody
     for (const one of identities) {
@@ -90,7 +89,7 @@ class Rights {
 
 const nameOf = ({ scheme, id }: Identity): string => `${scheme}:${id}`
 
-/** The index of each list. It stays valid, because lists are never changed. */
+/** Caches the index of each ACL. It stays valid, because ACLs are immutable. */
 const indexes = new WeakMap<readonly AclRecord[], Rights>()
 
 function rightsOf(acl: readonly AclRecord[]): Rights {
@@ -101,13 +100,14 @@ function rightsOf(acl: readonly AclRecord[]): Rights {
   return rights
 }
 
-/** About how many bytes the list takes in a txn. */
+/** Returns the approximate size of the list in a txn, in bytes. */
 export const aclBytes = (acl: readonly Identity[]): number =>
   acl.reduce((sum, { scheme, id }) => sum + 12 + scheme.length + id.length, 0)
 
 /**
- * The list as it is stored: without its duplicates, and then with the session's identities in place
- * of `auth`. Null: the list is invalid (InvalidACL). ZooKeeper: PrepRequestProcessor.fixupACL.
+ * Normalizes an ACL for storage: removes duplicates, then replaces `auth` entries by the session's
+ * identities. Returns null if the ACL is invalid (InvalidACL). ZooKeeper:
+ * PrepRequestProcessor.fixupACL.
  */
 export function fixedAcl(acl: Acls, identities: readonly Identity[]): Acls | null {
   if (acl.length === 1 && acl[0]?.scheme === 'world') return acl[0].id === 'anyone' ? acl : null
@@ -119,7 +119,7 @@ export function fixedAcl(acl: Acls, identities: readonly Identity[]): Acls | nul
     if (seen.has(key)) continue
     seen.add(key)
     if (entry.scheme === 'auth') {
-      // A list may have many entries with `auth`, and each stands for all these identities.
+      // Each `auth` entry expands to all these identities, so limit the total size.
       const own = identities.filter(isProved)
       bytes += aclBytes(own)
       if (own.length === 0 || bytes > LIMITS.packetBytesMax) return null
@@ -138,8 +138,8 @@ function isValidEntry({ scheme, id }: AclRecord): boolean {
 }
 
 /**
- * Has the id two parts, as Java's `split` counts them? Empty parts at the end do not count. This is
- * no regular expression, because one would try each of a million colons anew.
+ * True if Java's `split(":")` would yield two parts; it drops trailing empty parts. A regular
+ * expression would backtrack on an id with a million colons.
  */
 function hasTwoParts(id: string): boolean {
   let end = id.length
@@ -148,13 +148,11 @@ function hasTwoParts(id: string): boolean {
   return colon !== -1 && colon < end && id.lastIndexOf(':', end - 1) === colon
 }
 
-/**
- * The list as a session without the ADMIN permission may see it: without the hashes of passwords.
- */
+/** Returns the ACL as shown to a session without the ADMIN permission: without password hashes. */
 export const maskedAcl = (acl: Acls): Acls =>
   acl.map((entry) => (entry.scheme === 'digest' ? { ...entry, id: `${entry.id.split(':', 1)[0]}:x` } : entry))
 
-/** Returns one shared object for the list that almost every node has. */
+/** Interns the open ACL, which almost every node has, so that they all share one object. */
 export const sharedAcl = (acl: Acls): Acls => {
   const only = acl.length === 1 ? acl[0] : undefined
   return only?.perms === PERMISSIONS.all && only.scheme === 'world' ? OPEN_ACL : acl

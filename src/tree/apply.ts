@@ -11,9 +11,9 @@ import type { State } from './state.ts'
 import type { Znode } from './znode.ts'
 
 /**
- * A change that watches report, in the order of `Applied.changes`, and only to sessions that `acl`
- * gives the READ permission. `path` is the znode's own string, so that remembering a change takes
- * no memory for another copy.
+ * A change that triggers watches. Changes are reported in the order of `Applied.changes`, and only
+ * to sessions to which `acl` grants READ. `path` is the znode's own string, so that keeping a
+ * change does not copy it.
  */
 export interface ZnodeChange {
   readonly type: 'NodeCreated' | 'NodeDeleted' | 'NodeDataChanged' | 'NodeChildrenChanged'
@@ -41,11 +41,12 @@ export function applyTxn(state: State, zxid: Zxid, txn: Txn): Applied {
   if (repliesRead !== null) replies?.forgetRead(repliesRead)
   if (body.kind === 'again') {
     const reply = replies?.get(cxid)
-    // The reply is forgotten, so the outcome is unknown.
+    // The stored reply to this resent request was evicted, so its outcome is unknown.
     return reply === undefined ? failure(ERROR_CODES.ConnectionLoss) : { ...reply, changes: [] }
   }
   const applied = takeEffect(state, zxid, txn, body)
-  // Not if this txn has ended the session, or has begun another numbering of its requests.
+  // Store the reply for resends, unless this txn ended the session or restarted its request
+  // numbers.
   if (replies && !replies.hasEnded) replies.add(cxid, applied)
   return applied
 }
@@ -99,8 +100,8 @@ function takeEffect(state: State, zxid: Zxid, txn: Txn, body: Exclude<TxnBody, {
 }
 
 /**
- * The ephemeral nodes of a session that ends, in the same order on all replicas. The order counts,
- * because statistics of quotas change with each node, and may themselves be among these nodes.
+ * Returns the ephemeral nodes of an ending session, in the same order on all replicas. The order
+ * matters, because each deletion updates quota statistics, whose nodes may be among those deleted.
  */
 function endingWith({ tree }: State, session: SessionId, listed: readonly string[]): Iterable<string> {
   const paths = new Set(listed)
@@ -116,7 +117,7 @@ const success = (outcomes: readonly Outcome[], changes: readonly ZnodeChange[]):
 const failure = (error: number): Applied => ({ error, outcomes: [], changes: [] })
 const refused = (code: number): Outcome => ({ kind: 'error', code })
 
-/** Would this txn create an ephemeral node of a session that has ended (ZOOKEEPER-1208)? */
+/** True if this txn would create an ephemeral node of a session that has ended (ZOOKEEPER-1208). */
 function isOfDeadSession(state: State, body: TxnBody, session: SessionId): boolean {
   if (body.kind !== 'create' && body.kind !== 'multi') return false
   const ephemeral = body.kind === 'multi' ? body.ops.some(makesEphemeral) : makesEphemeral(body)

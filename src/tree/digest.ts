@@ -1,15 +1,15 @@
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 
 /**
- * A 64-bit digest of a set: the sum of its members' hashes, in two 32-bit halves. So one member
- * changes it in O(1), and order does not matter. It finds replicas that disagree; it is no defence
- * against forgery.
+ * A 64-bit digest of a set: the sum of its members' hashes, in two 32-bit halves. Adding or
+ * removing a member costs O(1), and order does not matter. It detects replicas that disagree; it is
+ * no defence against forgery.
  */
 export class Digest {
   #high = 0
   #low = 0
 
-  /** Adds a member by the halves of its hash. `sign` −1 removes it. */
+  /** Adds a member, given the halves of its hash, or removes it if `sign` is −1. */
   count(sign: 1 | -1, high: number, low: number): void {
     this.#high = (this.#high + Math.imul(sign, high)) | 0
     this.#low = (this.#low + Math.imul(sign, low)) | 0
@@ -34,7 +34,7 @@ const hex32 = (value: number): string => (value >>> 0).toString(16).padStart(8, 
  */
 const DIGESTS_KEPT = 1024
 
-/** The digests after the last entries that were applied. Adding one takes no new memory. */
+/** A ring buffer of the digests after the most recently applied entries. Adding never allocates. */
 export class PastDigests {
   readonly #zxids = new Float64Array(DIGESTS_KEPT)
   readonly #halves = new Int32Array(2 * DIGESTS_KEPT)

@@ -1,11 +1,13 @@
 import type { Znode } from './znode.ts'
 
 /**
- * The tree as it was at one moment, to be read while the tree changes. Creating it costs O(1).
- * Afterwards the first change of each node that has not been read yet leaves the old version here.
+ * A copy-on-write view of the tree at one moment, which a snapshot reads while the tree keeps
+ * changing. Creating it costs O(1). When the tree first changes a node that has not been read yet,
+ * it passes the old version to `keepReplaced`.
  *
- * The tree's map keeps its nodes in the order of their serials, so one number says which have been
- * read.
+ * A node's `serial` is its position in the order of creation, which is also the order of the tree's
+ * map, so one number tracks which nodes have been read. A version's `era` is the number of views
+ * that had been created before it.
  */
 export class FrozenTree {
   readonly #nodes: Iterator<Znode>
@@ -17,8 +19,8 @@ export class FrozenTree {
   readonly #ended: (tree: FrozenTree) => void
 
   /**
-   * It has the versions up to `era` of the nodes up to `serialMax`. `ended` is called when the tree
-   * no longer has to report changes.
+   * Creates a view of the versions up to `era` of the nodes up to `serialMax`. `ended` is called
+   * when the tree no longer needs to report changes.
    */
   constructor(nodes: Iterator<Znode>, era: number, serialMax: number, ended: (tree: FrozenTree) => void) {
     this.#nodes = nodes
@@ -27,12 +29,14 @@ export class FrozenTree {
     this.#ended = ended
   }
 
-  /** The tree is about to replace or remove this version of a node. */
+  /**
+   * Called before the tree replaces or removes this version of a node. Keeps it if still needed.
+   */
   keepReplaced(node: Znode): void {
     if (node.era <= this.#era && node.serial > this.#readUpTo && !this.#allRead) this.#replaced.push(node)
   }
 
-  /** The next node, in no particular order. Null: there are no more. */
+  /** Returns the next node, in no particular order, or null at the end. */
   next(): Znode | null {
     while (!this.#allRead) {
       const { value, done } = this.#nodes.next()
@@ -47,7 +51,7 @@ export class FrozenTree {
     return this.#replaced.pop() ?? null
   }
 
-  /** The caller reads no further. */
+  /** Stops reading early, and releases the saved versions. */
   end(): void {
     this.#allRead = true
     this.#replaced = []

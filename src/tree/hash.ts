@@ -1,9 +1,9 @@
 /**
- * Computes the 64-bit hash of one member of the digest: two hashes by murmur3's rounds, over the
- * same numbers and with different seeds. Replicas of all builds compare their digests, so the
- * results must never change.
+ * Computes the 64-bit hash of one item (znode, session or reply) in the tree's digest: two murmur3
+ * hashes of the same input with different seeds. Replicas of all versions compare their digests, so
+ * the results must never change.
  *
- * The halves stay in a typed array. Chromium would take memory for most 32-bit numbers that one
+ * The halves are kept in a typed array. Chromium would heap-allocate most 32-bit numbers that one
  * function returns to another, and one write takes 80 rounds or more.
  */
 class Hash {
@@ -17,7 +17,7 @@ class Hash {
     return this.#halves[1] as number
   }
 
-  /** Begins another hash, from the usual seeds or from the halves of an earlier one. */
+  /** Starts a new hash, from the default seeds or from the halves of an earlier hash. */
   begin(high = 0x9747b28c, low = 0x1b873593): this {
     this.#halves[0] = high
     this.#halves[1] = low
@@ -51,7 +51,7 @@ class Hash {
     return this
   }
 
-  /** Mixes in bytes, four a round. Null differs from no bytes. */
+  /** Mixes in bytes, four per round. Null hashes differently from an empty array. */
   bytes(bytes: Uint8Array | null): this {
     if (bytes === null) return this.int(-1)
     this.int(bytes.length)
@@ -62,7 +62,7 @@ class Hash {
     return this
   }
 
-  /** The last step: every bit of the input moves every bit of the result. */
+  /** Applies murmur3's finalizer, so that every input bit affects every output bit. */
   finish(): this {
     for (let i = 0; i < 2; i++) {
       let h = this.#halves[i] as number
@@ -78,5 +78,5 @@ const round = (h: number): number => (Math.imul((h << 13) | (h >>> 19), 5) + 0xe
 
 const at = (bytes: Uint8Array, index: number): number => bytes[index] as number
 
-/** All hashes are computed here, one after the other: read a result before the next `begin`. */
+/** The one shared instance. Read a result before the next call of `begin`. */
 export const hash: Hash = new Hash()

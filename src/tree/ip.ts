@@ -29,7 +29,7 @@ function parse(pattern: string): { readonly bytes: readonly number[]; readonly b
   return /^\d{1,3}$/.test(bits) && Number(bits) <= bytes.length * 8 ? { bytes, bits: Number(bits) } : null
 }
 
-/** Is the pattern an `address` or `address/bits`? */
+/** True if the pattern is a valid `address` or `address/bits`. */
 export const isIpPattern = (pattern: string): boolean => parse(pattern) !== null
 
 export function ipMatches(address: string, pattern: string): boolean {
@@ -39,14 +39,11 @@ export function ipMatches(address: string, pattern: string): boolean {
 }
 
 /**
- * An index of IP patterns, each with permissions. Looking up an address takes the same time however
- * many patterns there are.
+ * An index of IP ranges with their permissions. The cost of a lookup depends on the number of
+ * distinct prefix lengths, not on the number of ranges.
  */
 export class IpRanges {
-  /**
-   * For each number of leading bits that count: what they may be, and the permissions that go with
-   * it.
-   */
+  /** Maps each prefix length, in bits, to the prefixes of that length and their permissions. */
   readonly #byLength = new Map<number, Map<string, number>>()
 
   add(pattern: string, given: number): void {

@@ -1,6 +1,7 @@
 /**
- * The lengths of the paths in a set. They tell which ancestors of another path may be in the set.
- * Otherwise each ancestor would have to be cut out and hashed, and a path may have thousands.
+ * Tracks the string lengths of the paths in a set, as a filter for ancestor lookups: only an
+ * ancestor with one of these lengths can be in the set. Otherwise every ancestor would have to be
+ * sliced out and hashed, and a path may have thousands.
  */
 export class PathLengths {
   readonly #counts = new Map<number, number>()
@@ -16,8 +17,8 @@ export class PathLengths {
   }
 
   /**
-   * The nearest ancestor of `path`, or of its first `below` characters, that is as long as a path
-   * in the set. Null: there is none.
+   * Returns the nearest ancestor of `path` that is shorter than `below` characters and has the
+   * length of some path in the set, or null.
    */
   above(path: string, below: number = path.length): string | null {
     if (this.#counts.size === 0) return null

@@ -6,8 +6,8 @@ import type { Session } from './sessions.ts'
 import type { State } from './state.ts'
 
 /**
- * What checks must know of a node as it will be once all prepared txns are applied. Never changed,
- * only replaced.
+ * A node as it will be once all prepared txns are applied, reduced to the fields that request
+ * validation needs. Immutable.
  */
 export interface Draft {
   readonly exists: boolean
@@ -22,7 +22,7 @@ export interface Draft {
 }
 
 type Latest<T> = { readonly zxid: Zxid; readonly value: T }
-/** One step of the journal: what has changed, and its value before, for a rollback. */
+/** One entry of the undo journal: what was changed, and its previous value. */
 type Step =
   | { readonly zxid: Zxid; readonly path: string; readonly before: Latest<Draft> | undefined }
   | { readonly zxid: Zxid; readonly session: SessionId; readonly before: Latest<Session | null> | undefined }
@@ -33,12 +33,12 @@ interface PendingNumber {
   readonly number: number
 }
 
-/** No request has this number. It stands for a txn with which another numbering begins. */
+/** A number that no request has. It marks a pending txn that restarts the session's numbering. */
 const RENUMBERED = 0
 
 /**
- * The numbers of requests that are prepared and not applied yet. `Replies` has those that are
- * applied; with both, the leader recognises a request that is sent again.
+ * The numbers (xids) of each session's requests that are prepared but not yet applied. `Replies`
+ * has those that are applied. With both, the leader recognizes a request that a client resends.
  */
 class PendingNumbers {
   readonly #bySession = new Map<SessionId, Set<number>>()
@@ -57,7 +57,7 @@ class PendingNumbers {
     else numbers.add(number)
   }
 
-  /** The txn `zxid` begins another numbering, so the numbers of the last one mean nothing now. */
+  /** Discards the session's pending numbers, because the txn `zxid` restarts its numbering. */
   renumber(zxid: Zxid, session: SessionId): void {
     if (this.#bySession.delete(session)) {
       this.#order = this.#order.slice(this.#firstPending).filter((one) => one.session !== session)
@@ -66,12 +66,12 @@ class PendingNumbers {
     this.add(zxid, session, RENUMBERED)
   }
 
-  /** Is the last `renumber` not applied yet? Then the state has replies of an earlier numbering. */
+  /** True while a `renumber` is pending, so the stored replies belong to an earlier numbering. */
   isRenumbered(session: SessionId): boolean {
     return this.has(session, RENUMBERED)
   }
 
-  /** Everything up to `zxid` is in the state now. */
+  /** Drops the numbers up to `zxid`, whose txns are now applied. */
   applied(zxid: Zxid): void {
     for (let one = this.#order[this.#firstPending]; one !== undefined && one.zxid <= zxid; ) {
       const numbers = this.#bySession.get(one.session)
@@ -86,20 +86,21 @@ class PendingNumbers {
 }
 
 /**
- * The state with all that is prepared and not applied yet. Only an established leader has an
- * overlay. ZooKeeper: outstandingChanges; here a rollback restores parents too (ZOOKEEPER-1624).
+ * The leader's view of the state, including all txns that are prepared but not yet applied. Only an
+ * established leader has an overlay. ZooKeeper: outstandingChanges; here a rollback restores
+ * parents too (ZOOKEEPER-1624).
  */
 export class Overlay {
   readonly #state: State
   readonly #drafts = new Map<string, Latest<Draft>>()
-  /** The ephemeral nodes among the drafts, by owner, because many sessions may end at once. */
+  /** Indexes the ephemeral drafts by owner, because many sessions may end together. */
   readonly #owned = new Map<bigint, Set<string>>()
   readonly #sessions = new Map<SessionId, Latest<Session | null>>()
   /** Ascending zxids. Steps before `#firstPending` are applied. */
   #journal: Step[] = []
   /**
-   * Not in the journal, so a rollback keeps them: a refused request may be sent again, too, and
-   * must then be recognised.
+   * These are not in the journal, so a rollback keeps them: a rejected request may be resent too,
+   * and must then be recognized.
    */
   readonly pendingNumbers: PendingNumbers = new PendingNumbers()
   #firstPending = 0
@@ -148,7 +149,7 @@ export class Overlay {
     return latest === undefined ? this.#state.sessions.get(id) : (latest.value ?? undefined)
   }
 
-  /** `value` null: the session is closed. */
+  /** Records a pending change of a session. A null `value` means that it is closed. */
   setSession(zxid: Zxid, session: SessionId, value: Session | null): void {
     this.#journal.push({ zxid, session, before: this.#sessions.get(session) })
     this.#sessions.set(session, { zxid, value })
@@ -161,7 +162,7 @@ export class Overlay {
     return [...paths, ...(this.#owned.get(session) ?? [])]
   }
 
-  /** Where `rollBack` can return to. Only valid until the next call of `applied`. */
+  /** The current position, for `rollBack`. Valid only until the next call of `applied`. */
   get mark(): number {
     return this.#journal.length
   }
@@ -175,7 +176,7 @@ export class Overlay {
     }
   }
 
-  /** Everything up to `zxid` is in the state now. */
+  /** Drops the pending changes up to `zxid`, which are now applied to the state. */
   applied(zxid: Zxid): void {
     this.pendingNumbers.applied(zxid)
     for (let step = this.#journal[this.#firstPending]; step !== undefined && step.zxid <= zxid; ) {

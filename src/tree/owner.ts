@@ -21,6 +21,6 @@ export function ownerKind(owner: bigint): OwnerKind {
   return owner < 0n && owner >= TTL_BASE ? 'ttl' : 'ephemeral'
 }
 
-/** What a Stat shows: the session of an ephemeral, else none. */
+/** Returns the `ephemeralOwner` of a Stat: the session of an ephemeral node, otherwise none. */
 export const visibleOwner = (owner: bigint): SessionId =>
   ownerKind(owner) === 'ephemeral' ? (owner as SessionId) : NO_SESSION

@@ -35,7 +35,7 @@ export interface PrepareOptions {
   readonly enforceQuota: boolean
 }
 
-/** What the check of an operation needs to know. */
+/** The context in which one operation is validated. */
 export interface OpContext {
   readonly state: State
   readonly overlay: Overlay
@@ -52,8 +52,9 @@ export interface OpContext {
 }
 
 /**
- * Checks one operation in ZooKeeper's order and notes its effect in the overlay. Throws PrepareError.
- * ZooKeeper: pRequest2Txn.
+ * Validates one operation, with the checks in ZooKeeper's order, and returns its txn. Records its
+ * effect in the overlay, the leader's view of changes that are not applied yet. Throws
+ * PrepareError. ZooKeeper: pRequest2Txn.
  */
 export function prepareOp(context: OpContext, op: TreeRequest): TreeTxn {
   switch (op.kind) {
@@ -112,8 +113,8 @@ function validAcl(context: OpContext, acl: Acls): Acls {
 }
 
 /**
- * The version after `current`, if `current` is as expected. −1 means any version, so no change
- * gives a node that number (ZOOKEEPER-4743).
+ * Returns the version after `current`, or throws BadVersion if `current` is not `expected`. −1
+ * means "any version", so the counter skips that value when it wraps (ZOOKEEPER-4743).
  */
 function nextVersion(current: number, expected: number): number {
   if (expected !== -1 && expected !== current) throw new PrepareError('BadVersion')
@@ -132,7 +133,8 @@ function create(context: OpContext, op: Create): TreeTxn {
   const parentPath = parentOf(op.path)
   const parent = existing(context, parentPath)
   permit(context, parent.acl, PERMISSIONS.create)
-  // A negative number would come before all others: a lock would have two holders.
+  // The counter has overflowed. A negative suffix would sort first, and a lock would have two
+  // holders.
   if (sequential && parent.creates < 0) throw new PrepareError('QuotaExceeded')
   const path = sequential ? op.path + sequenceSuffix(parent.creates) : op.path
   if (!isValidPath(path)) throw new PrepareError('BadArguments')
@@ -186,7 +188,7 @@ function remove(context: OpContext, path: string, version: number): TreeTxn {
 }
 
 /**
- * Notes in the overlay that the node will be gone, and that its parent will have one child less.
+ * Records in the overlay that the node will be deleted, and its parent will have one child fewer.
  */
 export function noteRemoval(overlay: Overlay, zxid: Zxid, path: string): void {
   const node = overlay.node(path)

@@ -30,7 +30,7 @@ export class Preparer {
     this.#options = options
   }
 
-  /** The state has everything up to here. */
+  /** Reports that the state now includes all txns up to `zxid`. */
   applied(zxid: Zxid): void {
     this.#overlay.applied(zxid)
   }
@@ -66,8 +66,8 @@ export class Preparer {
     const refused = (code: number): Txn => ({ session, cxid, origin, time, repliesRead: null, body: refusal(code) })
     if (packet === null) return refused(ERROR_CODES.MarshallingError)
     const known = this.#overlay.session(session)
-    // Neither is remembered as the reply to this request, because the client may send it again over
-    // the right connection.
+    // Neither error is stored as the reply to this request (`repliesRead` is null), because the
+    // client may resend it over the right connection.
     if (known === undefined) return refused(ERROR_CODES.SessionExpired)
     if (known.origin !== origin) return refused(ERROR_CODES.SessionMoved)
     const repliesRead = known.numberingId === 0 ? null : request.repliesRead
@@ -91,15 +91,15 @@ export class Preparer {
   }
 
   /**
-   * Has the client sent this request before? `again`: yes, and the reply is known or on its way.
-   * `forgotten`: perhaps, but its reply is not remembered any more, so the request must not be
-   * carried out.
+   * Detects a resent request by its number. Returns `again` if its reply is stored or pending.
+   * Returns `forgotten` if it may have been executed but its reply was evicted, so that it must not
+   * be executed now.
    */
   #askedBefore({ id, numberingId }: Session, number: number): 'no' | 'again' | 'forgotten' {
     const { pendingNumbers } = this.#overlay
     if (pendingNumbers.has(id, number)) return 'again'
     const replies = this.#state.sessions.replies(id)
-    // The id alone does not tell, because a client may return to one that it has used before.
+    // Comparing the numbering's id is not enough, because a client may return to an earlier id.
     if (replies?.numberingId !== numberingId || pendingNumbers.isRenumbered(id)) return 'no'
     if (replies.get(number) !== undefined) return 'again'
     return isAfter(number, replies.forgotten) ? 'no' : 'forgotten'
@@ -127,7 +127,9 @@ export class Preparer {
     }
   }
 
-  /** All or nothing: each operation sees those before it, and a failure undoes them. */
+  /**
+   * Prepares a `multi` atomically: each operation sees the earlier ones, and a failure undoes them.
+   */
   #multi(context: OpContext, ops: readonly MultiOp[], mark: number): TxnBody {
     const txns: TreeTxn[] = []
     for (const op of ops) {
@@ -178,7 +180,7 @@ export class Preparer {
     }
   }
 
-  /** From here on the session's requests are refused, so that it creates nothing after its end. */
+  /** Prepares the end of a session. Its later requests are rejected, so they can create nothing. */
   #closeSession(zxid: Zxid, session: SessionId): TxnBody {
     const paths = this.#overlay.ephemeralsOf(session)
     for (const path of paths) noteRemoval(this.#overlay, zxid, path)
@@ -186,7 +188,7 @@ export class Preparer {
     return { kind: 'closeSession', paths }
   }
 
-  /** If the request is refused, takes back what it has already noted in the overlay. */
+  /** Runs `prepare`. If it rejects the request, rolls back the overlay and returns an error txn. */
   #guarded(prepare: (mark: number) => TxnBody): TxnBody {
     const mark = this.#overlay.mark
     try {

@@ -30,23 +30,23 @@ function parseTrack(data: Uint8Array | null): Track {
 }
 
 /**
- * Counts what subtrees use, in ZooKeeper's own format under /zookeeper/quota. For each path only
- * the nearest limits count: its own or, if it has none, those of the next ancestor that has some.
- * The statistics follow from the txns alone, so all replicas have the same.
+ * Tracks the usage of subtrees, in ZooKeeper's own format under /zookeeper/quota. For each path
+ * only the nearest quota applies: its own, or else that of its closest ancestor with one. The
+ * statistics are derived from the txns alone, so all replicas agree on them.
  */
 export class Quotas {
   readonly #tree: ZnodeTree
   /** The paths that have limits. */
   readonly #limited = new Set<string>()
   readonly #lengths = new PathLengths()
-  /** Limits by the data in which they were read, which may be as long as a packet. */
+  /** Caches parsed limits by their node's data, which may be as long as a packet. */
   readonly #read = new WeakMap<Uint8Array, Track>()
 
   constructor(tree: ZnodeTree) {
     this.#tree = tree
   }
 
-  /** A node was created or restored. If it is one that sets limits, they count from now on. */
+  /** Called for each created or restored node. If it is a limits node, activates its quota. */
   addLimits(path: string): void {
     const limited = this.#limitedBy(path)
     if (limited === null || this.#limited.has(limited)) return
@@ -78,7 +78,9 @@ export class Quotas {
     this.#tree.setStatistics(stats.path, track(before.count + count, before.bytes + bytes))
   }
 
-  /** Would this much more exceed a hard limit? Only committed usage counts, as in ZooKeeper. */
+  /**
+   * True if this increase would exceed a hard limit. As in ZooKeeper, only committed usage counts.
+   */
   exceeded(path: string, count: number, bytes: number): boolean {
     if (path.startsWith('/zookeeper/')) return false
     const limited = this.#above(path)

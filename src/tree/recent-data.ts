@@ -1,31 +1,31 @@
 import type { Zxid } from '../base/zxid.ts'
 import type { Znode } from './znode.ts'
 
-/** The number of znodes, of those written last, whose data may be a view into their txn. */
+/** How many of the most recently written znodes may have data that is a view into their txn. */
 const VIEWS_MAX = 4096
 /**
- * The size of all buffers behind these views, in bytes. A view keeps its whole buffer: a batch of
- * txns, which the log in memory keeps anyway, up to LIMITS.historyBytesMax.
+ * The limit on the total size of the buffers behind these views, in bytes. A view retains its whole
+ * buffer: a batch of txns, which the in-memory log keeps anyway, up to LIMITS.historyBytesMax.
  */
 const BEHIND_BYTES_MAX = 16 * 1024 * 1024
-/** Up to this many bytes are on the heap in V8, where a copy costs next to nothing. */
+/** V8 stores typed arrays of up to this many bytes on its heap, where a copy is almost free. */
 const HEAP_BYTES_MAX = 64
 
 /**
- * Keeps the data of the last written znodes where it is, in their txns, which are in memory anyway.
- * It is copied only after some thousand more writes, or some MiB of them. Most data that is written
- * often is replaced before that, and memory for a copy takes longer to get than the rest of
- * applying a txn.
+ * Defers copying znode data out of its txn. Recently written data stays a view into the txn's
+ * buffer, which is in memory anyway, and is copied only after a few thousand more writes or several
+ * MiB. Frequently written data is usually overwritten before that, and allocating a copy takes
+ * longer than the rest of applying a txn.
  */
 export class RecentData {
   readonly #nodes: ReadonlyMap<string, Znode>
   /**
-   * A ring of these writes. The oldest one is at `#first`. Only numbers and the paths, so that no
-   * view lives longer than its znode has it.
+   * A ring buffer of these writes; the oldest is at `#first`. It holds only paths and numbers, so
+   * that it does not retain a view that its znode has dropped.
    */
   readonly #paths: string[] = []
   readonly #zxids = new Float64Array(VIEWS_MAX)
-  /** The size of the buffer behind the view; 0 if the write before has the same buffer. */
+  /** The size of the buffer behind each view, or 0 if the previous write shares that buffer. */
   readonly #sizes = new Float64Array(VIEWS_MAX)
   #first = 0
   #count = 0
@@ -37,8 +37,8 @@ export class RecentData {
   }
 
   /**
-   * The txn `zxid` writes the znode at `path`. Returns what that is to have as its data: the view
-   * itself, or a copy.
+   * Registers that the txn `zxid` writes `view` to the znode at `path`. Returns the data to store
+   * in the znode: the view itself, or a copy.
    */
   add(path: string, view: Uint8Array | null, zxid: Zxid): Uint8Array | null {
     if (view === null) return null
@@ -58,7 +58,7 @@ export class RecentData {
   /** Copies the oldest data, unless its znode was written again. */
   #copyOldest(): void {
     const node = this.#nodes.get(this.#paths[this.#first] as string)
-    // A frozen tree may have the same version of the znode; its data stays equal.
+    // A snapshot in progress may share this znode object. That is safe, as the bytes stay equal.
     if (node !== undefined && node.mzxid === this.#zxids[this.#first]) node.data = node.data?.slice() ?? null
     this.#paths[this.#first] = ''
     this.#bytesBehind -= this.#sizes[this.#first] as number

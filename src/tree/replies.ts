@@ -24,7 +24,7 @@ export interface NumberedReply extends Reply {
   readonly number: number
 }
 
-/** `weight`: how many bytes it takes. `high` and `low`: the halves of its hash in the digest. */
+/** `weight` is its estimated size in bytes. `high` and `low` are the halves of its hash. */
 interface StoredReply extends NumberedReply {
   readonly weight: number
   readonly high: number
@@ -40,23 +40,24 @@ export interface RepliesFields {
 }
 
 /**
- * The replies of a session that its client may not have got. They are replicated: a request that is
- * sent again under its number gets the same reply from any replica, and is never carried out twice.
+ * The stored replies of one session, which make resent writes idempotent. They are part of the
+ * replicated state: a request that is resent with the same number (xid) gets the same reply from
+ * any replica, and is never executed twice.
  *
- * Each client object draws a random id, `numberingId`, that names its request numbers. A client
- * that takes over the session has another id, and its replies begin anew. A reply is forgotten when
- * the client says that it has read it. Above LIMITS.repliesBytesMax the oldest ones are forgotten
- * as well, but never the newest.
+ * A *numbering* is one client object's sequence of request numbers, identified by a random
+ * `numberingId`. A client that takes over the session has another id, and starts with no stored
+ * replies. A reply is dropped when the client confirms that it has read it. Above
+ * LIMITS.repliesBytesMax the oldest ones are dropped as well, but never the newest.
  */
 export class Replies {
   readonly numberingId: number
   /**
-   * The zxid of the txn with which this numbering began. A client sees by it that its numbering was
-   * begun anew without its knowledge.
+   * The zxid of the txn that started this numbering. A client compares it to detect that its
+   * numbering was restarted without its knowledge.
    */
   readonly since: Zxid
   readonly #session: SessionId
-  /** The hashes of all replies begin with these halves, which depend on the session's id. */
+  /** The seed for the hashes of this session's replies, derived from the session's id. */
   readonly #seedHigh: number
   readonly #seedLow: number
   readonly #digest: Digest
@@ -92,8 +93,8 @@ export class Replies {
   }
 
   /**
-   * Replies up to this number are forgotten. If such a request is sent again, it is not known
-   * whether it was carried out, so it is not carried out again.
+   * Replies up to this number have been dropped. If such a request is resent, its outcome is
+   * unknown, so it is not executed again.
    */
   get forgotten(): number {
     return this.#forgotten
@@ -107,7 +108,7 @@ export class Replies {
     return this.#stored.get(number)
   }
 
-  /** The client has read all replies up to `number`. */
+  /** Drops the replies up to `number`, which the client has read. */
   forgetRead(number: number): void {
     if (!isAfter(number, this.#forgotten)) return
     for (const stored of this.#stored.values()) {
@@ -127,7 +128,7 @@ export class Replies {
     }
   }
 
-  /** The session has ended, or another numbering begins. */
+  /** Drops all replies, because the session has ended or another numbering starts. */
   end(): void {
     this.hasEnded = true
     for (const stored of this.#stored.values()) this.#drop(stored)

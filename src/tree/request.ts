@@ -4,26 +4,23 @@ import { DecodeError, decode, type Reader } from '../jute/reader.ts'
 import { Writer } from '../jute/writer.ts'
 import type { Identity } from './acl.ts'
 
-/**
- * A request to the leader, of this replica or of another one, with all that `prepare` must know.
- */
+/** A request that a replica sends to the leader, with everything needed to turn it into a txn. */
 export type LeaderRequest =
   /** A client's packet as it came: xid, opcode, record. */
   | {
       readonly kind: 'client'
       readonly session: SessionId
-      /** See `Txn.origin`. */
+      /** The random id of the connection that sent the request, for routing the reply. */
       readonly origin: number
       readonly identities: readonly Identity[]
       readonly packet: Uint8Array
       /**
-       * Null: the packet's xid means nothing beyond its connection. Otherwise it is a number of the
-       * client's own numbering (see replies.ts), and the client has read the replies up to the
-       * number `repliesRead`.
+       * The client has read the replies up to this request number, so the stored ones can be
+       * dropped (replies.ts). Null if the client's xids are valid only within one connection.
        */
       readonly repliesRead: number | null
     }
-  /** A new session. Its replica has drawn the id and the password. */
+  /** Creates a session. The client's replica has generated the id and the password. */
   | {
       readonly kind: 'createSession'
       readonly session: SessionId
@@ -31,8 +28,8 @@ export type LeaderRequest =
       readonly timeout: number
       readonly password: Uint8Array
       /**
-       * The id of the client's request numbering (see replies.ts). 0: it does not number its
-       * requests.
+       * Identifies the client's sequence of request numbers, by which resent writes are recognized
+       * (replies.ts). 0 if the client does not use that extension.
        */
       readonly numberingId: number
     }
@@ -48,7 +45,7 @@ export type LeaderRequest =
       readonly password: Uint8Array
       readonly numberingId: number
     }
-  /** The session expired, its page is surely gone or has another one, or its client closes it. */
+  /** Ends a session: it has expired, its page is gone or has a new one, or its client closes it. */
   | { readonly kind: 'endSession'; readonly session: SessionId }
   /**
    * Delete an empty container or an expired TTL node, if it has not changed since the leader found
@@ -57,8 +54,8 @@ export type LeaderRequest =
   | { readonly kind: 'reap'; readonly path: string; readonly czxid: Zxid; readonly mzxid: Zxid }
 
 /**
- * A request's index here is its first byte. Replicas of other builds read it, so new kinds must
- * follow the others.
+ * A kind's index here is the request's first byte. Replicas of other versions read it, so new kinds
+ * must be appended.
  */
 const KINDS = ['client', 'createSession', 'moveSession', 'endSession', 'reap'] as const
 
@@ -87,7 +84,7 @@ export function encodeLeaderRequest(request: LeaderRequest): Uint8Array<ArrayBuf
   return writer.pack()
 }
 
-/** Throws DecodeError. */
+/** Decodes the output of `encodeLeaderRequest`. Throws DecodeError if the bytes are malformed. */
 export const decodeLeaderRequest = (bytes: Uint8Array): LeaderRequest => decode(bytes, readLeaderRequest)
 
 function readLeaderRequest(reader: Reader): LeaderRequest {

@@ -4,24 +4,26 @@ import type { Digest } from './digest.ts'
 import { hash } from './hash.ts'
 import { Replies, type RepliesFields } from './replies.ts'
 
-/** What all replicas know of a session. Never changed, only replaced. */
+/** The replicated state of a session. Immutable. */
 export interface Session {
   readonly id: SessionId
   /** Milliseconds. */
   readonly timeout: number
   readonly password: Uint8Array
-  /** The connection that has the session. A request of another one is refused (SessionMoved). */
+  /**
+   * The id of the connection that owns the session. Requests from others fail with SessionMoved.
+   */
   readonly origin: number
   /**
-   * The id of the client's request numbering (see replies.ts). 0: the client does not number its
-   * requests.
+   * Identifies the client's sequence of request numbers, by which resent writes are recognized
+   * (replies.ts). 0 if the client does not use that extension.
    */
   readonly numberingId: number
 }
 
 /**
- * The replicated sessions. ZooKeeper: sessionsWithTimeouts; here a password is random and no
- * function of the id.
+ * The replicated sessions. ZooKeeper: sessionsWithTimeouts; here a password is random, not derived
+ * from the id.
  */
 export class SessionTable {
   readonly #sessions = new Map<SessionId, Session>()
@@ -44,7 +46,7 @@ export class SessionTable {
     return this.#sessions.values()
   }
 
-  /** Adds, or replaces one of the same id. */
+  /** Adds a session, or replaces the one with the same id. */
   set(session: Session): void {
     this.#remove(session.id)
     this.#sessions.set(session.id, session)
@@ -56,14 +58,14 @@ export class SessionTable {
     this.#remove(id)
   }
 
-  /** The remembered replies, if the client numbers its requests. */
+  /** Returns the replies that are stored for resent requests, if the client uses that extension. */
   replies(id: SessionId): Replies | undefined {
     return this.#replies.get(id)
   }
 
   /**
-   * Another numbering begins with this txn. `numberingId` 0: from here on the client does not
-   * number its requests.
+   * Discards the session's stored replies, and starts a new sequence of request numbers at `zxid`.
+   * If `numberingId` is 0, no replies are stored from now on.
    */
   startReplies(id: SessionId, numberingId: number, zxid: Zxid): void {
     this.#endReplies(id)

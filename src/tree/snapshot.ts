@@ -19,17 +19,18 @@ const ZNODE = 2
 const REPLIES = 3
 const END = 0
 
-/** What a snapshot says of a session. */
+/** A session as a snapshot stores it. */
 export interface SessionFields {
   readonly session: Session
-  /** Undefined: the client does not number its requests. */
+  /**
+   * The replies stored for resent requests. Undefined if the client does not use that extension.
+   */
   readonly replies: RepliesFields | undefined
 }
 
 /**
- * The bytes of a snapshot, made chunk by chunk while they are read. They are one stream of records
- * that is cut every `LIMITS.snapshotChunkBytes`, so a record may span chunks. They can be read
- * once.
+ * Serializes a snapshot lazily, chunk by chunk. The chunks are one stream of records, split every
+ * `LIMITS.snapshotChunkBytes`, so a record may span chunks. They can be iterated only once.
  */
 export class SnapshotChunks implements IterableIterator<Uint8Array> {
   readonly #tree: FrozenTree
@@ -56,7 +57,7 @@ export class SnapshotChunks implements IterableIterator<Uint8Array> {
     return { value: chunk, done: false }
   }
 
-  /** The caller reads no further. */
+  /** Stops the iteration early, and releases the view of the tree. */
   return(): IteratorResult<Uint8Array, undefined> {
     this.#tree.end()
     this.#ended = true
@@ -113,7 +114,7 @@ function readSession(state: State, reader: Reader): void {
     timeout: reader.int(),
     password: reader.bytes().slice(),
     origin: reader.long(),
-    // The session's replies set it, if they follow.
+    // Set by the session's REPLIES record, if one follows.
     numberingId: 0,
   })
 }
@@ -157,7 +158,7 @@ function writeOutcome(writer: Writer, outcome: Outcome): void {
   if (outcome.kind === 'error') writer.int(outcome.code)
 }
 
-/** Throws DecodeError. */
+/** Reads a session's stored replies into the state. Throws DecodeError if they are malformed. */
 function readReplies(state: State, reader: Reader): void {
   const session = state.sessions.get(reader.bigLong() as SessionId)
   // A reply has at least 12 bytes: its number, its error, and how many outcomes follow.

@@ -25,7 +25,9 @@ export class State {
     return state
   }
 
-  /** The state in the chunks of `snapshot()`. Throws DecodeError. */
+  /**
+   * Rebuilds the state from the chunks of `snapshot()`. Throws DecodeError if they are malformed.
+   */
   static restored(zxid: Zxid, chunks: readonly Uint8Array[]): State {
     const state = new State()
     readSnapshot(state, chunks)
@@ -37,7 +39,9 @@ export class State {
     return this.#applied
   }
 
-  /** 16 hexadecimal digits; equal at equal `applied`. */
+  /**
+   * A hash of the state, as 16 hexadecimal digits. Replicas at the same `applied` must agree on it.
+   */
   get digest(): string {
     return this.#digest.hex
   }
@@ -63,7 +67,7 @@ export class State {
   applyConfig(zxid: Zxid, text: string): Applied {
     const changes: ZnodeChange[] = []
     const before = this.tree.get(CONFIG_PATH)
-    // A format record says nothing about members.
+    // The text is empty for a `format` record, which does not change the membership.
     if (before !== undefined && text !== '') {
       const { acl } = this.tree.setData(CONFIG_PATH, utf8(text), before.version + 1, zxid, before.mtime)
       changes.push({ type: 'NodeDataChanged', path: CONFIG_PATH, acl })

@@ -60,8 +60,8 @@ export class ZnodeTree {
   }
 
   /**
-   * Returns what a znode is to have as its data after the txn `zxid`: the bytes in the txn
-   * themselves, or a copy (see `RecentData`).
+   * Returns the data to store in a znode for the txn `zxid`: the txn's own bytes, or a copy (see
+   * `RecentData`).
    */
   dataOf(path: string, inTxn: Uint8Array | null, zxid: Zxid): Uint8Array | null {
     return this.#recentData.add(path, inTxn, zxid)
@@ -105,7 +105,9 @@ export class ZnodeTree {
     return this.#replaceData(node, data)
   }
 
-  /** Changes data without a trace in the node's stat, for the statistics of quotas. */
+  /**
+   * Changes a node's data without changing its versions, zxids or times. Used for quota statistics.
+   */
   setStatistics(path: string, data: Uint8Array): void {
     this.#replaceData(this.#change(path), data)
   }
@@ -128,8 +130,8 @@ export class ZnodeTree {
   }
 
   /**
-   * The nodes as they are now, to be read later. A caller that does not read them all must call
-   * `end()`.
+   * Returns a copy-on-write view of the current nodes. A caller that does not read them all must
+   * call `end()`.
    */
   freeze(): FrozenTree {
     const frozen = new FrozenTree(this.#nodes.values(), this.#era++, this.#serial, (ended) =>
@@ -140,8 +142,8 @@ export class ZnodeTree {
   }
 
   /**
-   * Adds a node, but does not link it to its parent: `create` does that at once, and `linkChildren`
-   * for all nodes of a snapshot.
+   * Adds a node without linking it to its parent. `create` links it immediately afterwards, and
+   * `linkChildren` links all nodes of a snapshot.
    */
   restore(fields: ZnodeFields): Znode {
     assert(!this.#nodes.has(fields.path), 'a node is created twice')
@@ -181,7 +183,8 @@ export class ZnodeTree {
   }
 
   /**
-   * The version of this node that may be changed. The digest leaves the node out until `#changed`.
+   * Returns a mutable version of this node, copied first if a frozen view may share it. Removes the
+   * node from the digest until `#changed` is called.
    */
   #change(path: string): Znode {
     const node = this.#nodes.get(path)
@@ -194,7 +197,7 @@ export class ZnodeTree {
     return next
   }
 
-  /** The change is complete, so the digest counts the node again. */
+  /** Adds the node back to the digest after a change. */
   #changed(node: Znode): Znode {
     node.countIn(this.#digest, 1)
     return node

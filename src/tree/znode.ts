@@ -10,7 +10,7 @@ export interface ZnodeFields {
   readonly path: string
   readonly data: Uint8Array | null
   readonly acl: Acls
-  /** See owner.ts. */
+  /** The session of an ephemeral node, 0 for a persistent one, or a container or TTL marker. */
   readonly owner: bigint
   readonly czxid: Zxid
   readonly mzxid: Zxid
@@ -27,21 +27,19 @@ export interface ZnodeFields {
 }
 
 /**
- * The children of a node, and the totals of its whole subtree, which clients may ask for and quotas
- * begin with. All versions of a node share one object.
+ * The children of a node, and the totals of its whole subtree, which serve `getAllChildrenNumber`
+ * and initialize quotas. All versions of a node share one object.
  */
 export class Children {
   readonly names = new Set<string>()
-  /** The same of the node's parent. Null: the node is the root. */
+  /** The `Children` object of the node's parent. Null for the root. */
   above: Children | null = null
   /** The number of nodes in the subtree, without the node itself. */
   below = 0
   /** The size of their data, in bytes. */
   bytes = 0
 
-  /**
-   * Nodes in the subtree have come, gone, or changed their size: updates the totals up to the root.
-   */
+  /** Adds these differences to the totals of this subtree and of all its ancestors. */
   addBelow(nodes: number, bytes: number): void {
     for (let at: Children | null = this; at !== null; at = at.above) {
       at.below += nodes
@@ -51,8 +49,9 @@ export class Children {
 }
 
 /**
- * One version of a node. Only ZnodeTree changes it, and only while no frozen tree has it. (But
- * RecentData may put an equal copy in place of `data` at any time.)
+ * One version of a node; the tree is copy-on-write while a snapshot reads it (see FrozenTree). Only
+ * ZnodeTree changes a version, and only if no snapshot shares it. (But RecentData may replace
+ * `data` by an equal copy at any time.)
  */
 export class Znode implements ZnodeFields {
   readonly path: string
@@ -69,19 +68,16 @@ export class Znode implements ZnodeFields {
   aversion: number
   /** Shared by all versions of the node; it describes the newest one. */
   children: Children | null = null
-  /**
-   * The children of the node's parent, and so the node and its siblings. Null: the node is the
-   * root.
-   */
+  /** The `children` of the node's parent, which include this node. Null for the root. */
   siblings: Children | null = null
-  /** Its number in the order of creation, which is the order of the tree's map. */
+  /** The node's position in the order of creation, which is also the order of the tree's map. */
   readonly serial: number
-  /** How often the tree had been frozen when this version was made. */
+  /** How many times the tree had been frozen for a snapshot when this version was created. */
   readonly era: number
-  /** Hash of what seldom changes: path, acl, owner and creation. */
+  /** The cached hash of the fields that rarely change: path, acl, owner, czxid and ctime. */
   #rootHigh = 0
   #rootLow = 0
-  /** Hash of that and the data. */
+  /** The cached hash of those fields and the data. */
   #contentHigh = 0
   #contentLow = 0
 
@@ -114,7 +110,7 @@ export class Znode implements ZnodeFields {
     return next
   }
 
-  /** Hashes what seldom changes, and then the data. */
+  /** Recomputes both cached hashes: of the fields that rarely change, and of the data. */
   hashRoot(): void {
     hash.begin().text(this.path)
     for (const entry of this.acl) hash.text(entry.scheme).text(entry.id).int(entry.perms)
@@ -130,7 +126,7 @@ export class Znode implements ZnodeFields {
     this.#contentLow = hash.low
   }
 
-  /** Hashes what changes with most writes, and adds the node to the digest or (−1) removes it. */
+  /** Adds the node's full hash to the digest, or removes it if `sign` is −1. */
   countIn(digest: Digest, sign: 1 | -1): void {
     hash.begin().int(this.version).int(this.creates).int(this.aversion)
     hash.long(this.mzxid).long(this.pzxid).long(this.mtime).finish()
