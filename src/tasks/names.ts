@@ -4,6 +4,7 @@ const fail = (argument: string, why: string): never => {
   throw refuse(argument, why)
 }
 
+/** True if the text is a valid queue name, group name, id or key: see `checkWord`. */
 export const isWord = (value: string): boolean => /^[A-Za-z0-9_][A-Za-z0-9._:@-]{0,127}$/.test(value)
 
 /**
@@ -21,8 +22,8 @@ export function checkWord(argument: string, value: unknown): string {
 }
 
 /**
- * Checks a task's name, which says what kind of task it is, or an affinity, and returns it: any
- * text of 1 to 128 characters without lone surrogates.
+ * Checks a task's name (the name of its handler) or an affinity, and returns it: any string of 1 to
+ * 128 characters without lone surrogates.
  */
 export function checkTaskName(argument: string, value: unknown): string {
   return typeof value === 'string' && value.length >= 1 && value.length <= 128 && value.isWellFormed()
@@ -43,8 +44,9 @@ export function checkNumber(argument: string, value: unknown, min: number, max: 
 }
 
 /**
- * What a worker offers, or what a task requires of its worker: at most 32 texts, numbers or
- * booleans by name. A name has at most 64 characters, a text 256.
+ * Key-value pairs that a worker offers (`labels`), or that a task requires of its worker
+ * (`requires`). There can be at most 32. A key has at most 64 characters. A value is a string of at
+ * most 256 characters, a finite number or a boolean.
  */
 export type Labels = Readonly<Record<string, string | number | boolean>>
 

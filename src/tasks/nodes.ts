@@ -1,3 +1,5 @@
+// Creates and repairs the znodes of a queue. Task records and deduplication keys are spread over
+// 256 parent nodes each, called buckets, so that no node has too many children.
 import { hasCode } from '../base/errors.ts'
 import { parentOf } from '../base/paths.ts'
 import type { Op, ZnodeClient } from '../client/api.ts'
@@ -5,13 +7,13 @@ import { childrenOf, dataOrNull, ensureNode, type NodeData } from '../recipes/no
 import { untilAnswered } from '../recipes/retry.ts'
 import { BUCKETS, QUEUES_ROOT, type QueuePaths } from './queue-paths.ts'
 
-/** Reads a znode, and repeats that until there is an answer. Null: it does not exist. */
+/** Reads a znode, and retries after a connection loss. Resolves with null if it does not exist. */
 export const readNode = (client: ZnodeClient, path: string, signal?: AbortSignal): Promise<NodeData | null> =>
   untilAnswered(client, (call) => dataOrNull(client, path, call), signal)
 
 /**
- * How often one write may create the queue because a node is missing. If another client has deleted
- * only a part of the queue, creating it does not help, and the write must fail.
+ * How many times one write may recreate the queue because a node is missing. If another client has
+ * deleted only a part of the queue, recreating it does not help, and the write must fail.
  */
 export const REPAIRS_MAX = 3
 
@@ -36,21 +38,22 @@ export async function ensureQueue(client: ZnodeClient, paths: QueuePaths, signal
 }
 
 /**
- * An ephemeral node of the dispatcher that runs in the leader's process. It is missing on ZooKeeper
- * servers, and until the ensemble has a queue. The previous release reads it under this path.
+ * The path of an ephemeral node that belongs to the dispatcher in the leader's process. The node is
+ * missing on ZooKeeper servers, and until the ensemble has a queue. The path is fixed because the
+ * previous release reads it.
  */
 export const LEADERS_DISPATCHER = '/tk/adds-buckets'
 
 const allBuckets = (paths: QueuePaths): readonly string[] =>
   Array.from({ length: BUCKETS }, (_, i) => [paths.bucket(i), paths.keyBucket(i)]).flat()
 
-/** The buckets that exist. */
+/** Returns the paths of the queue's existing buckets, for tasks and for keys. */
 export async function bucketsOf(client: ZnodeClient, paths: QueuePaths): Promise<readonly string[]> {
   const below = async (parent: string) => (await childrenOf(client, parent)).map((name) => `${parent}/${name}`)
   return (await Promise.all([paths.tasks, paths.keys].map(below))).flat()
 }
 
-/** The buckets that a client has found or asked for. */
+/** For each client, the buckets that it has found or has sent a create request for. */
 const known = new WeakMap<ZnodeClient, Set<string>>()
 
 function knownTo(client: ZnodeClient): Set<string> {
@@ -59,7 +62,7 @@ function knownTo(client: ZnodeClient): Set<string> {
   return nodes
 }
 
-/** Looks once which buckets there are, so that `needBuckets` does not ask for these. */
+/** Lists the existing buckets once per client and queue, so that `needBuckets` skips them. */
 export async function findBuckets(client: ZnodeClient, paths: QueuePaths): Promise<void> {
   const nodes = knownTo(client)
   if (nodes.has(paths.root)) return
@@ -68,9 +71,9 @@ export async function findBuckets(client: ZnodeClient, paths: QueuePaths): Promi
 }
 
 /**
- * Makes the buckets of these nodes, unless they are known to exist. The requests leave before the
- * caller's next one, and requests of one client are carried out in order. So the caller need not
- * wait, and its transactions keep their order.
+ * Creates the buckets of these nodes, unless they are known to exist. The create requests are sent
+ * before the caller's next request, and a client's requests are executed in order. So the caller
+ * need not wait, and its transactions keep their order.
  */
 export function needBuckets(client: ZnodeClient, nodes: readonly string[]): void {
   const there = knownTo(client)
@@ -85,8 +88,8 @@ export function needBuckets(client: ZnodeClient, nodes: readonly string[]): void
 }
 
 /**
- * A node was missing: creates the queue if it is gone as a whole, and forgets which buckets were
- * there, so that `needBuckets` makes them again.
+ * Recovers from a missing node: recreates the queue if it was deleted, and forgets its known
+ * buckets, so that `needBuckets` creates them again.
  */
 export async function repairQueue(client: ZnodeClient, paths: QueuePaths): Promise<void> {
   await ensureQueue(client, paths)
@@ -94,10 +97,10 @@ export async function repairQueue(client: ZnodeClient, paths: QueuePaths): Promi
   for (const path of nodes) if (path.startsWith(`${paths.root}/`)) nodes.delete(path)
 }
 
-/** Makes all buckets that a queue lacks. */
+/** Creates all missing buckets of a queue. */
 export async function completeQueue(client: ZnodeClient, paths: QueuePaths): Promise<void> {
   const there = new Set(await bucketsOf(client, paths))
   const missing = allBuckets(paths).filter((path) => !there.has(path))
-  // One by one, because other pages may make some of them meanwhile.
+  // Not in one transaction, because other pages may create some of the buckets meanwhile.
   await Promise.all(missing.map((path) => client.create(path).catch(() => undefined)))
 }

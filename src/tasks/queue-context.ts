@@ -4,7 +4,7 @@ import type { RecipeContext } from '../recipes/context.ts'
 import type { NodeData } from '../recipes/nodes.ts'
 import type { GuestNetwork } from './guests/guest-types.ts'
 
-/** `frozen`: the browser may stop the page's code at any moment, and may never let it go on. */
+/** `frozen`: the browser may suspend the page's code at any moment, and may never resume it. */
 export type PageState = 'visible' | 'hidden' | 'frozen'
 
 /** Whether the page is visible, as the browser reports it. */
@@ -13,11 +13,11 @@ export interface PageLifecycle {
   onChange(listener: () => void, options: { readonly signal: AbortSignal }): void
 }
 
-/** What a queue needs of the page or server that it runs in. */
+/** The environment that a queue needs from the page or Node process in which it runs. */
 export interface QueueContext extends RecipeContext {
   /**
-   * This device's wall clock. It gives milliseconds since 1970, as the leader's clock does for the
-   * times in a Stat. `clock` cannot be compared with them, because it is monotonic.
+   * This device's wall clock, in milliseconds since 1970, like the times in a Stat (which come from
+   * the leader's clock). `clock` cannot be compared with those times, because it is monotonic.
    */
   readonly wallTime: () => number
   /**
@@ -25,13 +25,16 @@ export interface QueueContext extends RecipeContext {
    * servers.
    */
   readonly files?: FileKeeper
-  /** Missing where no guest can come. Rejects with Unsupported. */
+  /**
+   * Opens the network over which guests connect (volunteers' pages that run tasks without a
+   * session). Missing where guests are impossible. May reject with Unsupported.
+   */
   readonly guestNetwork?: () => Promise<GuestNetwork>
   /** The name that the application has given this device. */
   readonly device?: string | undefined
-  /** True if the client may be served by ZooKeeper servers, which do not repeat a lost reply. */
+  /** True if the client may be connected to ZooKeeper servers, which do not resend a lost reply. */
   readonly isOnZooKeeper?: boolean
-  /** Missing where there is no page. */
+  /** Missing outside a page. */
   readonly page?: PageLifecycle
   /**
    * Calls `act` in a later task of the event loop, without a timer, because hidden pages throttle
@@ -40,31 +43,31 @@ export interface QueueContext extends RecipeContext {
   readonly nextTurn?: (act: () => void) => void
 }
 
-/** A node as `getData` and `getChildren` read it. */
+/** A node's data, Stat and children, as `getData` and `getChildren` would return them. */
 export interface AppliedNode extends NodeData {
   readonly children: Iterable<string>
 }
 
-/** What to do when a watch does not report all changes. A leader reports them all. */
+/** Callbacks for when a watch fails to report every change. The leader's feed never misses one. */
 export interface WatchHandlers {
   readonly signal: AbortSignal
-  /** Changes may be missing: the queues must be read again. */
+  /** Called when changes may have been missed, so that the queues must be read again. */
   readonly missed: () => void
-  /** No changes come any more. */
+  /** Called when the watch has failed, and will report no more changes. */
   readonly failed: (error: unknown) => void
 }
 
-/** What a dispatcher needs besides. */
+/** What the dispatcher, which assigns tasks to workers, needs in addition to a QueueContext. */
 export interface DispatcherContext extends QueueContext {
   /**
-   * Calls the listener with the changes below a path, in their order. In the process of the
-   * ensemble's leader they come as the leader prepares them, and `client` must be a session with
-   * that same replica. Elsewhere they come when they are committed: see `watchQueues`.
+   * Calls the listener with the changes below a path, in order. In the leader's process, changes
+   * are reported as the leader prepares them, before they are committed, and `client` must be a
+   * session with that same replica. Elsewhere they are reported when committed: see `watchQueues`.
    */
   readonly followPrepared: (below: string, listener: PreparedListener, handlers: WatchHandlers) => void | Promise<void>
   /**
-   * Only in the leader's process: a node as its replica has applied it; null if there is none. That
-   * takes a thousandth of a request's time.
+   * Reads a node directly from the replica's tree, and returns null if it does not exist. This
+   * takes a thousandth of the time of a request. Only available in the leader's process.
    */
   readonly nodeAt?: (path: string) => AppliedNode | null
 }

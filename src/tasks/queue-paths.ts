@@ -11,7 +11,8 @@ export function queueOf(path: string): string | null {
 }
 
 /**
- * A lease gives one attempt of a task to the worker `wid`. It is the node `a/<wid>/<id>.<attempt>`.
+ * A lease assigns one attempt of a task to the worker with the id `wid`. It is the node
+ * `a/<wid>/<id>.<attempt>` below the queue.
  */
 export interface TaskLease {
   readonly wid: string
@@ -23,15 +24,16 @@ export const sameLease = (a: TaskLease, b: TaskLease): boolean =>
   a.id === b.id && a.wid === b.wid && a.attempt === b.attempt
 
 /**
- * Asks the worker `wid` to run the task of another worker's lease, too. It is the node
- * `a/<wid>/+<the lease's wid>+<id>.<attempt>`, which the previous release ignores.
+ * A request to the worker `wid` to also run a task for which another worker has the lease
+ * (speculative execution). It is the node `a/<wid>/+<the lease's wid>+<id>.<attempt>`, which the
+ * previous release ignores.
  */
 export interface Speculation {
   readonly wid: string
   readonly lease: TaskLease
 }
 
-/** What the node at a path of a queue is for. */
+/** The role of a node within a queue, as `QueuePaths.parse` derives it from the path. */
 export type QueuePlace =
   | { readonly kind: 'record'; readonly id: string }
   | ({ readonly kind: 'lease' } & TaskLease)
@@ -45,8 +47,8 @@ export type QueuePlace =
   | { readonly kind: 'other' }
 
 /**
- * The bucket of an id or a key, or of a group whose rate is counted. There are 256, so that no node
- * has too many children. The hash is FNV-1a, folded to 8 bits.
+ * Returns the name of the bucket for a task id, a deduplication key or a rate-limited group. There
+ * are 256 buckets, so that no node has too many children. The hash is FNV-1a, folded to 8 bits.
  */
 export function bucketOf(id: string): string {
   let hash = 0x811c9dc5
@@ -56,12 +58,12 @@ export function bucketOf(id: string): string {
 
 const bucketName = (index: number): string => index.toString(16).padStart(2, '0')
 
-/** The name of the lease for one attempt. No later lease has the same name: see transitions.ts. */
+/** The node name of an attempt's lease. A name is never reused: see rule 2 in transitions.ts. */
 export const leaseName = (id: string, attempt: number): string => `${id}.${attempt}`
 
 /**
- * The id of the task that a schedule adds for one of its times. If a task that was added far too
- * early has this id, the new one gets a longer one: see ScheduleRunner.
+ * The id of the task that the schedule `sid` adds for one of its times. If this id is taken by a
+ * task that was added far too early, ScheduleRunner uses a longer one.
  */
 export const scheduledTaskId = (sid: string, time: number): string => `${sid}@${time}`
 
@@ -72,7 +74,7 @@ export function parseLease(name: string): { readonly id: string; readonly attemp
   return cut > 0 && isWord(id) && /^(0|[1-9][0-9]{0,14})$/.test(attempt) ? { id, attempt: Number(attempt) } : null
 }
 
-/** The path of the task's record if this is the path of a lease; else null. */
+/** Given the path of a lease, returns the path of its task's record. Null for any other path. */
 export function recordOfLease(path: string): string | null {
   const [queue, part, , name = ''] = path.startsWith(`${QUEUES_ROOT}/`)
     ? path.slice(QUEUES_ROOT.length + 1).split('/')
@@ -82,15 +84,20 @@ export function recordOfLease(path: string): string | null {
 }
 
 /**
- * The znodes of a queue. The data of its own node is the configuration. Below it are:
+ * The paths of a queue's znodes. The data of the queue's root node is its configuration. Below it
+ * are:
  *
- * - `lead`: ephemeral, of the dispatcher that is in charge. `ctl`: its version is that dispatcher's
- *   term.
- * - `t`: the records of the tasks, in buckets. `x`: one node for each failed task.
- * - `w`: the workers, ephemeral. `a`: their mailboxes. A mailbox has the worker's leases, its
- *   speculative runs and, as `own`, its RunRight.
- * - `d`: deduplication keys, in buckets. `s`: schedules. `r`: how much of the rates is used.
- * - `stat`: statistics. `poke`: written by a client that wants them brought up to date.
+ * - `lead`: an ephemeral node of the active dispatcher.
+ * - `ctl`: its version is that dispatcher's term, and serves as a fencing token.
+ * - `t`: the records of the tasks, in buckets.
+ * - `x`: one node for each failed task (the dead letters).
+ * - `w`: an ephemeral node for each worker.
+ * - `a`: a mailbox for each worker, with its leases, its speculative runs and the node `own` (see
+ *   `right`).
+ * - `d`: deduplication keys, in buckets.
+ * - `s`: schedules.
+ * - `r`: the usage counters of rate limits.
+ * - `stat`: statistics. A client writes `poke` to ask the dispatcher to refresh them.
  */
 export class QueuePaths {
   readonly name: string
@@ -170,7 +177,7 @@ export class QueuePaths {
     return `${this.mailboxes}/${wid}/own`
   }
 
-  /** What the node at this path is for. */
+  /** Classifies the node at a path of this queue. */
   parse(path: string): QueuePlace {
     const [, , , , part, first, second, ...more] = path.split('/')
     if (part === undefined && path === this.root) return { kind: 'config' }

@@ -1,58 +1,81 @@
 import { refuse } from '../client/arguments.ts'
 import type { TaskFailure } from './records/task-record.ts'
 
-/** Why a task has no result: it has failed for good, or was cancelled. `code` says which. */
+/**
+ * The base class of the errors for a task without a result: it has failed permanently, or was
+ * cancelled.
+ */
 export abstract class TaskError extends Error {
+  /** Tells the two subclasses apart. */
   abstract readonly code: 'TaskFailed' | 'TaskCancelled'
+  /** The id of the task. */
   readonly taskId: string
+  /** @hidden */
   constructor(taskId: string, message: string) {
     super(message)
     this.taskId = taskId
   }
 }
 
-/** Rejects `result()` of a task that has failed for good. */
+/** The error with which `result()` rejects if the task has failed permanently. */
 export class TaskFailedError extends TaskError {
+  /** The name of the error class. */
   override readonly name = 'TaskFailedError'
+  /** Identifies this error without `instanceof`. */
   override readonly code = 'TaskFailed'
-  /** What the last attempt has thrown, or why the task has failed otherwise, such as `Expired`. */
+  /** The error that the last attempt threw, or another cause of the failure, such as `Expired`. */
   readonly failure: TaskFailure
+  /** @hidden */
   constructor(taskId: string, failure: TaskFailure) {
     super(taskId, `task ${taskId} failed: ${failure.name}: ${failure.message}`)
     this.failure = failure
   }
 }
 
-/** Rejects `result()` of a task that was cancelled. */
+/** The error with which `result()` rejects if the task was cancelled. */
 export class TaskCancelledError extends TaskError {
+  /** The name of the error class. */
   override readonly name = 'TaskCancelledError'
+  /** Identifies this error without `instanceof`. */
   override readonly code = 'TaskCancelled'
   /**
-   * As given to `cancel`, cut to 2000 characters, or ''. `replaced by <id>`: another task with the
-   * same deduplication key has taken its place.
+   * The reason that was passed to `cancel`, truncated to 2000 characters, or `''`. It is `replaced
+   * by <id>` if a newer task with the same deduplication key has replaced this task.
    */
   readonly reason: string
+  /** @hidden */
   constructor(taskId: string, reason: string) {
     super(taskId, `task ${taskId} was cancelled${reason === '' ? '' : `: ${reason}`}`)
     this.reason = reason
   }
 }
 
-/** Rejects `add`: as many tasks wait as the queue's `maxPending` allows. Nothing was added. */
+/**
+ * The error with which `add` rejects if the queue already has `maxPending` pending tasks. Nothing
+ * was added.
+ */
 export class QueueFullError extends Error {
+  /** The name of the error class. */
   override readonly name = 'QueueFullError'
+  /** Identifies this error without `instanceof`. */
   readonly code = 'QueueFull'
+  /** @hidden */
   constructor(queue: string, pending: number, max: number) {
     super(`queue ${queue} is full: ${pending} tasks wait, ${max} may`)
   }
 }
 
 /**
- * A job lacks inputs, because the page that was adding them has stopped. `cause` says why, there.
+ * The error for a job that lacks inputs, because the page that was adding them has stopped. On that
+ * page, `cause` is the error that stopped it. To add the missing inputs, call `map` again with the
+ * same id and inputs.
  */
 export class JobIncompleteError extends Error {
+  /** The name of the error class. */
   override readonly name = 'JobIncompleteError'
+  /** Identifies this error without `instanceof`. */
   readonly code = 'JobIncomplete'
+  /** @hidden */
   constructor(id: string, cause?: unknown) {
     const why = cause instanceof Error ? ` (${cause.message})` : ''
     super(`not all inputs of the job ${id} were stored${why}: call map again with the same id and inputs`, { cause })
@@ -60,21 +83,30 @@ export class JobIncompleteError extends Error {
 }
 
 /**
- * For handlers to throw: this worker cannot do the task, so it goes to another one. That uses none
- * of its retries. While no other worker is open, the task waits, and its report has the message.
+ * Throw this from a handler if this worker cannot run the task. The task goes to another worker,
+ * and uses none of its retries. While there is no other worker, the task waits, and its report
+ * shows the error's message.
  */
 export class NotOnThisDevice extends Error {
+  /** The name of the error class. */
   override readonly name = 'NotOnThisDevice'
 }
 
 /**
- * For handlers to throw: the next attempt comes after `delay` milliseconds. That uses
- * none of the task's retries; `expires` limits how long it may continue.
+ * Throw this from a handler to postpone the task: its next attempt starts after `delay`
+ * milliseconds. This uses none of the task's retries. Use the option `expires` to limit how long a
+ * task can be postponed.
  */
 export class RetryAfter extends Error {
+  /** The name of the error class. */
   override readonly name = 'RetryAfter'
   /** The delay in milliseconds. */
   readonly code: number
+  /**
+   * @param delay - Milliseconds until the next attempt.
+   * @param message - Appears in the task's report.
+   * @throws {@link KeeperError} `BadArguments` if `delay` is negative or not a finite number.
+   */
   constructor(delay: number, message = 'the handler has asked for a later attempt') {
     super(message)
     if (!(Number.isFinite(delay) && delay >= 0)) throw refuse('delay', 'must be a number of milliseconds, 0 or more')
@@ -82,18 +114,22 @@ export class RetryAfter extends Error {
   }
 }
 
-/** For handlers to throw: the task fails at once, whatever its `retry` says. */
+/** Throw this from a handler to fail the task immediately, even if it has retries left. */
 export class NonRetryable extends Error {
+  /** The name of the error class. */
   override readonly name = 'NonRetryable'
 }
 
 /**
- * The reason of `context.signal` once it has aborted. Whatever the handler still does, this run
- * cannot complete the task.
+ * The `reason` of a handler's `context.signal` once it has aborted. From then on, this run cannot
+ * complete the task, whatever the handler does.
  */
 export class RunEndedError extends Error {
+  /** The name of the error class. */
   override readonly name = 'RunEndedError'
+  /** Why the run has ended. */
   readonly code: RunEnd
+  /** @hidden */
   constructor(code: RunEnd, message: string) {
     super(message)
     this.code = code
@@ -101,9 +137,12 @@ export class RunEndedError extends Error {
 }
 
 /**
- * Why a run was ended. `LeaseLost`: the worker no longer has the task, perhaps because this run has
- * completed it. `Cancelled`: the task was cancelled or has ended otherwise. `Timeout`: the attempt
- * took too long, and has failed. `Closing`: the worker closes, or its page is hidden or frozen, and
- * gives the task back.
+ * Why a run has ended:
+ *
+ * - `LeaseLost`: the worker no longer has the task, possibly because this run has completed it.
+ * - `Cancelled`: the task was cancelled, or has ended in another way.
+ * - `Timeout`: the attempt exceeded the task's `timeout`, and has failed.
+ * - `Closing`: the worker returns the task to the queue, because it is closing, or because its page
+ *   is hidden or frozen.
  */
 export type RunEnd = 'LeaseLost' | 'Cancelled' | 'Timeout' | 'Closing'

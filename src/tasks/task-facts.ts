@@ -7,8 +7,8 @@ import type { OnDepFail, RecordState, TaskRecord } from './records/task-record.t
 import type { UnfitWorker } from './records/unfit.ts'
 
 /**
- * What the dispatcher keeps in memory of a task's record: neither input nor output. All times are
- * in milliseconds on the leader's clock.
+ * The dispatcher's in-memory summary of a task's record, without the input and the output. All
+ * times are in milliseconds on the leader's clock.
  */
 export interface TaskFacts {
   readonly id: string
@@ -16,39 +16,41 @@ export interface TaskFacts {
   readonly name: string
   readonly requires: Labels
   readonly priority: number
-  /** Among tasks of one transaction: those with lower numbers were added first. */
+  /** Orders the tasks of one transaction: a lower number means an earlier call of `add`. */
   readonly call: number
   readonly group: string
   readonly affinity: string
-  /** The browsers that have its files, the preferred one first. */
+  /** The browsers that store the task's files, the preferred one first. */
   readonly near?: readonly string[] | undefined
-  /** Until then it only goes to a worker in the first of these, if there is one. */
+  /**
+   * Until this time, the task is reserved for a worker in the browser `near[0]`, if there is one.
+   */
   readonly nearUntil: number
-  /** The tasks that it waits for now: see `awaited`. */
+  /** The ids of the tasks that it is still waiting for: see `awaited`. */
   readonly after: readonly string[]
-  /** The tasks whose results its attempts may read: all of its `after`, until it has ended. */
+  /** The tasks whose results its attempts may read: its whole `after` list, until it has ended. */
   readonly uses: readonly string[]
   readonly onDepFail: OnDepFail
   readonly dedup: string
   readonly attempt: number
   /** How many of its attempts have failed. */
   readonly fails: number
-  /** The worker whose attempt has failed last, if it waits for the next one; else ''. */
+  /** While the task waits for a retry, the worker whose attempt failed last. Otherwise `''`. */
   readonly failedAt: string
-  /** A worker may get its lease before it has a free slot: see `mayPrefetch`. */
+  /** True if a worker may get the lease before it has a free slot: see `mayPrefetch`. */
   readonly mayPrefetch: boolean
-  /** The workers that cannot do it. */
+  /** The workers that have reported that they cannot run the task. */
   readonly unfit: readonly UnfitWorker[]
   readonly due: number
-  /** 0: never. */
+  /** When the task fails if it has not ended. 0 means never. */
   readonly expiresAt: number
   /** The task is not deleted before this time, even if it has ended: see `throttle`. */
   readonly keptUntil: number
-  /** Milliseconds per attempt; 0: none. */
+  /** The time limit of an attempt, in milliseconds. 0 means no limit. */
   readonly timeout: number
   /** The size of the record. */
   readonly bytes: number
-  /** It was cancelled, and keeps the files of its input for a retry. */
+  /** True if the task was cancelled, and keeps the files of its input for a retry. */
   readonly keepsFiles: boolean
   readonly version: number
   readonly czxid: Zxid
@@ -66,28 +68,31 @@ export function dueAt(record: TaskRecord, stat: Pick<Stat, 'ctime' | 'mtime'>): 
 }
 
 /**
- * The tasks that the next attempt waits for. Only the first attempt waits, also the first one after
- * a retry by hand.
+ * Returns the ids of the tasks that the next attempt waits for. Only the first attempt waits, and
+ * the first attempt after a manual retry.
  */
 export const awaited = ({ state, attempt, waitsAt = 0, after, waitsFor = after }: TaskRecord): readonly string[] =>
   state === 'wait' && attempt === waitsAt ? waitsFor : []
 
 /**
- * Deduplication, affinity and the choice of another worker after a failure depend on the moment of
- * the start. A handler that kills its page immediately may do so before its start is known, so a
- * task is prefetched at most `maxCrashes` times, and never after a crash.
+ * True if the task may be prefetched, that is, assigned to a worker before a slot is free.
+ *
+ * Deduplication, affinity and the choice of another worker after a failure all depend on the moment
+ * of the start, so they rule it out. Also, a handler can crash its page before the start is
+ * recorded. So a task loses at most `maxCrashes` prefetched leases unstarted, and is never
+ * prefetched after a crash.
  */
 const mayPrefetch = ({ dedup, affinity, fails, crashes, unstarted = 0, maxCrashes }: TaskRecord): boolean =>
   dedup === '' && affinity === '' && fails === 0 && crashes === 0 && unstarted < maxCrashes
 
-/** Milliseconds for which a task waits for a worker that has its files, at most. */
+/** The longest time that a task waits for a worker that has its files, in milliseconds. */
 const NEAR_WAIT_MAX = 3000
 
 const NONE: readonly UnfitWorker[] = []
 
 export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskFacts {
-  // Each field by its name: spreads of several objects take much longer, and every change comes
-  // here.
+  // The fields are copied one by one, because spreading several objects is much slower, and this
+  // runs for every change of a task.
   return {
     id,
     state: record.state,
@@ -122,7 +127,7 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
   }
 }
 
-/** The facts of a known task that a worker has just completed. Nothing else of it has changed. */
+/** Updates the summary of a task that a worker has just completed, without decoding its record. */
 export const doneFacts = (known: TaskFacts, { version, mzxid, mtime, dataLength: bytes }: RecordStat): TaskFacts => ({
   ...known,
   state: 'done',
@@ -135,8 +140,8 @@ export const doneFacts = (known: TaskFacts, { version, mzxid, mtime, dataLength:
 })
 
 /**
- * When a dispatcher's term began: the zxid of its election, and its time (milliseconds, leader's
- * clock).
+ * The start of a dispatcher's term: the zxid of its election, and the time in milliseconds on the
+ * leader's clock.
  */
 export interface TermStart {
   readonly zxid: Zxid
@@ -144,9 +149,9 @@ export interface TermStart {
 }
 
 /**
- * A Stat with times that the dispatcher of this term can use. A node that was written before the
- * term may have a time of another leader, whose clock was ahead. It would count as written in the
- * future, so its times are at most that of the term's beginning.
+ * Returns the Stat with its times clamped for the dispatcher of this term. A node from before the
+ * term may have been stamped by another leader whose clock was ahead, and would seem to be from the
+ * future. So its times are capped at the start of the term.
  */
 export function inTerm({ zxid, at }: TermStart, stat: Stat): Stat {
   const ctime = stat.czxid > zxid ? stat.ctime : Math.min(stat.ctime, at)

@@ -7,340 +7,467 @@ import type { RetryOptions } from './records/retry-policy.ts'
 import type { OnDepFail, TaskFailure } from './records/task-record.ts'
 
 /**
- * The types of a task's input and output. Values arrive as `structuredClone` would copy them, with
- * these exceptions: a Date, or any other object with `toJSON`, arrives as what that returns (but
- * bytes stay bytes); a property that is undefined is left out; of the platform's own objects only
- * File and Blob can be sent, and ImageData and FileList as a plain object and a list.
+ * Declares the types of a task's input and output, for a {@link TaskMap}.
+ *
+ * Values arrive as `structuredClone` would copy them, with these exceptions:
+ *
+ * - A Date, or any other object with `toJSON`, arrives as the result of `toJSON`. Binary data stays
+ *   binary.
+ * - A property that is undefined is left out.
+ * - Of the browser's own objects, only File and Blob can be sent. An ImageData arrives as a plain
+ *   object, and a FileList as an array.
  */
 export interface TaskType<In = unknown, Out = unknown> {
+  /** The type of the input, which is passed to `add` and to the handler. */
   readonly in: In
+  /** The type of the output, which the handler returns and `result()` resolves with. */
   readonly out: Out
 }
 
-/** The tasks of a queue by their names, for the pages that add them and the pages that run them. */
+/**
+ * The type parameter of a queue: it maps each task name to a {@link TaskType}. Share it between the
+ * pages that add tasks and the pages that run them.
+ */
 export type TaskMap<M> = unknown extends M ? AnyTasks : { readonly [K in keyof M]: TaskType }
 
 /**
- * For a queue without a type parameter: tasks of every name, whose inputs and outputs TypeScript
- * does not check.
+ * The {@link TaskMap} of a queue without a type parameter. It allows every task name, and
+ * TypeScript does not check inputs and outputs.
  */
 // biome-ignore lint/suspicious/noExplicitAny: a handler may take its input for what the author knows it to be
 export type AnyTasks = Readonly<Record<string, TaskType<any, any>>>
 
+/** The options of {@link TaskQueue.add}. */
 export interface AddOptions {
   /**
-   * If a task with this id exists, nothing is added: see `onDuplicate`. 1 to 128 letters, digits or
-   * `._:@-`, of which the first is a letter, a digit or `_`. Default: a random id.
+   * The task's id. If a task with this id exists, nothing is added: see `onDuplicate`. An id has 1
+   * to 128 letters, digits or `._:@-`, and starts with a letter, a digit or `_`.
+   *
+   * @defaultValue a random id
    */
   readonly id?: string
   /**
-   * An integer. Tasks with lower numbers run first; with `group`, before others of their group.
-   * Equal ones run in the order in which they were added. Default 0.
+   * An integer. Tasks with lower numbers run first, and tasks with equal numbers run in the order
+   * in which they were added. With `group`, the priority only applies within the group.
+   *
+   * @defaultValue 0
    */
   readonly priority?: number
-  /** Milliseconds before the first attempt, by the dispatcher's clock. Default 0. */
+  /**
+   * Milliseconds before the first attempt, measured by the dispatcher's clock.
+   *
+   * @defaultValue 0
+   */
   readonly delay?: number
   /**
    * The earliest time of the first attempt: a Date, or milliseconds since 1970, by the dispatcher's
-   * clock. If it has passed, the task can start at once. Not together with `delay`.
+   * clock. If the time has passed, the task can start immediately. Cannot be combined with `delay`.
    */
   readonly runAt?: Date | number
   /**
-   * How often a failed attempt may be repeated, or an object that also says how long to wait before
-   * that. Default: never.
+   * How many times the task is retried after a failed attempt, or an object that also sets the
+   * backoff.
+   *
+   * @defaultValue 0
    */
   readonly retry?: number | RetryOptions
   /**
-   * How many workers may be lost while they run the task. With the next one it fails. Default 3.
+   * How many workers may be lost while they run the task. If one more is lost, the task fails. A
+   * lost worker does not count towards `retry`.
+   *
+   * @defaultValue 3
    */
   readonly maxCrashes?: number
   /**
-   * Milliseconds that an attempt may take, including the time in which its files are fetched. An
-   * attempt that takes longer has failed. Default: no limit.
+   * The time limit of each attempt in milliseconds, including the time to fetch the task's files.
+   * An attempt that exceeds it fails.
+   *
+   * @defaultValue no limit
    */
   readonly timeout?: number
   /**
-   * Milliseconds after it was added within which the task must end. If it has not, it fails
-   * (`Expired`), even if it runs. A retry by hand removes the limit. Default: no limit.
+   * The task's deadline, in milliseconds after it was added. If it has not ended by then, it fails
+   * with `Expired`, even while it is running. {@link TaskHandle.retry} removes the deadline.
+   *
+   * @defaultValue no limit
    */
   readonly expires?: number
   /** Labels that the worker must have, with the same values. */
   readonly requires?: Labels
   /**
-   * Tasks of one affinity go to the same worker while that has a free slot. 1 to 128 characters.
+   * Tasks with the same affinity go to the same worker, as long as that worker has a free slot. 1
+   * to 128 characters.
    */
   readonly affinity?: string
-  /** Groups take turns, and can have limits of their own: see `configure`. Written like an id. */
+  /**
+   * The task's group. Groups are served in turns, and can have their own limits: see
+   * `queue.configure`. The name has the same syntax as `id`.
+   */
   readonly group?: string
   /**
-   * Tasks and jobs that must have ended before the first attempt. If one does not exist, `add`
-   * rejects with NoNode; a cycle is refused with BadArguments. One request holds some 10,000
-   * (TooLarge), and a job of any size counts as one.
+   * The task's dependencies: tasks and jobs, or their ids, that must have ended before its first
+   * attempt. `add` rejects with `NoNode` if one does not exist, with `BadArguments` for a cycle,
+   * and with `TooLarge` for more than about 10,000. A job of any size counts as one.
    */
   readonly after?: readonly (string | { readonly id: string })[]
   /**
-   * What to do when a task of `after` fails or is cancelled: `fail` too (the default), or `run` all
-   * the same.
+   * What happens if a dependency in `after` fails or is cancelled: this task fails too (`'fail'`),
+   * or runs anyway (`'run'`).
+   *
+   * @defaultValue `'fail'`
    */
   readonly onDepFail?: OnDepFail
   /**
-   * What to do if a task with this `id` exists: `join` it (the default), so that `add` gives its
-   * handle, or `reject` with NodeExists. If that task has another name, `add` rejects in any case.
+   * What happens if a task with this `id` exists: `add` returns the handle of that task (`'join'`),
+   * or rejects with `NodeExists` (`'reject'`). If the existing task has a different name, `add`
+   * always rejects.
+   *
+   * @defaultValue `'join'`
    */
   readonly onDuplicate?: 'join' | 'reject'
-  /** What becomes of the task if another one with the same key has not ended. */
+  /** Deduplicates the task against an unfinished task with the same key. */
   readonly dedup?: DedupOptions
   /**
-   * Gives up adding: `add` rejects with Aborted, and nothing is added. Without effect once the
-   * files of the input are stored and the task is being written.
+   * Aborts the call: `add` rejects with `Aborted`, and nothing is added. It has no effect once the
+   * input's files are stored and the task is being written. To stop a task that was added, use
+   * {@link TaskHandle.cancel}.
    */
   readonly signal?: AbortSignal
-  /** Called with the number of bytes of the input's files that are stored so far, and of all. */
+  /** Reports the progress of storing the input's files, in bytes. */
   readonly onProgress?: (progress: FileProgress) => void
 }
 
-/** A new task is a duplicate while another one with the same key has not ended. */
+/** Deduplication options. A new task is a duplicate if another task with its key has not ended. */
 export interface DedupOptions {
-  /** Written like an id. */
+  /** The deduplication key. It has the same syntax as a task id. */
   readonly key: string
   /**
-   * What becomes of a duplicate:
+   * What happens to a duplicate:
    *
-   * - `join` (the default): it is not added, and `add` gives the handle of the other one.
-   * - `reject`: it is refused with NodeExists.
-   * - `replace`: it takes the place of the other one, which is cancelled even if it runs.
-   * - `debounce`, together with `delay`: it takes the place of the other one, but lets an attempt
-   *   that runs already go on. So of a burst only the last task runs, `delay` milliseconds after it
-   *   was added.
-   * - `rerun`, without `after`: it runs after the one that runs now, in place of another one that
-   *   waits for that.
+   * - `join`: it is not added, and `add` returns the handle of the existing task.
+   * - `reject`: `add` rejects with `NodeExists`.
+   * - `replace`: it replaces the existing task, which is cancelled even if it is running.
+   * - `debounce`: it replaces the existing task, but lets a running attempt finish. So only the
+   *   last task of a burst runs, `delay` milliseconds after it was added. Requires `delay`.
+   * - `rerun`: it runs after the task that is running now, and replaces any task that is already
+   *   waiting to do so. Cannot be combined with `after`.
    *
-   * With `replace` and `debounce`, no attempt of an earlier task of the key begins once the new one
-   * was added.
+   * With `replace` and `debounce`, no attempt of an earlier task with the key starts once the new
+   * task has been added.
+   *
+   * @defaultValue `'join'`
    */
   readonly mode?: 'join' | 'reject' | 'replace' | 'debounce' | 'rerun'
   /**
-   * A new task is also a duplicate if another one with its key was added less than this number of
-   * milliseconds ago and has ended. Then every mode but `reject` means `join`. Give it with each
-   * task of the key: the new one's number decides, and an ended one is kept for its own. Default 0.
+   * Keeps the key taken for this many milliseconds after a task was added, even if that task has
+   * ended. For a duplicate of an ended task, every mode except `reject` behaves like `join`.
+   *
+   * Pass it with every task of the key: the new task's value decides whether it is a duplicate, and
+   * the earlier task's value decides how long the queue retains that task.
+   *
+   * @defaultValue 0
    */
   readonly throttle?: number
 }
 
-/** A task for `addAll`. */
+/** One task for {@link TaskQueue.addAll}: the arguments of `add`, as an object. */
 export type TaskItem<M extends TaskMap<M>> = {
   readonly [K in keyof M & string]: {
+    /** The name of the task's handler. */
     readonly name: K
+    /** The value that the handler receives. */
     readonly input: M[K]['in']
+    /** The same options as for `add`. */
     readonly options?: AddOptions
   }
 }[keyof M & string]
 
-/** `waiting`: for a worker or a limit. `delayed`: for its time. `blocked`: for other tasks. */
+/**
+ * The state of a task:
+ *
+ * - `waiting`: it waits for a worker, or is held back by a limit.
+ * - `delayed`: it waits for its start time, or for the backoff before a retry.
+ * - `blocked`: it waits for other tasks.
+ * - `running`: a worker is running it.
+ * - `done`, `failed`, `cancelled`: it has ended.
+ */
 export type TaskState = 'waiting' | 'delayed' | 'blocked' | 'running' | 'done' | 'failed' | 'cancelled'
 
-/** What a queue knows of a task. */
+/** A snapshot of a task: its state, the reason for that state, its progress and its failures. */
 export interface TaskReport {
+  /** The task's id. */
   readonly id: string
+  /** The task's name, which selects its handler. */
   readonly name: string
+  /** The task's state. */
   readonly state: TaskState
   /**
-   * Why the task is in this state, in words. Never empty while the task has not ended. For a task
-   * that is done, it says so if no open browser has a file of the result, and names the device.
+   * A human-readable explanation of the state. It is never empty while the task has not ended. If
+   * the task is done, but no open browser has a file of its result, the text reports this and names
+   * the device.
    */
   readonly reason: string
   /**
-   * The number of the attempt that runs or would come next, from 0; once the task is done, that of
-   * the attempt that completed it.
+   * The number of the running or next attempt, from 0. Once the task is done, the number of the
+   * attempt that completed it.
    */
   readonly attempt: number
   /**
-   * The id of the worker that runs the task, or that has ended its last attempt with a result or an
-   * error; else null.
+   * The id of the worker that is running the task, or that ended its last attempt with a result or
+   * an error. Otherwise null.
    */
   readonly worker: string | null
-  /** How many attempts have failed since the task was added or retried by hand. */
+  /** How many attempts have failed since the task was added or manually retried. */
   readonly fails: number
-  /** How many workers were lost while they ran the task, since it was added or retried by hand. */
+  /** How many workers were lost while running the task, since it was added or manually retried. */
   readonly crashes: number
-  /** What the handler has passed to `progress` last, or undefined. */
+  /** The latest value that the handler passed to `context.progress`, or undefined. */
   readonly progress: unknown
   /** The latest 50 lines that the handler has logged. */
   readonly log: readonly string[]
   /**
-   * Why an attempt has failed last, why the task has ended without a result, or, if it waits
-   * because of its files, which one is missing or that there was no room; else null.
+   * Why the last attempt failed, or why the task ended without a result. If the task is waiting
+   * because of its files, this names the missing file or the lack of disk space. Otherwise null.
    */
   readonly failure: TaskFailure | null
-  /** The labels of `worker`, while that is open; else null. */
+  /** The labels of `worker` while that worker is open. Otherwise null. */
   readonly workerLabels: Labels | null
   /**
-   * In how many browsers each file of its input is stored at least: with 1, it is lost with that
-   * browser. Another copy is made when another browser is here. Null: the task has no files, or has
-   * ended.
+   * The smallest number of browsers that store any file of the input. If it is 1, the file would be
+   * lost with that browser, and a second copy is made as soon as another browser is online. Null if
+   * the task has no files, or has ended.
    */
   readonly copies: number | null
 }
 
+/** The options of {@link TaskHandle.result}. */
 export interface ResultOptions extends WaitOptions {
-  /** Called with the number of bytes of the result's files that have arrived so far, and of all. */
+  /** Reports the progress of fetching the result's files, in bytes. */
   readonly onProgress?: ((progress: FileProgress) => void) | undefined
 }
 
-/** A task of a queue. Any page that knows the id can have a handle of it. */
+/**
+ * A reference to a task. `add` returns one, and any page that knows the id can get one from
+ * {@link TaskQueue.handle}.
+ *
+ * All methods reject with a {@link KeeperError} `NoNode` if the task does not exist, or ended so
+ * long ago that the queue has deleted it.
+ */
 export interface TaskHandle<Out> {
+  /** The task's id. */
   readonly id: string
   /**
-   * What the handler has returned. Waits until the task has ended and the files of its result have
-   * arrived. The wait goes on in the next session if the page has slept. Rejects with
-   * TaskFailedError or TaskCancelledError; with Timeout, Aborted, or SessionExpired or Closed if
-   * there is no further session, and the task goes on; with NoNode if there is no such task, or if
-   * it ended long ago and was deleted; with QuotaExceeded, StorageFailed or Unsupported if this
-   * page cannot take the files. A file of more than 64 MiB can only be read while the queue keeps
-   * the task.
+   * Waits until the task has ended and the files of its result have arrived, and resolves with the
+   * value that the handler returned. If the session is lost, for example because the page has
+   * slept, the wait continues in the next session.
+   *
+   * A file of more than 64 MiB can only be read while the queue retains the task.
+   *
+   * @throws {@link TaskFailedError} if the task has failed permanently.
+   * @throws {@link TaskCancelledError} if the task was cancelled.
+   * @throws {@link KeeperError} `Timeout` or `Aborted` as the options demand, and `SessionExpired`
+   * or `Closed` if no new session follows. These end only the wait, not the task.
+   * @throws {@link KeeperError} `NoNode` if the task does not exist, or was deleted.
+   * @throws {@link KeeperError} `QuotaExceeded`, `StorageFailed` or `Unsupported` if this page
+   * cannot store the result's files.
+   *
+   * @example
+   * ```ts
+   * const queue = keeper.queue('math')
+   * await queue.worker({ square: (n) => n * n })
+   * const task = await queue.add('square', 7)
+   * console.log(await task.result({ timeout: 60_000 })) // 49
+   * ```
    */
   result(options?: ResultOptions): Promise<Out>
-  /** Rejects with NoNode as `result` does. */
+  /** Resolves with the task's current state. */
   state(): Promise<TaskState>
   /**
-   * The state and the reason for it, with progress, log and failures. Rejects with NoNode as
-   * `result` does.
+   * Resolves with the task's state and the reason for it, and with its progress, log and failures.
+   *
+   * @example
+   * ```ts
+   * const task = await keeper.queue('mail').add('send', 'hello')
+   * const { state, reason } = await task.report()
+   * console.log(`${state}: ${reason}`)
+   * ```
    */
   report(): Promise<TaskReport>
   /**
-   * A report now, and again each time that the handler reports something or an attempt ends, until
-   * the task has ended. The beginning of an attempt gives no report. A slow reader gets the latest
-   * report, and not each one. Throws Aborted, NoNode as `result` does, and SessionExpired or Closed
-   * if there is no further session.
+   * Yields a report now, and another whenever the handler reports something or an attempt ends,
+   * until the task has ended. The start of an attempt yields no report. A slow reader gets the
+   * latest report, and skips those in between.
+   *
+   * @throws {@link KeeperError} `Aborted` if the signal aborts, `NoNode` if the task does not
+   * exist, and `SessionExpired` or `Closed` if no new session follows.
    */
   events(options?: { readonly signal?: AbortSignal }): AsyncGenerator<TaskReport, void, undefined>
   /**
-   * Lets a failed or cancelled task wait again, with all its attempts. The same for a task that is
-   * done, if no open browser has a file of its result, and its report says that it can run again.
-   * False: it is none of these; or it
-   * was cancelled and its input is gone, because a newer task of its key had replaced it, or a page
-   * of an earlier build has cancelled it. It waits for those tasks of its `after` that have not
-   * ended; one that has failed does not hold it up. Rejects with NodeExists while another task that
-   * has not ended has its deduplication key, and with NoNode as `result` does.
+   * Puts a failed or cancelled task back into the queue, with its full number of retries. This also
+   * works for a task that is done, if no open browser has a file of its result and its report
+   * offers a retry.
+   *
+   * The task waits for those of its dependencies (`after`) that have not ended. A failed dependency
+   * does not hold it back.
+   *
+   * @returns False if the task is in none of these states, or if it was cancelled and its input is
+   * gone. The input is gone if a newer task with its deduplication key replaced it, or if a page of
+   * an older version cancelled it.
+   * @throws {@link KeeperError} `NodeExists` while another unfinished task has its deduplication
+   * key.
    */
   retry(): Promise<boolean>
   /**
-   * Lets a delayed task run now: one with `delay` or `runAt`, or one that waits for its next
-   * attempt. False: it has ended, or has no such time. Rejects with NoNode as `result` does.
+   * Skips the rest of a task's delay: its `delay` or `runAt`, or the backoff before a retry.
+   *
+   * @returns False if the task has ended, or has no delay.
    */
   runNow(): Promise<boolean>
   /**
-   * The input as text for people, or the result once the task is done, cut to 2000 characters.
-   * Files are named and not fetched. Rejects with NoNode as `result` does.
+   * Resolves with the input as human-readable text, or with the result once the task is done,
+   * truncated to 2000 characters. Files are shown by name, and are not fetched.
    */
   preview(): Promise<string>
   /**
-   * Ends the task at once and for good. If it runs, the handler's signal aborts, and the run cannot
-   * complete. Rejects with NoNode as `result` does.
+   * Cancels the task immediately. If it is running, the handler's signal aborts, and that run can
+   * no longer complete the task.
+   *
+   * @param reason - Becomes the `reason` of the {@link TaskCancelledError}.
+   * @returns `'already-finished'` if the task had ended before.
+   *
+   * @example
+   * ```ts
+   * const task = await keeper.queue('mail').add('send', 'hello', { delay: 60_000 })
+   * console.log(await task.cancel('no longer needed')) // 'cancelled'
+   * ```
    */
   cancel(reason?: string): Promise<'cancelled' | 'already-finished'>
 }
 
-/** What a handler gets in addition to its input. */
+/** The second argument of a handler: information about the run, and ways to report on it. */
 export interface TaskContext {
+  /**
+   * The task's id. It is the same for all attempts, so other systems can use it as an idempotency
+   * key.
+   */
   readonly id: string
   /** The number of this attempt, from 0. */
   readonly attempt: number
   /**
-   * The id of the worker that runs the task: `TaskWorker.id`, which the task's report shows, too.
+   * The id of the worker that is running the task: the same as `TaskWorker.id`, and as `worker` in
+   * the task's report.
    */
   readonly worker: string
-  /** Aborts with a RunEndedError once this run cannot complete the task any more. */
+  /** Aborts with a {@link RunEndedError} once this run can no longer complete the task. */
   readonly signal: AbortSignal
   /**
-   * For systems outside the ensemble, which can refuse older attempts: `token.zxid` grows with each
-   * attempt of this task.
+   * A fencing token for systems outside the ensemble. `token.zxid` grows with each attempt of this
+   * task, so they can refuse requests from an older attempt.
    */
   readonly token: FencingToken
   /**
-   * An operation for a `multi` of your own while the task runs. The `multi` is refused (NoNode)
-   * once this run has lost the task.
+   * Returns an operation to add to a `multi` of your own while the task runs. It makes the `multi`
+   * fail with `NoNode` once this run has lost the task.
    */
   guard(): Op
   /** For an item of a job, the position of its input, from 0; otherwise undefined. */
   readonly index: number | undefined
   /**
-   * For an item of a job, the job's `shared`; otherwise undefined. It is the same object for all
-   * items in one page or Web Worker, while that runs at most four jobs.
+   * For an item of a job, the job's `shared` value; otherwise undefined. All items in one page or
+   * Web Worker get the same object, as long as at most four jobs run there.
    */
   // biome-ignore lint/suspicious/noExplicitAny: a handler may take it for what the author knows it to be
   readonly shared: any
   /**
-   * The results of the tasks in `after`, in that order; for a job, the list of its results. With
-   * `onDepFail: 'run'`, one that has no result is represented by its error.
+   * Resolves with the results of the task's dependencies, in the order of the option `after`. The
+   * result of a job is the array of its items' results. With `onDepFail: 'run'`, a dependency
+   * without a result is represented by its error.
    */
   // biome-ignore lint/suspicious/noExplicitAny: as above
   after(): Promise<any[]>
-  /** What an earlier attempt has saved, or undefined. */
+  /** The latest value that an earlier attempt passed to `saveCheckpoint`, or undefined. */
   readonly checkpoint: unknown
   /**
-   * Saves a value for the next attempt, which finds it in `checkpoint`. Resolves when a quorum has
-   * it. At most 16 KiB (TooLarge), and without files. Rejects with RunEndedError once this run has
-   * lost the task.
+   * Saves a value that the next attempt finds in `checkpoint`. Resolves when a quorum has stored
+   * it. The value cannot contain files.
+   *
+   * @throws {@link KeeperError} `TooLarge` if the value takes more than 16 KiB.
+   * @throws {@link RunEndedError} once this run has lost the task.
    */
   saveCheckpoint(state: unknown): Promise<void>
   /**
    * Sets the progress that the task's report shows. It is written with each checkpoint, at the end
-   * of the attempt, and otherwise at most once a second. It cannot have files. A value of more than
-   * 4 KiB is dropped, with a warning in the console.
+   * of the attempt, and otherwise at most once a second. The value cannot contain files. A value of
+   * more than 4 KiB is dropped, with a warning in the console.
    */
   progress(value: unknown): void
   /**
-   * Adds a line to the log that the task's report shows: the latest 50 lines, of 300 characters
-   * each.
+   * Adds a line to the log in the task's report. The log keeps the latest 50 lines, each truncated
+   * to 300 characters.
    */
   log(line: string): void
   /**
-   * Has these operations committed together with the completion, and so exactly once. If they are
-   * refused, the attempt has failed.
+   * Commits these operations in the same transaction as the task's result, so that they take effect
+   * exactly once. If they are refused, the attempt fails.
    */
   alsoCommit(ops: readonly Op[]): void
 }
 
 /**
- * Runs a task. It may be called more than once for a task, but only one run completes it. What it
- * throws fails the attempt.
+ * A function that runs a task, and returns its result. If it throws, the attempt fails. It may be
+ * called more than once for a task, but only one run completes the task, so make its side effects
+ * idempotent.
  */
 export type Handler<In, Out> = (input: In, context: TaskContext) => Out | PromiseLike<Out>
 
 /** The handlers of a worker, by the names of their tasks. */
 export type Handlers<M extends TaskMap<M>> = { readonly [K in keyof M]?: Handler<M[K]['in'], M[K]['out']> }
 
+/** The options of {@link TaskQueue.worker}. */
 export interface WorkerOptions {
   /**
-   * How many tasks the worker runs at a time, 1 to 1024. Default 1. With `'cores'`, the machine's
-   * cores are divided evenly among all such workers of this browser and origin that take tasks, and
-   * each gets at least one slot. Without Web Locks it gets all cores; in Node 20 it gets one slot.
+   * How many tasks the worker runs concurrently: 1 to 1024, or `'cores'`.
+   *
+   * With `'cores'`, the machine's cores are divided evenly among all such workers of this browser
+   * and origin that are taking tasks, and each gets at least one slot. Without Web Locks, each
+   * worker gets all cores. In Node 20 it gets one slot.
+   *
+   * @defaultValue 1
    */
   readonly slots?: number | 'cores'
   /**
-   * True: the handlers are idempotent, so a task that is late at one such worker may run at an idle
-   * one concurrently, although nothing has failed. The first result counts, and the other run's
-   * signal aborts. Both runs have the same `attempt`, `token` and `guard()`. Default false.
+   * Allows speculative execution: if a task is slow at one such worker, an idle one may run it
+   * concurrently, although nothing has failed. The first result counts, and the other run's signal
+   * aborts. Both runs have the same `attempt`, `token` and `guard()`, so the handlers must be
+   * idempotent.
+   *
+   * @defaultValue false
    */
   readonly speculative?: boolean
   /**
-   * For Web Workers: each is replaced after so many tasks, because the memory of wasm never
-   * shrinks. A batch of a job's items counts as one task. Default: never.
+   * Replaces each Web Worker after this many tasks. This frees WebAssembly memory, which never
+   * shrinks. A batch of a job's items counts as one task. Only for handlers in Web Workers.
+   *
+   * @defaultValue never
    */
   readonly renewAfter?: number
   /**
-   * For Web Workers: milliseconds within which the module must call `serveTasks` (WorkerFailed).
-   * Default: no limit, and a warning in the console after 30 s.
+   * Milliseconds within which a Web Worker's module must call `serveTasks`. Otherwise loading fails
+   * with `WorkerFailed`. Only for handlers in Web Workers.
+   *
+   * @defaultValue no limit, but a warning in the console after 30 s
    */
   readonly loadTimeout?: number
-  /** What tasks can ask for by `requires`. */
+  /** The worker's labels, which tasks can ask for with the option `requires`. */
   readonly labels?: Labels
   /**
-   * What to do while the page is hidden: go on (`keep`, the default), take no new tasks (`pause`),
-   * or also give back what runs (`return`). A frozen page gives back its tasks in any case.
+   * What the worker does while its page is hidden: continue (`'keep'`), take no new tasks
+   * (`'pause'`), or also return its running tasks to the queue (`'return'`). A frozen page always
+   * returns its tasks.
+   *
+   * @defaultValue `'keep'`
    */
   readonly whenHidden?: 'keep' | 'pause' | 'return'
-  /** Closes the worker at once. It gives back the tasks that it runs. */
+  /** Closes the worker immediately when it aborts. Running tasks are returned to the queue. */
   readonly signal?: AbortSignal
 }

@@ -1,34 +1,39 @@
 /*
- * The steps in the life of a task, each as the operations of one `multi`, which is applied as a
- * whole or not at all. The page that adds a task (queue/), the dispatcher (dispatcher/) and the
- * task workers (worker/) change a queue by these steps. What they write is defined in records/ and
- * values/. Some changes are not among the steps, but follow the same rules:
+ * The state transitions of a task, each as the operations of one atomic `multi`. The page that adds
+ * a task (queue/), the dispatcher (dispatcher/) and the workers (worker/) change a queue through
+ * them.
  *
- * - A cancellation just writes the record (queue/task-handle.ts). So does a newer task that
+ * A task's *record* is its znode. A *lease* is a znode in a worker's *mailbox* that assigns one
+ * attempt to that worker. A *prefetched* lease is granted before the worker has a free slot. The
+ * stored formats are in records/ and values/.
+ *
+ * A few changes are made elsewhere, but follow the same rules:
+ *
+ * - A cancellation only writes the record (queue/task-handle.ts). So does a newer task that
  *   replaces an older one (queue/deduplication.ts, dispatcher/schedule-runner.ts).
  * - `runNow` writes the record without its delay, and a job deletes its own tasks (jobs/job.ts).
- * - A retry by hand may take away the lease of a cancelled run (queue/task-handle.ts).
- * - A page of the previous release may create a lease together with a task of its own.
+ * - A manual retry may delete the lease of a cancelled run (queue/task-handle.ts).
+ * - A page of the previous release may create a lease together with a task that it adds.
  *
- * That no task is lost, and that none completes twice, rests on these rules:
+ * These rules guarantee that no task is lost, and that none completes twice:
  *
- * 1. A transaction that deletes a lease also writes the task's record, unless the task has ended
- *    already. The record then says how the task has ended, or that it waits for another attempt. If
- *    the lease is gone, the transaction is refused. So a run that has lost its lease cannot
- *    complete the task.
- * 2. No lease comes back. Its name has the number of the attempt, and a task that can run again has
- *    a higher number than its last lease had. A task is not deleted while it has a lease, because
- *    another task with the same id would count its attempts from 0.
- * 3. Each write of a record names the version that it was made from. So no step undoes one that it
- *    does not know of, such as a cancellation.
- * 4. Only one dispatcher grants leases. Each election raises the version of `ctl`, and each step of
- *    a dispatcher begins with a check of that version: the fence.
- * 5. A lease is given to a worker whose node is as the dispatcher knows it, so that none reaches a
- *    worker that closes. A lease is taken away only if the worker's node is gone, if the
- *    dispatcher ends the attempt, if it was prefetched and has not started, or if a cancelled task
- *    is retried before its worker has stopped.
- * 6. A speculative run has no lease of its own. It competes for that of the first run, so by rule 1
- *    only one of the two completes the task.
+ * 1. A transaction that deletes a lease also writes the task's record, unless the task has already
+ *    ended. The record then shows how the task has ended, or that it waits for another attempt. If
+ *    the lease is gone, the transaction fails. So a run that has lost its lease cannot complete the
+ *    task.
+ * 2. A lease is never recreated. Its name contains the attempt number, and a task that can run
+ *    again has a higher number than its last lease. A task is not deleted while it has a lease,
+ *    because another task with the same id would count its attempts from 0.
+ * 3. Each write of a record is conditional on the version that it was derived from. So no
+ *    transition overwrites a concurrent one, such as a cancellation.
+ * 4. Only one dispatcher grants leases. Each election increments the version of the node `ctl`, and
+ *    each transition of a dispatcher starts with a check of that version: the fence.
+ * 5. A lease is granted only if the worker's node has the version that the dispatcher knows, so
+ *    that no lease reaches a worker that is closing. A lease is taken away only if the worker's
+ *    node is gone, if the dispatcher ends the attempt, if it was prefetched and has not started, or
+ *    if a cancelled task is retried before its worker has stopped.
+ * 6. A speculative run has no lease of its own. It competes for the lease of the first run, so by
+ *    rule 1 only one of the two completes the task.
  */
 import { fromUtf8 } from '../base/bytes.ts'
 import { type ErrorCode, KeeperError } from '../base/errors.ts'
@@ -45,21 +50,21 @@ import { awaited, type TaskFacts } from './task-facts.ts'
 import { NO_VALUE, type Value } from './values/value.ts'
 
 /**
- * Refused if the node exists. ZooKeeper has no check for that, so these operations create the node
- * and delete it again.
+ * Operations that fail if the node exists. ZooKeeper has no such check, so they create the node and
+ * delete it again.
  */
 const absent = (path: string): readonly Op[] => [
   { op: 'create', path },
   { op: 'delete', path },
 ]
 
-/** Refused if another dispatcher has been elected since. `term` is the version of `ctl`. */
+/** A check that fails if another dispatcher was elected since. `term` is the version of `ctl`. */
 export const fence = (paths: QueuePaths, term: number): Op => ({ op: 'check', path: paths.ctl, version: term })
 
 /**
- * Makes this session's dispatcher the one in charge. Its term is the new version of `ctl`. Refused
- * if another one is in charge. With `depose` it takes over from that one, and is refused if there
- * is none.
+ * Makes this session's dispatcher the active one. Its term is the new version of `ctl`. Without
+ * `depose`, it fails if another dispatcher is active. With `depose`, it takes over from the active
+ * dispatcher, and fails if there is none.
  */
 export const elect = (paths: QueuePaths, nonce: string, depose: boolean): readonly Op[] => [
   { op: 'setData', path: paths.ctl, data: nonce },
@@ -78,7 +83,7 @@ export const submit = (paths: QueuePaths, id: string, record: Uint8Array): Op =>
   data: record,
 })
 
-/** Adds the tasks of a schedule, by their ids, and writes the schedule with its next time. */
+/** Adds a schedule's due tasks, whose ids are `tasks`, and stores the advanced schedule `after`. */
 export const fire = (
   paths: QueuePaths,
   term: number,
@@ -92,21 +97,22 @@ export const fire = (
   ...tasks.map((id) => submit(paths, id, encodeRecord(after.template))),
 ]
 
-/** The data of a lease is empty while its task runs, or one of these. */
+/** The data of a lease is one of these two strings, or empty while its task runs normally. */
 const PREFETCHED = 'prefetched'
 const STOP = 'stop'
 
 type LeaseData = Uint8Array | null | undefined
 
-/** True if the lease was given before a slot was free, and its worker has not started it. */
+/** True if the lease was granted before a slot was free, and its worker has not started it. */
 export const isPrefetched = (data: LeaseData): boolean => data != null && fromUtf8(data) === PREFETCHED
 
 /** True if the lease's worker must stop the run. */
 export const isStopped = (data: LeaseData): boolean => data != null && data.length > 0 && !isPrefetched(data)
 
 /**
- * Assigns tasks to workers. Either all leases are prefetched or none. The event of a new lease does
- * not bring its data, so a write of the mailbox announces prefetched ones to their worker.
+ * Assigns tasks to workers. Either all leases are prefetched, or none is. The watch event for a new
+ * lease does not carry its data, so a write to the mailbox tells the worker that the leases are
+ * prefetched.
  */
 export const assign = (paths: QueuePaths, term: number, assigns: readonly Assign[]): readonly Op[] => [
   fence(paths, term),
@@ -120,16 +126,16 @@ export const assign = (paths: QueuePaths, term: number, assigns: readonly Assign
   ]),
 ]
 
-/** The first assignment of each worker. */
+/** Returns the first assignment of each worker. */
 function oncePerWorker(assigns: readonly Assign[]): readonly Assign[] {
   const seen = new Set<string>()
   return assigns.filter(({ wid }) => !seen.has(wid) && seen.add(wid))
 }
 
 /**
- * The assignment at which a refused `assign` has failed, by the index of the operation, and whether
- * it failed because the lease could not be created. `at` is undefined, and `isLeaseRefused` means
- * nothing, if the operation was one that the caller had added at the end.
+ * Maps the index of the failed operation of an `assign` transaction to its assignment, `at`.
+ * `isLeaseRefused` is true if the lease could not be created. If the operation is one that the
+ * caller had appended, `at` is undefined and `isLeaseRefused` is meaningless.
  */
 export function refusedAssign(
   assigns: readonly Assign[],
@@ -144,7 +150,7 @@ export function refusedAssign(
   return { at: assigns[rest >> 1], isLeaseRefused: rest % 2 === 1 }
 }
 
-/** Deletes the lease. Refused if it is gone. */
+/** Deletes the lease. Fails if the lease is gone. */
 const consume = (paths: QueuePaths, lease: TaskLease): Op => ({
   op: 'delete',
   path: paths.lease(lease.wid, lease.id, lease.attempt),
@@ -156,15 +162,18 @@ const rewrite = (paths: QueuePaths, id: string, version: number, record: TaskRec
   ...(record.state === 'failed' ? [{ op: 'create', path: paths.deadLetter(id) } as const] : []),
 ]
 
-/** Adds a task for items that a batch passes on. It may have failed in the batch already. */
+/**
+ * Adds a task for items of a job that a batch did not finish. The new task can be `failed` from the
+ * start, if its item has already failed in the batch.
+ */
 export const passOn = (paths: QueuePaths, id: string, record: TaskRecord): readonly Op[] => [
   submit(paths, id, encodeRecord(record)),
   ...rewrite(paths, id, 0, record).slice(1),
 ]
 
 /**
- * Ends a run: with the handler's result or error, or by giving the task back. `also` are the
- * operations that the handler wants committed with its result.
+ * Ends a run: stores the handler's result or error, or returns the task to the queue. `also` has
+ * the operations that the handler wants committed with its result.
  */
 export const settleRun = (
   paths: QueuePaths,
@@ -174,12 +183,12 @@ export const settleRun = (
   also: readonly Op[],
 ): readonly Op[] => [consume(paths, lease), ...rewrite(paths, lease.id, version, record), ...also]
 
-/** Records that a prefetched lease starts. Refused if it was stopped or recalled. */
+/** Records the start of a prefetched lease. Fails if the lease was stopped or recalled. */
 export const start = (paths: QueuePaths, lease: TaskLease): readonly Op[] => [
   { op: 'setData', path: paths.lease(lease.wid, lease.id, lease.attempt), data: null, version: 0 },
 ]
 
-/** Takes a prefetched lease back. Refused if it has started, because that raises its version. */
+/** Takes a prefetched lease back. Fails if it has started, because `start` raises its version. */
 export const recall = (
   paths: QueuePaths,
   term: number,
@@ -193,8 +202,8 @@ export const recall = (
 ]
 
 /**
- * Asks for a speculative run. The node is ephemeral, because the next dispatcher may be of the
- * previous release, which would never delete it.
+ * Asks a worker for a speculative run. The node is ephemeral, because the next dispatcher may run
+ * the previous release, which would never delete it.
  */
 export const speculate = (paths: QueuePaths, term: number, speculation: Speculation): readonly Op[] => [
   fence(paths, term),
@@ -202,7 +211,7 @@ export const speculate = (paths: QueuePaths, term: number, speculation: Speculat
   { op: 'create', path: paths.speculation(speculation), mode: 'ephemeral' },
 ]
 
-/** Deletes the lease of a run whose task has ended otherwise. */
+/** Deletes the lease of a run whose task has already ended, by a cancellation for example. */
 export const dropLease = (paths: QueuePaths, lease: TaskLease): readonly Op[] => [consume(paths, lease)]
 
 /** Takes the lease away from a worker that is gone. The task waits again, or has failed. */
@@ -220,7 +229,7 @@ export const revoke = (
 ]
 
 /**
- * Ends an attempt that took too long, or a task that has expired or waits for one that has failed.
+ * Ends an attempt that has timed out, or a task that has expired or whose dependency has failed.
  */
 export const end = (
   paths: QueuePaths,
@@ -235,18 +244,19 @@ export const end = (
   ...rewrite(paths, id, version, record),
 ]
 
-/** Stores progress, log and checkpoint of a run, while it has its lease. */
+/** Stores the progress, log and checkpoint of a run. Fails if the run has lost its lease. */
 export const report = (paths: QueuePaths, lease: TaskLease, version: number, record: TaskRecord): readonly Op[] => [
   { op: 'check', path: paths.lease(lease.wid, lease.id, lease.attempt), version: -1 },
   ...rewrite(paths, lease.id, version, record),
 ]
 
 /**
- * Lets a task wait again that has ended: `before` is its state until now. It
- * takes its deduplication key again: `keyVersion` is the version of the key's node, null if there
- * is none. The node is written even if it names this task already. So if another page is adding a
- * task with this key, because this one had failed, its transaction is refused, and it reads the key
- * again.
+ * Puts an ended task back into the queue, for a manual retry. `before` is its previous state.
+ *
+ * The task takes its deduplication key again. `keyVersion` is the version of the key's node, or
+ * null if there is no node. The node is written even if it already names this task. That way, if
+ * another page is concurrently adding a task with this key because this task had failed, its
+ * transaction fails, and it reads the key again.
  */
 export const revive = (
   paths: QueuePaths,
@@ -272,25 +282,25 @@ export const revokeEnded = (paths: QueuePaths, term: number, lease: TaskLease): 
   consume(paths, lease),
 ]
 
-/** Makes a worker stop a run. */
+/** Tells a worker to stop a run. */
 export const stop = (paths: QueuePaths, term: number, lease: TaskLease): readonly Op[] => [
   fence(paths, term),
   { op: 'setData', path: paths.lease(lease.wid, lease.id, lease.attempt), data: STOP },
 ]
 
-/** Makes a worker known, with an empty mailbox. */
+/** Registers a worker, with an empty mailbox. */
 export const register = (paths: QueuePaths, wid: string, worker: WorkerRecord): readonly Op[] => [
   { op: 'create', path: paths.mailbox(wid) },
   { op: 'create', path: paths.worker(wid), data: encodeWorker(worker), mode: 'ephemeral' },
 ]
 
-/** Refused with NotEmpty while there are leases. */
+/** Removes a worker and its mailbox. Fails with NotEmpty while the worker has leases. */
 export const unregister = (paths: QueuePaths, wid: string): readonly Op[] => [
   { op: 'delete', path: paths.mailbox(wid) },
   { op: 'delete', path: paths.worker(wid) },
 ]
 
-/** Deletes the mailbox of a worker that is gone. Refused while there are leases. */
+/** Deletes the mailbox of a worker that is gone. Fails while the mailbox has leases. */
 export const deleteMailbox = (paths: QueuePaths, term: number, wid: string): readonly Op[] => [
   fence(paths, term),
   ...absent(paths.worker(wid)),
@@ -298,8 +308,8 @@ export const deleteMailbox = (paths: QueuePaths, term: number, wid: string): rea
 ]
 
 /**
- * Deletes ended tasks. If one of them has changed since it was chosen, by a retry for example, none
- * is deleted.
+ * Garbage-collects ended tasks. If one of them has changed since it was chosen, by a retry for
+ * example, none is deleted.
  */
 export const collect = (paths: QueuePaths, term: number, ended: readonly TaskFacts[]): readonly Op[] => [
   fence(paths, term),
@@ -309,7 +319,7 @@ export const collect = (paths: QueuePaths, term: number, ended: readonly TaskFac
   ]),
 ]
 
-/* The records that these steps write. */
+/* The functions below compute the records that the transitions write. */
 
 export const doneRecord = (record: TaskRecord, by: string, output: Value, keepsInput = false): TaskRecord => ({
   ...record,
@@ -324,8 +334,8 @@ export const doneRecord = (record: TaskRecord, by: string, output: Value, keepsI
 })
 
 /**
- * What follows an attempt that has not completed the task: `next`, or nothing more, if a newer task
- * of its key has replaced the task while it ran.
+ * Returns `next`, the record after an attempt that did not complete the task. But if a newer task
+ * with the same deduplication key has replaced the task while it ran, returns it as cancelled.
  */
 function unlessReplaced(record: TaskRecord, next: TaskRecord): TaskRecord {
   const by = replacedBy(record)
@@ -333,9 +343,9 @@ function unlessReplaced(record: TaskRecord, next: TaskRecord): TaskRecord {
 }
 
 /**
- * After a failed attempt: the task waits for the next one, or has `failed` and keeps its input.
- * `final`: no attempt follows, whatever the task's `retry` says. `random`, in [0, 1), spreads the
- * delay.
+ * The record after a failed attempt: the task waits for a retry, or is `failed` and keeps its
+ * input. With `final`, it fails even if it has retries left. `random`, in [0, 1), is the jitter of
+ * the backoff.
  */
 export function failedRecord(
   record: TaskRecord,
@@ -360,7 +370,7 @@ export function failedRecord(
   })
 }
 
-/** After the loss of a worker, which counts towards `maxCrashes` and not towards `retry`. */
+/** The record after the loss of a worker, which counts towards `maxCrashes`, not `retry`. */
 export function crashedRecord(record: TaskRecord): TaskRecord {
   const crashes = record.crashes + 1
   const over = crashes > record.maxCrashes
@@ -375,28 +385,28 @@ export function crashedRecord(record: TaskRecord): TaskRecord {
   })
 }
 
-/** After a worker has given the task back. This counts towards nothing. */
+/** The record after a worker has returned the task. This counts as neither failure nor crash. */
 export const givenBackRecord = (record: TaskRecord, delay = 0): TaskRecord =>
   unlessReplaced(record, { ...record, attempt: record.attempt + 1, delay, by: null })
 
-/** A task that was given back, and waits for `delay` milliseconds because of `why`. */
+/** Delays a returned task by `delay` milliseconds. `why` appears in its report. */
 export const postponedRecord = (record: TaskRecord, delay: number, why: TaskFailure): TaskRecord =>
   record.state === 'wait' ? { ...record, delay, failure: why } : record
 
-/** After a lease has ended before its handler started. This does not count as an attempt. */
+/** The record after a lease has ended before its handler started. This is not a real attempt. */
 export const unstartedRecord = (record: TaskRecord): TaskRecord =>
   givenBackRecord({ ...record, unstarted: (record.unstarted ?? 0) + 1 })
 
 /**
- * After a worker has given the task back because its page cannot do it. This counts towards
- * nothing, and dispatchers do not give the task to that worker again.
+ * The record after a worker has returned the task because it cannot run it. This counts as neither
+ * failure nor crash, and dispatchers do not assign the task to that worker again.
  */
 export function unfitRecord(record: TaskRecord, worker: UnfitWorker): TaskRecord {
   const { unfit, delay } = withUnfit(record, worker)
   return { ...givenBackRecord(record, delay), unfit }
 }
 
-/** A task that was cancelled because a newer one has replaced it. */
+/** The record of a task that is cancelled because a newer task replaces it. It loses its input. */
 export const cancelledRecord = (record: TaskRecord, reason: string): TaskRecord => ({
   ...record,
   state: 'cancelled',
@@ -405,18 +415,18 @@ export const cancelledRecord = (record: TaskRecord, reason: string): TaskRecord 
   value: NO_VALUE,
 })
 
-/** A task that was cancelled by hand. It keeps its input, so that it can be retried. */
+/** The record of a task that is cancelled by `cancel`. It keeps its input, for a later retry. */
 export const cancelledByHand = (record: TaskRecord, reason: string): TaskRecord => ({
   ...cancelledRecord(record, reason),
   hasInput: true,
   value: record.value,
 })
 
-/** Can a retry by hand let this task run again? */
+/** True if a manual retry can run this task again. */
 export const isRetryable = ({ state, hasInput }: TaskRecord): boolean =>
   state === 'failed' || (state === 'cancelled' && hasInput === true)
 
-/** A task that the dispatcher ends with a failure. */
+/** The record of a task that the dispatcher fails permanently. */
 export const endedRecord = (record: TaskRecord, failure: TaskFailure): TaskRecord => ({
   ...record,
   state: 'failed',
@@ -427,8 +437,9 @@ export const endedRecord = (record: TaskRecord, failure: TaskFailure): TaskRecor
 })
 
 /**
- * An ended task with its input and all its attempts again. It waits until the tasks of `waitsFor`
- * have ended. `after` stays as it was: the next time, others of it may be open.
+ * The record after a manual retry: the task has its input and its full number of retries again, and
+ * waits until the tasks in `waitsFor` have ended. `after` is unchanged, because a later retry may
+ * have to wait for others of its dependencies.
  */
 export const revivedRecord = (record: TaskRecord, waitsFor: readonly string[]): TaskRecord => ({
   ...record,
@@ -447,15 +458,15 @@ export const revivedRecord = (record: TaskRecord, waitsFor: readonly string[]): 
   unfit: undefined,
 })
 
-/** The operation for which a `multi` was refused. */
+/** The operation that made a `multi` fail. */
 export interface FailedOp {
   readonly index: number
   readonly code: ErrorCode
 }
 
 /**
- * The operation for which a `multi` was refused. Null: the error has another cause, such as the
- * connection, the session or the size.
+ * Returns the operation that made a `multi` fail, or null if the error has another cause, such as
+ * the connection, the session or the size of the request.
  */
 export function failedOp(error: unknown): FailedOp | null {
   if (!(error instanceof KeeperError) || error.results === undefined) return null

@@ -1,14 +1,15 @@
 /*
- * How a job is stored. It consists of ordinary tasks, and uses only fields that the previous
- * release keeps when it rewrites a record:
+ * The stored format of a job (`queue.map`). A job consists of ordinary tasks, and uses only fields
+ * that the previous release preserves when it rewrites a record:
  *
- * - The head has the job's id. It is `done` from the start. Its result is `shared`, and its
- * progress
- *   is a JobHead.
- * - Each other task has one item, or a batch of consecutive ones, and its id says which. It runs
- *   `after` the head, so the head stays while it is open. Its `throttle` keeps its result.
- * - A batch that is done has the results of its first items, and their number as its progress. The
- *   transaction that completes it adds tasks for its other items, so each item is in exactly one task.
+ * - The *head* is a task with the job's id. It is `done` from the start. Its result is the job's
+ *   `shared` value, and its `progress` field is a JobHead.
+ * - Every other task holds one item, or a *batch* of consecutive items, and its id encodes their
+ *   range. It has the head in its `after`, so the head is not deleted while the task is unfinished.
+ *   Its `throttle` field sets how long its result is retained.
+ * - A batch that is done has the results of its first items, and their count as its `progress`. The
+ *   transaction that completes it adds new tasks for its remaining items, so each item is in
+ *   exactly one task.
  *
  * job-writer.ts adds a job, job-tracker.ts reads it, and ../worker/attempt.ts runs its tasks.
  */
@@ -26,20 +27,20 @@ export const JOB_OPEN = 'JobOpen'
 export interface JobHead {
   /** The name of the job's tasks. */
   readonly name: string
-  /** How many items it has. Null: not all of them are stored. */
+  /** The number of items. Null until all of them are stored. */
   readonly total: number | null
-  /** The reason, if it was cancelled. */
+  /** The reason for the cancellation, if the job was cancelled. */
   readonly cancelled?: string
 }
 
-/** Null: the record belongs to no head. */
+/** Returns the JobHead in a record, or null if the record is not a job's head. */
 export const headOf = (record: TaskRecord | null): JobHead | null =>
   record?.name === HEAD_NAME && typeof record.progress === 'object' ? (record.progress as JobHead | null) : null
 
-/** The ids of a job's tasks begin with this. It differs for a later job with the same id. */
+/** Returns the prefix of the ids of a job's tasks. A later job with the same id gets another. */
 export const prefixOf = (job: string, head: TaskRecord): string => `${job}:${head.nonce.slice(0, 8)}:`
 
-/** The parent of an ephemeral node for each job whose inputs a page is adding. */
+/** The parent of the writer nodes. A page holds an ephemeral one while it adds a job's inputs. */
 export const WRITERS = '/tk/job-writers'
 export const writerPath = (queue: string, job: string): string => `${WRITERS}/${queue}~${job}`
 
@@ -55,23 +56,26 @@ export interface ItemRange {
 export const idOfRange = ({ prefix, first, count }: Omit<ItemRange, 'job'>): string =>
   count === 1 ? `${prefix}${first}` : `${prefix}${first}-${count}`
 
-/** Null: this cannot be the id of a job's task. */
+/** Parses the id of a job's task. Returns null if the id has another format. */
 export function parseRange(id: string): ItemRange | null {
   const [, prefix, job = '', first, count = 1] = /^((.+):[0-9a-f]{8}:)(\d{1,15})(?:-(\d{1,4}))?$/.exec(id) ?? []
   return prefix === undefined ? null : { job, prefix, first: Number(first), count: Number(count) }
 }
 
-/** Null: the task belongs to no job, whatever its id looks like. */
+/** Returns the items of a task, or null if it is not part of a job, whatever its id looks like. */
 export function rangeOf(id: string, record: TaskRecord): ItemRange | null {
   const range = hasRevisionLabel(record.requires) ? parseRange(id) : null
   return range !== null && range.job === record.after[0] ? range : null
 }
 
-/** How many of its items a task accounts for. A batch that is done has passed the others on. */
+/**
+ * Returns how many items a task accounts for. A batch that is done counts only the items that it
+ * finished, because it has moved the others into new tasks.
+ */
 export const ownItems = ({ count }: ItemRange, { state, progress }: TaskRecord): number =>
   count > 1 && state === 'done' ? Number(progress) : count
 
-/** The text of an input as a batch has it. Null stands for undefined. */
+/** The serialized input of one item in a batch. Null stands for undefined. */
 export type ItemText = string | null
 
 export const itemValue = (text: ItemText): Value => (text === null ? NO_VALUE : { kind: 'json', bytes: utf8(text) })
@@ -79,8 +83,9 @@ export const itemValue = (text: ItemText): Value => (text === null ? NO_VALUE : 
 export const itemTexts = ({ bytes }: Value): readonly ItemText[] => JSON.parse(fromUtf8(bytes))
 
 /**
- * The record for these items, from `first` on. `single` is that of any single item of the job. A
- * batch may fail and crash once more, because its second attempt only splits it.
+ * Builds the record of a task for these items, which start at the index `first`. `single` is the
+ * job's template for a task with one item. A batch gets one extra retry and one extra crash,
+ * because its second attempt only splits it.
  */
 export function recordOfItems(single: TaskRecord, first: number, texts: readonly ItemText[]): TaskRecord {
   const nonce = markNonce(nonceOfCall(single.nonce.split('-', 1)[0] as string, first))
@@ -88,7 +93,7 @@ export function recordOfItems(single: TaskRecord, first: number, texts: readonly
   return { ...single, ...withSpare(single, 1), nonce, value: itemValue(JSON.stringify(texts)) }
 }
 
-/** The record of a single item, as it was before the batch had any attempt. */
+/** Recovers the template for a single item from a batch's record, with all attempts reset. */
 export const singleOf = (batch: TaskRecord): TaskRecord => ({
   ...batch,
   ...withSpare(batch, -1),

@@ -32,12 +32,17 @@ export interface JobTask {
   readonly record: TaskRecord
 }
 
-/** Which job is meant: its id, and the prefix of its tasks' ids. */
+/** Identifies a job: its id, and the prefix of its tasks' ids. */
 export type JobKey = Pick<ItemRange, 'job' | 'prefix'>
 
-/** Reads the state of one job. */
+/**
+ * Reads the state of one job, once (`read`) or continuously (`follow`). A job is stored as a *head*
+ * task with its metadata, and one task for each item or batch of items. A *writer* node exists
+ * while a page is adding inputs. A batch may *split*: it ends early, and adds new tasks for its
+ * remaining items.
+ */
 export class JobTracker {
-  /** The job's tasks as they were read last, without their values. */
+  /** The job's tasks as they were last read, without their values. */
   readonly tasks = new Map<string, JobTask>()
   head: JobHead = { name: '', total: null }
   readonly #paths: QueuePaths
@@ -46,7 +51,9 @@ export class JobTracker {
   readonly #items = { wait: 0, done: 0, failed: 0, cancelled: 0 }
   #isAdding = true
 
-  /** `onEnd` is called with each task that is found to have ended, with its value. */
+  /**
+   * `onEnd` is called for each task that is found to have ended. That record includes the value.
+   */
   constructor(paths: QueuePaths, key: JobKey, onEnd: (task: JobTask) => void = () => undefined) {
     this.#paths = paths
     this.#key = key
@@ -58,26 +65,29 @@ export class JobTracker {
     const found = open + done + failed + cancelled
     const total = Math.max(found, this.head.total ?? 0)
     const inputs = this.head.total !== null ? 'stored' : this.#isAdding ? 'adding' : 'incomplete'
-    // While tasks are open, missing ones may be those that a batch is about to pass on.
+    // While tasks are unfinished, missing items may belong to a batch that is splitting, so they do
+    // not count as deleted.
     const collected = open === 0 ? total - found : 0
     return { total, open: total - done - failed - cancelled - collected, done, failed, cancelled, collected, inputs }
   }
 
-  /** No item is open, and none can be added. */
+  /** True if all items have ended, and no page is adding more. */
   get hasEnded(): boolean {
     return this.#items.wait === 0 && !this.#isAdding
   }
 
-  /** Reads all of the job that may have changed. Rejects with NoNode if it is gone. */
+  /**
+   * Rereads every part of the job that may have changed. Rejects with NoNode if the job is gone.
+   */
   async read(client: ZnodeClient): Promise<void> {
-    // The writer leaves after its last write, so the order of these reads misses nothing.
+    // The writer deletes its node after its last write, so reading that node first misses nothing.
     const hasWriter = (await readNode(client, writerPath(this.#paths.name, this.#key.job))) !== null
     await this.#readHead(client)
     this.#isAdding = hasWriter && this.head.total === null
     const open = [...this.tasks.values()].flatMap(({ id, record }) => (isTerminal(record) ? [] : [id]))
     const unknown = async (): Promise<string[]> =>
       (await taskIds(client, this.#paths, this.#key.prefix)).filter((id) => !this.tasks.has(id))
-    // A batch that ends between the list and its read has added tasks that the list lacks.
+    // A batch that splits between the listing and its read adds tasks that the listing lacks.
     let hasSplit = await this.#readTasks(client, [...open, ...(await unknown())])
     while (hasSplit) hasSplit = await this.#readTasks(client, await unknown())
   }
@@ -145,7 +155,9 @@ export class JobTracker {
     this.head = head
   }
 
-  /** Resolves with true if one of them is a batch that has passed items on. */
+  /**
+   * Reads these tasks, and updates the counts. Resolves with true if one is a batch that has split.
+   */
   async #readTasks(client: ZnodeClient, ids: readonly string[]): Promise<boolean> {
     let hasSplit = false
     const take = (at: number, node: NodeData | null): void => {

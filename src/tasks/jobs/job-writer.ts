@@ -21,9 +21,9 @@ import type { StoredJob } from './job.ts'
 import { headOf, type ItemText, idOfRange, parseRange, recordOfItems } from './job-records.ts'
 import { noJob, taskIds } from './job-tracker.ts'
 
-/** What a queue object gives its jobs. */
+/** The parts of a TaskQueue that its jobs use. */
 export interface WriterParts {
-  /** The session that adds the inputs, and the context that continues with later sessions. */
+  /** `context` is pinned to the session that adds the inputs. `lasting` follows later sessions. */
   readonly context: QueueContext
   readonly lasting: QueueContext
   readonly paths: QueuePaths
@@ -35,23 +35,24 @@ export interface WriterParts {
 
 export type Inputs = Iterable<unknown> | AsyncIterable<unknown>
 
-/** A batch has at most so many items, and their texts so many bytes. */
+/** The most items in a batch, and the most bytes of their serialized inputs. */
 const BATCH_ITEMS = 500
 const BATCH_BYTES: number = 24 * 1024
 /**
- * The first items are single tasks: at least so many, and two for each slot. After them a batch has
- * this share of the items before it. So a job of few, long items reaches all workers immediately.
+ * A job's first items are single tasks: at least SINGLES_MIN, and two for each worker slot. After
+ * those, the size of a batch is BATCH_SHARE of the number of items before it. So a job with few
+ * long items is spread over all workers immediately.
  */
 const SINGLES_MIN = 16
 const BATCH_SHARE = 1 / 8
-/** Milliseconds for which an item waits for further inputs to fill its batch. */
+/** How long an item waits for further inputs to fill its batch, in milliseconds. */
 const LINGER = 20
 /**
- * Backpressure: no further input is read while so many tasks, or bytes of files, are on their way.
+ * Backpressure: no further input is read while this many writes, or bytes of files, are in flight.
  */
 const WRITES_MAX = 32
 const FILE_BYTES_MAX: number = 128 * 1024 * 1024
-/** Milliseconds after which a full queue is tried again. */
+/** The pause before a full queue is tried again, in milliseconds. */
 const FULL_PAUSE = 500
 
 /** Adds one task, unless it exists. Waits while the queue is full. */
@@ -84,7 +85,11 @@ export async function write(
   await fileSubmitter.submit(withLabel, value, { signal, hasConditions: !isItem, mayStartEarly: isItem })
 }
 
-/** Reads the inputs of a job, and adds them as tasks. */
+/**
+ * Reads the inputs of a job, and adds them as tasks, each with one item or a batch of items. At the
+ * end it stores the number of items in the job's *head*, the task that holds its metadata. `single`
+ * is the template record for a task with one item.
+ */
 export class JobWriter {
   readonly #parts: WriterParts
   readonly #job: StoredJob<unknown>
@@ -113,7 +118,7 @@ export class JobWriter {
     this.#signal = signal === undefined ? this.#stop.signal : AbortSignal.any([signal, this.#stop.signal])
   }
 
-  /** Resolves when all inputs are stored, and the head says so. */
+  /** Resolves when all inputs are stored, and their number is recorded in the head. */
   async run(inputs: Inputs): Promise<void> {
     const job = this.#job
     const before = await job.rewriteHead((head) => head)
@@ -132,7 +137,7 @@ export class JobWriter {
     const failure = this.#failure
     this.#stop.abort()
     const { cancelled } = await job.rewriteHead((head) => (failure === null ? { ...head, total } : head))
-    // Tasks that were on their way have escaped the page that cancelled the job.
+    // The page that cancelled the job has missed the tasks that were in flight, so cancel again.
     if (cancelled !== undefined) await job.cancel(cancelled)
     if (failure !== null) throw cancelled === undefined ? failure.error : new TaskCancelledError(job.id, cancelled)
   }
@@ -154,13 +159,13 @@ export class JobWriter {
     this.#written.wake()
   }
 
-  /** Resolves with the number of inputs. */
+  /** Reads all inputs and starts their writes. Resolves with the number of inputs. */
   async #addAll(inputs: Inputs): Promise<number> {
     const { context, paths, capacity, schemas, valueLimit } = this.#parts
     const { name, group } = this.#single
     const [workers, stored] = await Promise.all([new QueueFacts(context, paths).workers(), this.#storedItems()])
     const singles = Math.max(SINGLES_MIN, 2 * workers.reduce((sum, { slots }) => sum + slots, 0))
-    // Limits count tasks, and are meant for items.
+    // The queue's limits count tasks, but are meant for items, so batches would bypass them.
     if (limitsStarts({ ...capacity.config, paused: false })) this.#batches = false
     if (limitsOf(capacity.config, group).ordered === true) this.#writesMax = 1
     const isAsync = Symbol.asyncIterator in inputs
@@ -185,7 +190,8 @@ export class JobWriter {
         this.#add(index, value, this.#batches && index >= singles)
       }
     } catch (error) {
-      // The source may hold resources. Its own error would hide the one that has stopped the job.
+      // Close the iterator, which may hold resources. An error from that is ignored, because it
+      // would hide the error that stopped the job.
       Promise.resolve()
         .then(() => iterator.return?.())
         .catch(() => undefined)
@@ -193,7 +199,7 @@ export class JobWriter {
     }
   }
 
-  /** The indexes that an earlier call has added. */
+  /** Returns the indexes of the items that an earlier `map` call with this id has added. */
   async #storedItems(): Promise<ReadonlySet<number>> {
     const { context, paths } = this.#parts
     const ranges = (await taskIds(context.client, paths, this.#job.key.prefix)).flatMap((id) => parseRange(id) ?? [])
@@ -227,7 +233,9 @@ export class JobWriter {
     if (pending !== null && !this.#signal.aborted) this.#start(pending.first, pending.texts, null)
   }
 
-  /** `value` replaces the text of a single item. */
+  /**
+   * Starts the write of one task. For a single item, `value` is used instead of `texts`, if set.
+   */
   #start(first: number, texts: readonly ItemText[], value: OutgoingValue | null): void {
     const id = idOfRange({ prefix: this.#job.key.prefix, first, count: texts.length })
     const bytes = value?.files.reduce((sum, { content }) => sum + content.size, 0) ?? 0

@@ -19,10 +19,13 @@ import { headOf, type JobHead, parseRange, prefixOf, writerPath } from './job-re
 import { type JobKey, JobTracker, noJob, taskIds } from './job-tracker.ts'
 import type { ItemFailure, ItemResult, Job, JobProgress } from './job-types.ts'
 
-/** So many tasks are cancelled or deleted at the same time. */
+/** How many tasks are cancelled or deleted concurrently. */
 const CHANGED_TOGETHER = 256
 
-/** A handle of a job. It keeps nothing open. */
+/**
+ * Implements the public Job. It holds no resources, so it needs no closing. A job is stored as a
+ * *head* task with its metadata, and one task for each item or batch of items (job-records.ts).
+ */
 export class StoredJob<Out> extends Opaque implements Job<Out> {
   readonly id: string
   readonly name: string
@@ -31,7 +34,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   readonly #context: QueueContext
   readonly #paths: QueuePaths
   #added: Promise<void> | null = null
-  /** What has stopped this page from adding the inputs. */
+  /** The error that stopped this page from adding the inputs. */
   #cause: unknown
 
   private constructor(context: QueueContext, paths: QueuePaths, key: JobKey, name: string) {
@@ -43,21 +46,21 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     this.name = name
   }
 
-  /** Null: there is no such job. */
+  /** Resolves with the job that has this id, or with null. */
   static async find<Out>(context: QueueContext, paths: QueuePaths, id: string): Promise<StoredJob<Out> | null> {
     const record = readRecord((await readNode(context.client, paths.record(id)))?.data ?? null)
     const head = headOf(record)
     return record && head && new StoredJob(context, paths, { job: id, prefix: prefixOf(id, record) }, head.name)
   }
 
-  /** The jobs that have an item, by their ids. It lists all tasks of the queue. */
+  /** Returns the jobs that have at least one item, sorted by id. Lists all tasks of the queue. */
   static async all(context: QueueContext, paths: QueuePaths): Promise<Job<unknown>[]> {
     const ids = new Set((await taskIds(context.client, paths, '')).flatMap((id) => parseRange(id)?.job ?? []))
     const jobs = await Promise.all([...ids].sort().map((id) => StoredJob.find(context, paths, id)))
     return jobs.filter((job) => job !== null)
   }
 
-  /** This page adds the inputs. */
+  /** Sets the promise behind `added`, and remembers its error as the cause of an incomplete job. */
   addsBy(adding: Promise<void>): void {
     this.#added = adding
     adding.catch((error: unknown) => {
@@ -98,7 +101,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     await tracker.follow(this.#context, signal)
     const { inputs, collected } = tracker.progress
     if (inputs !== 'stored') {
-      // This page may be about to learn the cause.
+      // If this page was adding the inputs, wait for its error, which becomes the `cause`.
       await this.#added?.catch(() => undefined)
       throw this.#stopped(tracker.head)
     }
@@ -170,7 +173,8 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     const cancelled = String(reason).slice(0, 2000)
     await this.rewriteHead((head) => ({ cancelled, ...head }))
     const tracker = new JobTracker(this.#paths, this.key)
-    // A batch may pass items on just before it is cancelled.
+    // Repeat until nothing is left, because a batch may move items into new tasks just before it is
+    // cancelled.
     for (;;) {
       await tracker.read(this.#context.client)
       const open = [...tracker.tasks.values()].flatMap(({ id, record }) => (isTerminal(record) ? [] : [id]))
@@ -180,8 +184,9 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   }
 
   /**
-   * A task may be deleted here although it has a lease, because no later task gets its id. The head
-   * goes last, so that a page that crashes meanwhile leaves a job that can be deleted.
+   * Unlike elsewhere, a task may be deleted here while it has a lease, because its id is never
+   * reused. The head is deleted last, so that if this page crashes, the job can still be found and
+   * deleted.
    */
   async delete(): Promise<void> {
     const { client } = this.#context
@@ -202,7 +207,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     } catch (error) {
       if (!hasCode(error, 'NoNode')) throw error
     }
-    // A page that was adding inputs may have written some until the head was gone.
+    // A page that was adding inputs may have written more tasks before the head was deleted.
     await deleteTasks()
   }
 
@@ -233,7 +238,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   }
 }
 
-/** A task that is gone needs nothing more. */
+/** Calls `act` for each task, in chunks. NoNode is ignored: a deleted task needs nothing more. */
 async function forEachTask(ids: readonly string[], act: (id: string) => Promise<unknown>): Promise<void> {
   const unlessGone = (error: unknown): void => {
     if (!hasCode(error, 'NoNode')) throw error

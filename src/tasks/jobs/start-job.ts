@@ -37,7 +37,11 @@ const MAP: WrongNames<MapOptions> = {
 const DAY = 86_400_000
 const ID_LENGTH_MAX = 96
 
-/** See `TaskQueue.map`. */
+/**
+ * Implements `TaskQueue.map`. It takes the job's writer node, so that only one call adds the
+ * inputs, and writes the *head*, the task with the job's metadata and `shared`. It then returns the
+ * job, while a JobWriter adds the inputs in the background.
+ */
 export async function startJob<Out>(
   parts: WriterParts,
   name: string,
@@ -72,7 +76,7 @@ export async function startJob<Out>(
   const item = newRecord(name, NO_VALUE, series, { ...Object.fromEntries(given), after: [id] })
   const needs = requireRevisionLabel(shared.files.length > 0 ? requireFilesLabel(item.requires) : item.requires)
   const single = { ...item, nonce: `${series}-0`, throttle, requires: needs }
-  // The caller may change a list while its inputs are added.
+  // Copy an array, because the caller may change it while the inputs are being added.
   const source = Array.isArray(inputs) ? [...inputs] : inputs
 
   const isWriter = await becomeWriter(parts, id, signal)
@@ -98,13 +102,13 @@ export async function startJob<Out>(
     if (isWriter) job.addsBy(add())
     return job
   } catch (error) {
-    // If this fails, the node ends with the session.
+    // If this fails, the ephemeral writer node is deleted with the session.
     if (isWriter) await leave().catch(() => undefined)
     throw error
   }
 }
 
-/** False: another call is adding a job of this id. */
+/** Creates the job's ephemeral writer node. Resolves with false if another call holds it. */
 async function becomeWriter(
   { context, paths }: WriterParts,
   id: string,
@@ -127,13 +131,16 @@ async function becomeWriter(
   try {
     return await unlessAborted(creating, signal)
   } catch (error) {
-    // If this fails, the node ends with the session.
+    // If this cleanup fails, the ephemeral writer node is deleted with the session.
     creating.then((isOwn) => (isOwn ? deleteEphemeral(client, path) : undefined)).catch(() => undefined)
     throw error
   }
 }
 
-/** Waits while a writer stores `shared`. Null: it has stopped without writing the head. */
+/**
+ * Waits until the job's head exists, which takes a while if the writer must store files of
+ * `shared`. Resolves with null if the writer has stopped without writing the head.
+ */
 async function untilFound<Out>(
   parts: WriterParts,
   id: string,

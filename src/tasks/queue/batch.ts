@@ -1,3 +1,5 @@
+// Supports `queue.addAll`: builds the Batch that it returns, and sorts its items by their
+// dependencies.
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { CallOptions } from '../../client/api.ts'
 import { refuse } from '../../client/arguments.ts'
@@ -17,41 +19,54 @@ import { saveResults } from './saved-results.ts'
 import { noTask, StoredTask } from './task-handle.ts'
 import { waitForEnd } from './wait-for-end.ts'
 
-/** How many tasks of a batch are in which state. */
+/** The number of a batch's tasks in each state. */
 export interface BatchProgress {
+  /** The number of all tasks. */
   readonly total: number
-  /** They have not ended. */
+  /** Tasks that have not ended. */
   readonly open: number
+  /** Tasks that have a result. */
   readonly done: number
+  /** Tasks that have failed permanently. */
   readonly failed: number
+  /** Tasks that were cancelled. */
   readonly cancelled: number
-  /** They ended so long ago that the queue has deleted them. */
+  /** Tasks that ended so long ago that the queue has deleted them. */
   readonly collected: number
 }
 
 /**
- * The handles of the tasks that `addAll` has added, in the order of the items, and what all of them
- * together have given.
+ * The result of {@link TaskQueue.addAll}: an array of task handles in the order of the items, with
+ * methods for their combined result and progress.
  */
 export type Batch<Out> = TaskHandle<Out>[] & {
   /**
-   * The results of all tasks, in the order of the items. Rejects with the first TaskFailedError or
-   * TaskCancelledError, while the other tasks go on; with Timeout or Aborted; with SessionExpired
-   * or Closed if there is no further session; with NoNode if a task ended long ago and was deleted,
-   * and the batch could not save its result: it saves up to 128 MiB of unread results while its
-   * page is awake.
+   * Resolves with the results of all tasks, in the order of the items.
+   *
+   * While its page is awake, a batch saves up to 128 MiB of unread results in memory, so that they
+   * outlive the tasks in the queue.
+   *
+   * @throws {@link TaskFailedError} or {@link TaskCancelledError} for the first task that ends
+   * without a result. The other tasks continue.
+   * @throws {@link KeeperError} `NoNode` if a task was deleted and its result was not saved.
+   * @throws {@link KeeperError} `Timeout` or `Aborted` as the options demand, and `SessionExpired`
+   * or `Closed` if no new session follows.
    */
   result(options?: WaitOptions): Promise<Out[]>
   /**
-   * The results as they finish, each with the index of its item. After the last one it throws the
-   * first TaskFailedError or TaskCancelledError, if there is one.
+   * Yields the results as the tasks finish, each with the index of its item.
+   *
+   * @throws {@link TaskFailedError} or {@link TaskCancelledError} for the first task without a
+   * result, after all other results have been yielded.
    */
   results(options?: CallOptions): AsyncGenerator<ItemResult<Out>, void, undefined>
-  /** How many tasks are in which state now. */
+  /** Resolves with the current number of tasks in each state. */
   progress(): Promise<BatchProgress>
   /**
-   * The progress now, and again after tasks have ended, until all have. Throws Aborted, or what has
-   * ended the session.
+   * Yields the progress now, and again whenever tasks have ended, until all have ended.
+   *
+   * @throws {@link KeeperError} `Aborted` if the signal aborts, and `SessionExpired` or `Closed` if
+   * no new session follows.
    */
   events(options?: CallOptions): AsyncGenerator<BatchProgress, void, undefined>
 }
@@ -60,9 +75,9 @@ export type Batch<Out> = TaskHandle<Out>[] & {
 const TASKS_PER_SIGNAL = 256
 
 /**
- * Signals that abort with this one, for the tasks of a batch by their index. Platforms look through
- * all listeners of a signal when one is added, so one signal for all would cost the square of their
- * number.
+ * Returns a function that maps a task's index to a signal that aborts with `signal`. Platforms scan
+ * all listeners of a signal whenever one is added, so a single signal for all tasks would take
+ * quadratic time.
  */
 function signalsFor(signal: AbortSignal): (at: number) => AbortSignal {
   const signals: AbortSignal[] = []
@@ -76,8 +91,8 @@ function signalsFor(signal: AbortSignal): (at: number) => AbortSignal {
 type BatchState = Exclude<keyof BatchProgress, 'total'>
 
 /**
- * An ordinary list: its additional methods do not show when it is copied, compared or written as
- * JSON.
+ * Turns the array of handles into a Batch. The added methods are not enumerable, so the batch is
+ * copied, compared and serialized like an ordinary array.
  */
 export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: TaskHandle<Out>[]): Batch<Out> {
   const tasks: readonly TaskHandle<Out>[] = [...handles]
@@ -154,7 +169,7 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
   return Object.defineProperties(handles, Object.fromEntries(hidden)) as Batch<Out>
 }
 
-/** How a task ends. A StoredTask does not fetch the files of the result. */
+/** Waits for a task's final state. It takes a StoredTask, which does not fetch result files. */
 async function endOf(task: StoredTask<unknown>, signal: AbortSignal): Promise<BatchState> {
   try {
     await task.result({ signal })
@@ -178,7 +193,7 @@ interface Item {
   readonly options?: AddOptions
 }
 
-/** For each item, the indices of those that it waits for. */
+/** Returns for each item the indices of the items that it depends on. */
 export function dependenciesOf(items: readonly Item[]): readonly (readonly number[])[] {
   if (!Array.isArray(items as unknown)) throw refuse('items', 'must be a list')
   for (const [i, item] of items.entries()) checkOptions(item, ITEM, `items[${i}]`)
@@ -189,7 +204,7 @@ export function dependenciesOf(items: readonly Item[]): readonly (readonly numbe
 }
 
 /**
- * The indices of the items, sorted so that each item comes after those that it waits for. Throws
+ * Returns the indices of the items in topological order: each after its dependencies. Throws
  * BadArguments for a cycle.
  */
 export function sortByDependencies(
@@ -198,7 +213,8 @@ export function sortByDependencies(
 ): readonly number[] {
   const sorted = new Set<number>()
   for (const start of items.keys()) {
-    // Each item here waits for the next one. Not by recursion, because a chain may be long.
+    // The stack of a depth-first search: each item depends on the next. Recursion could overflow,
+    // because a chain may be long.
     const chain = [start]
     const inChain = new Set(chain)
     for (let item = chain.at(-1); item !== undefined; item = chain.at(-1)) {

@@ -24,18 +24,18 @@ const NO_STATS: QueueStats = {
 
 interface Published {
   readonly stats: QueueStats
-  /** The zxid of the latest request for statistics that these answer. */
+  /** The zxid of the latest refresh request (a write to the node `poke`) that these reflect. */
   readonly upTo: number
-  /** The version of their node. */
+  /** The version of the statistics node. */
   readonly version: number
 }
 
-/** The statistics as the dispatcher has written them last. */
+/** Reads the statistics that the dispatcher has last written. */
 export async function readStats(context: QueueContext, paths: QueuePaths): Promise<Published> {
   return publishedIn(await readNode(context.client, paths.stat))
 }
 
-/** The statistics in their node; null: it does not exist. */
+/** Decodes the statistics node. `node` is null if it does not exist. */
 export function publishedIn(node: NodeData | null): Published {
   const version = node?.stat.version ?? -1
   if (node?.data == null || node.data.length === 0) return { stats: NO_STATS, upTo: 0, version }
@@ -43,25 +43,25 @@ export function publishedIn(node: NodeData | null): Published {
   return { stats: { ...NO_STATS, ...stats }, upTo, version }
 }
 
-/** Milliseconds for which the numbers that were read are used. */
+/** How long the configuration and the statistics are cached, in milliseconds. */
 const READ_EVERY = 500
 
 /**
- * Decides whether more tasks may be added: by the statistics that the dispatcher has written last,
- * and by the number of tasks that this queue object has added since. The first look creates the
- * queue if it does not exist.
+ * Enforces the queue's `maxPending`. It estimates the number of pending tasks from the dispatcher's
+ * latest statistics, plus the tasks that this queue object has added since. Its first read also
+ * creates the queue if it does not exist.
  */
 export class QueueCapacity {
   readonly #context: QueueContext
   readonly #paths: QueuePaths
-  /** The queue's configuration as `admitTask` has read it last. */
+  /** The queue's configuration, as `admitTask` last read it. */
   config: QueueConfig = {}
   #reading: Promise<void> | null = null
   #readAt = 0
   #max = Number.POSITIVE_INFINITY
   #pending = 0
   #added = 0
-  /** The version of the statistics that were read last. */
+  /** The version of the last statistics that were read. */
   #published: number | undefined
 
   constructor(context: QueueContext, paths: QueuePaths) {
@@ -70,8 +70,8 @@ export class QueueCapacity {
   }
 
   /**
-   * Lets a task be added, and counts it. Rejects with QueueFullError if the queue is full, unless a
-   * task with this id exists: then nothing will be added.
+   * Admits one task and counts it. Rejects with QueueFullError if the queue is full, unless a task
+   * with this id exists, because nothing will be added then.
    */
   async admitTask(id?: string): Promise<void> {
     const { client, clock } = this.#context
@@ -95,7 +95,8 @@ export class QueueCapacity {
   async #read(): Promise<void> {
     const { client } = this.#context
     const node = await readNode(client, this.#paths.root)
-    // Here, because the first tasks would otherwise be refused, and could lose their order.
+    // Create the queue now. Otherwise the first writes would fail, and their retries could be
+    // reordered.
     if (node === null) await ensureQueue(client, this.#paths)
     await findBuckets(client, this.#paths)
     this.config = readConfig(node?.data ?? null)

@@ -1,10 +1,11 @@
 import { CopiedInput } from '../values/copier.ts'
 
-// Callers may change their objects after a call. What is read later than in the call is copied.
+// Defensive copies of arguments. A caller may change its objects as soon as a call returns, so
+// anything that is read after an `await` must be copied first.
 
 /**
- * A copy of options, with the lists and plain objects in them. What is no object is left for the
- * queue to refuse.
+ * Copies an options object, and the arrays and plain objects directly in it. Any other value is
+ * returned unchanged, for the queue's validation to reject.
  */
 export function copyOptions<T>(options: T): T {
   if (typeof options !== 'object' || options === null || Array.isArray(options)) return options

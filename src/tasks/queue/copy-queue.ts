@@ -5,8 +5,8 @@ import { LARGE_FILE } from '../../files/limit-concurrency.ts'
 const WEIGHT_MAX: number = 2 * LARGE_FILE
 
 /**
- * The permission to copy the files of a task, or to write the task before they are copied. Its end
- * is idempotent.
+ * A permit from the CopyQueue: to copy a task's files to another browser or, if `isHeadStart`, to
+ * write the task before they are copied. Disposing of it is idempotent.
  */
 export interface CopyTurn extends Disposable {
   readonly isHeadStart: boolean
@@ -19,16 +19,22 @@ interface Waiting {
 }
 
 /**
- * The tasks whose files wait for their second copy, in the order of their arrival. The first one
- * gets a head start instead while fewer tasks have one than this browser has slots for it. So the
- * browser's own workers need not wait for the uplink, and the files that they finish never use it.
+ * Limits how many tasks copy their files to a second browser concurrently. Tasks wait in FIFO
+ * order.
+ *
+ * The task at the front gets a *head start* instead, if fewer tasks have one than this browser has
+ * worker slots for it: it is written before its files are copied. So local workers need not wait
+ * for the uplink, and the files of tasks that they finish in time are never uploaded.
  */
 export class CopyQueue {
   readonly #waiting = new Set<Waiting>()
   #weight = 0
   #headStarts = 0
 
-  /** `weight`: see `weightOf`. `localSlots`: 0 for a task that must not get a head start. */
+  /**
+   * Waits for a permit. `weight` is the cost of the copy, from `weightOf`. `localSlots` is the
+   * number of slots in this browser that can run the task, or 0 to rule out a head start.
+   */
   enter(weight: number, localSlots: number, signal: AbortSignal | undefined): Promise<CopyTurn> {
     return new Promise((resolve, reject) => {
       if (signal?.aborted) return reject(abortError(signal))

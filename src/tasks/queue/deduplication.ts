@@ -1,3 +1,6 @@
+// Implements the option `dedup` of `add`. Each deduplication key has a znode with the id of the
+// latest task that used it, the key's *holder*. `planKey` reads both, and returns the operations
+// that guarded-submit.ts commits together with the new task.
 import { fromUtf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { Op, Stat, ZnodeClient } from '../../client/api.ts'
@@ -23,7 +26,7 @@ export interface DedupRule {
   readonly throttle: number
 }
 
-/** Throws BadArguments, which names what is wrong. The key itself is checked with the record. */
+/** Validates `options.dedup`, or throws BadArguments. `newRecord` validates the key itself. */
 export function checkDedup(options: AddOptions): DedupRule {
   const { mode = 'join', throttle = 0 } = options.dedup as DedupOptions
   if (!MODES.includes(mode)) {
@@ -38,24 +41,25 @@ export function checkDedup(options: AddOptions): DedupRule {
   return { mode, throttle: checkNumber('dedup.throttle', throttle, 0, YEAR) }
 }
 
-/** What matters of the task that has the key now. */
+/** The state of the task that currently holds the key. */
 interface HolderState {
   readonly hasEnded: boolean
-  /** For `rerun`: it waits for a task that has not ended. */
+  /** For `rerun`: true if the holder waits for a task that has not ended. */
   readonly isBlocked: boolean
-  /** For `rerun`: its first attempt may have begun. */
+  /** For `rerun`: true if the holder's first attempt may have started. */
   readonly hasBegun: boolean
-  /** Milliseconds since it got the key. */
+  /** Milliseconds since the holder took the key. */
   readonly age: number
 }
 
 /**
- * What to do with a new task of the same key.
+ * Decides what to do with a new task whose key has a holder. Apart from `add`, `join` and `reject`:
  *
- * - `overtake`: from now on no attempt of an earlier task of the key may begin.
- * - `replace`, for `rerun`: the other task is cancelled in the same transaction, and the new one
- *   waits for the tasks that the other one waited for.
- * - `follow`: the new one waits until the other one has ended.
+ * - `overtake`, for `replace` and `debounce`: no further attempt of an earlier task with the key
+ *   may start.
+ * - `replace`, for `rerun`: the holder is cancelled in the same transaction, and the new task
+ *   inherits its dependencies.
+ * - `follow`, for `rerun`: the new task waits until the holder has ended.
  */
 function dedupChoice(
   { mode, throttle }: DedupRule,
@@ -64,7 +68,7 @@ function dedupChoice(
   const newestWins = mode === 'replace' || mode === 'debounce'
   if (holder.hasEnded && holder.age >= throttle) return newestWins ? 'overtake' : 'add'
   if (mode === 'join' || mode === 'reject') return mode
-  // The key is only taken by `throttle`: there is nothing to replace or to wait for.
+  // Only `throttle` keeps the key taken, so there is nothing to replace or to wait for.
   if (holder.hasEnded) return 'join'
   if (newestWins) return 'overtake'
   return holder.isBlocked || !holder.hasBegun ? 'replace' : 'follow'
@@ -83,9 +87,9 @@ async function readTask(client: ZnodeClient, paths: QueuePaths, id: string): Pro
 }
 
 /**
- * The task that has the key, or null if there is none. The node of the key names the task `id`. If
- * that is a `rerun` that was cancelled, or has expired, while it waited for the task before it, the
- * key belongs to that one, which may still run.
+ * Returns the task that holds the key, or null. `id` is the task that the key's node names. If that
+ * task is a `rerun` that was cancelled or expired while it waited for its predecessor, the key
+ * belongs to the predecessor, which may still be running.
  */
 export async function keyHolder(
   { client }: QueueContext,
@@ -101,12 +105,12 @@ export async function keyHolder(
 }
 
 /**
- * The operations on the key's node and on the task that has the key, and the record that the new
- * task gets; or the task to join.
+ * Either the operations on the key's node and on its holder, with the record for the new task, or
+ * the id of the task to join.
  */
 type KeyPlan = { readonly ops: readonly Op[]; readonly record: TaskRecord } | { readonly join: string }
 
-/** Decides what to do with a new task, by the task that has its deduplication key now. */
+/** Reads the key's current holder, and plans how the new task is added. */
 export async function planKey(
   context: QueueContext,
   paths: QueuePaths,
@@ -120,8 +124,8 @@ export async function planKey(
   if (key === null) return { ops: [{ op: 'create', path, data: id }], record }
   const writeKey: Op = { op: 'setData', path, data: id, version: key.stat.version }
   const named = key.data === null ? '' : fromUtf8(key.data)
-  // The key names this id: an earlier try has added the task and its reply was lost, or a task with
-  // this id was added before. If its record exists, the caller finds it.
+  // The key already names this id: an earlier try added the task and its reply was lost, or a task
+  // with this id was added before. If its record exists, the caller finds it.
   if (named === id) return { ops: [writeKey], record }
   const found = named === '' ? null : await keyHolder(context, paths, record.dedup, named)
   if (found === null) return { ops: [writeKey], record }
@@ -142,12 +146,12 @@ export async function planKey(
   }
   if (choice === 'follow') return { ops: [writeKey], record: { ...record, after: [other], onDepFail: 'run' } }
   if (choice === 'replace') {
-    // An assignment does not write the record. So if the other task is given to a worker after
-    // `dispatcherTime` and before this transaction, it is cancelled although it runs.
+    // Known race: an assignment does not write the record. So if the holder is assigned between
+    // `dispatcherTime` and this transaction, it is cancelled although it is running.
     const data = encodeRecord(cancelled(holder, id))
     const cancel: Op = { op: 'setData', path: paths.record(other), data, version: stat.version }
-    // The other task waits for these, and the transaction checks that they have still not ended. So
-    // the other task is not cancelled if it runs by now.
+    // The transaction checks that the holder's dependencies are unchanged, and so have not ended.
+    // This keeps it from cancelling a holder that has started meanwhile.
     const after = blockers.map(({ id }) => id)
     if (after.length === 0) return { ops: [writeKey, cancel], record }
     return { ops: [writeKey, cancel, ...checksOf(blockers)], record: { ...record, after, onDepFail: holder.onDepFail } }
@@ -161,10 +165,11 @@ export async function planKey(
 const hasDelay = ({ attempt, delay, runAt }: TaskRecord): boolean => delay > 0 || (attempt === 0 && runAt > 0)
 
 /**
- * The operations by which no attempt of an earlier task of the key begins any more. `latest`: the
- * one that was added last. If that is a `rerun`, the task that it waits for may be open, too. With
- * `debounce`, a task that runs goes on, but without further attempts. Other open tasks are
- * cancelled. A failed one stays failed, but `retryDeadLetters` will leave it alone.
+ * Returns the operations that prevent any further attempt of an earlier task with the key. `latest`
+ * is the id of the last such task. If it is a `rerun`, its predecessor may be unfinished, too.
+ *
+ * With `debounce`, a running task finishes its attempt, but gets no retries. Other unfinished tasks
+ * are cancelled. A failed task stays failed, but is marked so that `retryDeadLetters` skips it.
  */
 async function overtake(
   context: QueueContext,
@@ -183,8 +188,8 @@ async function overtake(
     const { id, record, stat } = one
     const continues = mode === 'debounce' && !isTerminal(record) && (await runs(one, facts))
     const marked = continues || record.state === 'failed' ? withoutFurtherAttempts(record, newest) : null
-    // An assignment does not write the record. So if the task is given to a worker after `runs` and
-    // before this transaction, it is cancelled although it runs.
+    // Known race: an assignment does not write the record. So if the task is assigned between
+    // `runs` and this transaction, it is cancelled although it is running.
     const after = marked ?? (isTerminal(record) ? null : cancelled(record, newest))
     if (after !== null) {
       ops.push({ op: 'setData', path: paths.record(id), data: encodeRecord(after), version: stat.version })
@@ -193,7 +198,10 @@ async function overtake(
   return ops
 }
 
-/** The tasks that this one waits for. If it has ended without a result, it may not have waited. */
+/**
+ * Returns the dependencies of the holder that may be unfinished. If the holder has failed or was
+ * cancelled, that is all of them, because it may have ended before they did.
+ */
 function waitedFor(holder: KeyHolder | null): readonly string[] {
   if (holder === null || holder.record.state === 'done') return []
   return isTerminal(holder.record) ? holder.record.after : awaited(holder.record)
@@ -201,9 +209,9 @@ function waitedFor(holder: KeyHolder | null): readonly string[] {
 
 const cancelled = (record: TaskRecord, newest: string): TaskRecord => cancelledRecord(record, `replaced by ${newest}`)
 
-/** Does a worker have the open task now? */
+/** True if a worker currently has a lease for this unfinished task. */
 async function runs({ id, record, stat }: KeyHolder, facts: QueueFacts): Promise<boolean> {
-  // Where the task is not due yet, this saves a read for each worker.
+  // Shortcut: a task that is not due cannot be running. This saves one read per worker.
   if (hasDelay(record)) {
     const { now, term } = await facts.time()
     if (dueAt(record, inTerm(term, stat)) > now) return false
@@ -220,7 +228,7 @@ interface Blocker {
 const checksOf = (blockers: readonly Blocker[]): readonly Op[] =>
   blockers.map(({ path, version }): Op => ({ op: 'check', path, version }))
 
-/** The open tasks for which this one waits. */
+/** Returns the unfinished tasks that the holder waits for. */
 async function blockersOf(context: QueueContext, paths: QueuePaths, holder: TaskRecord): Promise<Blocker[]> {
   const after = awaited(holder)
   const found = await Promise.all(

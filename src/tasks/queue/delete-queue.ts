@@ -7,18 +7,20 @@ import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { QueueFacts } from './task-report.ts'
 
-/** How many deletions are under way at once. */
+/** How many delete requests are in flight concurrently. */
 const BATCH_SIZE = 500
-/** How often it begins again because tasks are added meanwhile. */
+/** How many times the deletion starts over because tasks were added meanwhile. */
 const ROUNDS_MAX = 20
-/** How many open workers the error names. */
+/** The most workers that the error message lists. */
 const NAMED_MAX = 5
 
 /**
- * Deletes a queue with all that belongs to it. False: there was none. Its fixed nodes go in one
- * transaction, so that a page that adds a task meanwhile finds the whole queue or none. Rejects
- * with NotEmpty while workers are open, because they would never get a task again; the message says
- * where they are.
+ * Deletes a queue and everything in it. Resolves with false if it did not exist. The fixed nodes
+ * are deleted in one transaction, so a page that adds a task meanwhile finds the whole queue or
+ * none.
+ *
+ * Rejects with NotEmpty while workers are open, because they would never get a task again. The
+ * message lists them.
  */
 export async function deleteQueue(context: QueueContext, paths: QueuePaths): Promise<boolean> {
   const { client } = context
@@ -35,7 +37,7 @@ export async function deleteQueue(context: QueueContext, paths: QueuePaths): Pro
       const message = `the queue ${paths.name} still has workers: ${places.join('; ')}. Call close() of each worker, or of the queue in its page, and then delete the queue`
       throw new KeeperError('NotEmpty', message, { path: 'name' })
     }
-    // First the schedules, which add tasks.
+    // Delete the schedules first, because they add tasks.
     const buckets = await bucketsOf(client, paths)
     for (const parent of [paths.schedules, ...buckets, paths.dead, paths.mailboxes, paths.rates]) {
       const nodes = (await childrenOf(client, parent)).map((name) => `${parent}/${name}`)
@@ -57,7 +59,7 @@ export async function deleteQueue(context: QueueContext, paths: QueuePaths): Pro
       return true
     } catch (error) {
       if (!hasCode(error, 'NotEmpty', 'NoNode')) throw error
-      // Another page has deleted it, or the reply to the first try was lost.
+      // If the queue is gone, another page has deleted it, or the reply to our first try was lost.
       if (!(await exists())) return true
     }
   }

@@ -7,7 +7,7 @@ import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import type { TermStart } from '../task-facts.ts'
 
-/** The time on the dispatcher's clock, as a page knows it. */
+/** A page's estimate of the time on the dispatcher's clock. */
 interface DispatcherTime {
   /** Milliseconds since 1970. */
   readonly now: number
@@ -23,17 +23,19 @@ interface Reading {
 }
 
 /**
- * Milliseconds for which a reading is used. The page's monotonic clock gives the time since then.
+ * How long a reading is reused, in milliseconds. The page's monotonic clock supplies the time that
+ * has passed since.
  */
 const VALID_FOR = 60_000
 
 const readings = new WeakMap<ZnodeClient, Reading>()
 
 /**
- * The time by the dispatcher's clock, because the page's own clock may be wrong. The dispatcher
- * goes by the clock of the leader, which dates each transaction. So the time comes from a write to
- * a node whose data means nothing, at most once a minute while the same dispatcher is in charge and
- * this machine does not sleep.
+ * Returns the time by the dispatcher's clock, because the page's own clock may be wrong.
+ *
+ * The dispatcher uses the leader's clock, which timestamps every transaction. So this writes to a
+ * node whose data is unused, and takes the `mtime`. The reading is reused for a minute, unless the
+ * dispatcher changes or this machine sleeps.
  */
 export async function dispatcherTime(context: QueueContext, paths: QueuePaths): Promise<DispatcherTime> {
   const { client, clock, wallTime } = context
@@ -49,11 +51,11 @@ export async function dispatcherTime(context: QueueContext, paths: QueuePaths): 
       reading = { zxid: mzxid, time: mtime, at: clock.now(), wall: wallTime() }
       readings.set(client, reading)
     } catch (error) {
-      // A page that may not write only has its own clock.
+      // A page that cannot write falls back on its own clock.
       if (!hasCode(error, 'NoAuth', 'QuotaExceeded')) throw error
       return { now: wallTime(), term }
     }
   }
-  // A monotonic clock has fractions, which records must not have.
+  // The monotonic clock has fractions of a millisecond, which records must not contain.
   return { now: Math.round(reading.time + since(reading)), term }
 }

@@ -17,20 +17,26 @@ import { StoredTask } from './task-handle.ts'
 import { QueueFacts } from './task-report.ts'
 
 export interface FileTaskOptions extends TransferOptions {
-  /** The task may exist already, or depends on others. That is checked before any file is sent. */
+  /**
+   * True if the task may be a duplicate, or has dependencies. This is checked before any upload.
+   */
   readonly hasConditions: boolean
-  /** The task may be written before its files have a second copy: see CopyQueue. */
+  /** True if the task may be written before its files have a second copy (a head start). */
   readonly mayStartEarly: boolean
   /** The task is not written before this resolves. */
   readonly after?: Promise<unknown> | undefined
 }
 
-/** Milliseconds for which the list of the queue's workers is used. */
+/** How long the list of the queue's workers is cached, in milliseconds. */
 const READ_EVERY = 500
-/** How often the files of a task are stored, if they are deleted before the task is written. */
+/** How many times a task's files are stored, if they get deleted before the task is written. */
 const ATTEMPTS = 3
 
-/** Adds the tasks whose input has files. */
+/**
+ * Adds tasks whose input has files. It stores the files in this browser, copies them to a second
+ * browser, and then writes the task. A task that a local worker can take may get a *head start*: it
+ * is written first, and its files are copied afterwards, unless it is done by then.
+ */
 export class FileSubmitter {
   readonly #context: QueueContext
   readonly #paths: QueuePaths
@@ -43,8 +49,9 @@ export class FileSubmitter {
   }
 
   /**
-   * Resolves with the id of the task, or of the one that it joins, when the files are in two
-   * browsers or the task is done. Files of a task that is never written are not left behind.
+   * Resolves when the task is written, and either its files are in two browsers or it is done. The
+   * result is the id of the task, or of the existing task that it joined. If the task is never
+   * written, its files are removed.
    */
   async submit(task: GuardedTask, input: OutgoingValue, options: FileTaskOptions): Promise<string> {
     const { client, clock, random } = this.#context
@@ -93,7 +100,8 @@ export class FileSubmitter {
         steps.finish()
         return task.id
       }
-      // The next copy needs some round trips to begin, so it does while the last piece is sent.
+      // The next copy needs a few round trips to start, so release the permit while the last piece
+      // is being sent.
       steps.onBytesLeft = (bytes) => {
         if (2 * bytes <= LIMITS.filePieceBytes && weight === LARGE_FILE) turn[Symbol.dispose]()
       }
@@ -108,7 +116,8 @@ export class FileSubmitter {
     await unlessAborted(Promise.all(files.map((file) => file.publish())), signal)
     if (signal?.aborted) throw abortError(signal)
     const refs = uploads.map(({ ref }) => ref)
-    // A file that many tasks share soon is everywhere, so it matters less where it is now.
+    // Choose the file that should decide where the task runs. A file that many tasks share is soon
+    // in every browser, so its current location counts for less.
     const cost = (at: number): number => (refs[at]?.size ?? 0) / (files[at]?.users ?? 1)
     const main = [...uploads.keys()].reduce((a, b) => (cost(b) > cost(a) ? b : a))
     const record = {
@@ -119,14 +128,15 @@ export class FileSubmitter {
     }
     const also = refs.map(({ id }) => useOp(id, this.#paths.record(task.id)))
     const id = await submitGuarded(this.#context, this.#paths, { ...task, record, also })
-    // If the task has joined another one after all, the maintenance deletes the unused files.
+    // If the task has joined an existing one after all, the periodic file maintenance deletes the
+    // unused files.
     for (const file of files) file.named()
     return id
   }
 
   /**
-   * Waits until a task with a head start has its second copy, or is done and needs none. If the
-   * copy is refused, the task is cancelled, and this rejects.
+   * Waits until the files of a task with a head start have their second copy, or until the task is
+   * done and needs none. If the copy fails, this cancels the task and rejects.
    */
   async #untilSafe(id: string, copy: (stop: AbortSignal) => Promise<void>): Promise<void> {
     const stored = new StoredTask(this.#context, this.#paths, id)
@@ -143,7 +153,7 @@ export class FileSubmitter {
     }
   }
 
-  /** The workers that can run the task now. */
+  /** Returns the workers that can currently run the task. */
   async #workersFor(task: TaskRecord): ReturnType<QueueFacts['workers']> {
     const now = this.#context.clock.now()
     if (this.#facts === null || now - this.#facts.at > READ_EVERY) {
@@ -159,7 +169,7 @@ export class FileSubmitter {
 const filesGone = (): KeeperError =>
   new KeeperError('StorageFailed', 'the files were deleted while the task was added: add it again', { path: 'input' })
 
-/** One attempt to add a task. */
+/** The state of one attempt to add a task. */
 interface Adding {
   readonly task: GuardedTask
   readonly input: OutgoingValue
@@ -168,7 +178,8 @@ interface Adding {
 }
 
 /**
- * Waits for a step of each file. The signal only ends the wait, because other calls share the step.
+ * Runs `step` for each file, and waits for all. The signal ends only the wait, not the steps,
+ * because other calls may share them.
  */
 function eachFile<R>(
   { files, steps }: Adding,

@@ -1,20 +1,21 @@
-/** The place of one call of `add` in its group. */
+/** The position of one `add` call among the calls for its group. */
 export interface GroupPlace {
-  /** Resolves when all earlier calls have ended. Undefined: none is under way. */
+  /** Resolves when all earlier calls have ended. Undefined if none is in progress. */
   readonly after: Promise<void> | undefined
-  /** To be called when the task is written, or will not be. */
+  /** Must be called once the task is written, or the call has failed. */
   leave(): void
 }
 
 /**
- * Keeps the order of the calls within each group, from a call with files on. Such a call may take
- * minutes, so only tasks of an `ordered` group wait for the calls before them.
+ * Tracks the order of `add` calls within each group, starting at a call with files. Such a call may
+ * take minutes, and later calls would overtake it. Only the tasks of a group that is configured as
+ * `ordered` actually wait for the earlier calls.
  */
 export class GroupOrder {
   /** For each group, resolves when its latest call and all before it have ended. */
   readonly #latest = new Map<string, Promise<void>>()
 
-  /** Null: the call has no files, and no call with files is before it. */
+  /** Registers a call. Returns null if neither it nor a pending earlier call has files. */
   enter(group: string, hasFiles: boolean): GroupPlace | null {
     const after = this.#latest.get(group)
     if (after === undefined && !hasFiles) return null

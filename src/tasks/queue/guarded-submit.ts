@@ -18,9 +18,11 @@ export interface GuardedTask {
   readonly id: string
   readonly record: TaskRecord
   readonly dedup: DedupRule | null
-  /** If a task with the same id and name exists: join that one? Otherwise `add` rejects. */
+  /**
+   * If a task with the same id and name exists: true returns that task, false makes `add` reject.
+   */
   readonly joinsSameId: boolean
-  /** The operations that make the task a user of its files. */
+  /** The operations that register the task as a user of its files. */
   readonly also?: readonly Op[]
 }
 
@@ -34,8 +36,8 @@ const noDependency = (id: string): KeeperError =>
   new KeeperError('NoNode', `there is no task ${id} to wait for`, { path: 'after' })
 
 /**
- * For a task whose files take long to send: the id of the task that it would join now, or null.
- * Rejects as `submitGuarded` would.
+ * Checks the task's conditions in advance, before its files are uploaded. Resolves with the id of
+ * the existing task that it would join, or with null. Rejects as `submitGuarded` would.
  */
 export async function wouldJoin(context: QueueContext, paths: QueuePaths, task: GuardedTask): Promise<string | null> {
   const { client } = context
@@ -52,10 +54,12 @@ export async function wouldJoin(context: QueueContext, paths: QueuePaths, task: 
 }
 
 /**
- * Adds the task, or joins another one, and resolves with the id of either. All is one transaction,
- * which can safely be repeated. Rejects with NodeExists, or with NoNode if a task of `after` does
- * not exist. The signal has no effect while the task is written. `turn`: when the task may be
- * written.
+ * Adds the task and checks its conditions in one transaction, which is safe to retry. Resolves with
+ * the task's id, or with the id of the existing task that it joined. Rejects with NodeExists for a
+ * refused duplicate, and with NoNode if a task in `after` does not exist.
+ *
+ * `turn` delays the first write until those of earlier calls have been sent. The signal has no
+ * effect while the task is being written.
  */
 export async function submitGuarded(
   context: QueueContext,
@@ -88,7 +92,7 @@ export async function submitGuarded(
     const found = readRecord(node?.data ?? null)
     if (found?.nonce === record.nonce) return id
     if (failed === null) continue
-    // What was refused follows from the order of the operations above.
+    // The index of the failed operation identifies the condition, by the order of `ops` above.
     const { index, code } = failed
     if (index < checks.length && code === 'NoNode') throw noDependency(record.after[index] ?? '')
     if (index > checks.length + plan.ops.length && code === 'NoNode') throw new FilesGone()

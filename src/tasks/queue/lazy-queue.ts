@@ -21,8 +21,8 @@ import type { TaskQueue, TaskQueueOptions } from './task-queue.ts'
 type Queue<M extends TaskMap<M>> = Pick<TaskQueue<M>, keyof TaskQueue<M>>
 
 /**
- * Makes methods that wait for the object that has them, and then call it with the arguments as they
- * were at the time of the call.
+ * Returns a factory for forwarding methods. Each method copies its arguments, waits for the target
+ * from `object`, and then calls the target's method of the same name.
  */
 const laterMethods =
   <T extends object>(object: (options: unknown) => Promise<T>) =>
@@ -36,9 +36,9 @@ const laterMethods =
   }
 
 /**
- * A queue that can be used while its code is still being loaded. What a TaskQueue does at once,
- * such as refusing bad options, this does at once, too. It passes on the rest in the order of the
- * calls, with inputs and options as they were at the time of the call.
+ * A stand-in for a TaskQueue whose lazy chunk is still loading. Whatever a TaskQueue does
+ * synchronously, such as throwing for invalid options, this does synchronously too. It forwards all
+ * other calls in order, with copies of their inputs and options from the time of the call.
  */
 class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
   readonly name: string
@@ -70,7 +70,8 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
   }
 
   /**
-   * The queue, once its code has loaded. Rejects with Aborted if the signal in `options` aborts.
+   * Resolves with the real queue once it has loaded. Rejects with Aborted if `options.signal`
+   * aborts.
    */
   #opened(options?: unknown): Promise<TaskQueue<M>> {
     this.#opening ??= this.#open().then(
@@ -83,8 +84,8 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
         throw error
       },
     )
-    // Each call waits in the same way, whether it has a signal or not. Otherwise those without one
-    // would go on first.
+    // Calls without a signal take the same path as those with one. Otherwise they would resume
+    // first, and the calls would be reordered.
     return unlessAborted(this.#opening, signalIn(options) ?? new AbortController().signal)
   }
 
@@ -169,7 +170,7 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
   }
 }
 
-/** A task by its id, of a queue whose code is still being loaded. */
+/** A stand-in for a TaskHandle, while the queue's lazy chunk is still loading. */
 class LazyHandle<Out> extends Opaque implements TaskHandle<Out> {
   readonly id: string
   readonly #handle: (options?: unknown) => Promise<TaskHandle<Out>>
@@ -194,9 +195,9 @@ class LazyHandle<Out> extends Opaque implements TaskHandle<Out> {
 }
 
 /**
- * A queue that can be used before `open`, which loads its code, has resolved. If `open` rejects,
- * the next call tries again. Throws BadArguments as a TaskQueue does. It is a TaskQueue in all but
- * its class.
+ * Returns a queue that can be used before `open`, which loads its code, has resolved. If `open`
+ * rejects, the next call tries again. The result behaves like a TaskQueue, but is not an instance
+ * of that class. Throws BadArguments for an invalid name or option.
  */
 export function lazyQueue<M extends TaskMap<M>>(
   name: string,
@@ -209,7 +210,7 @@ export function lazyQueue<M extends TaskMap<M>>(
   return new LazyQueue(name, () => open(name, copied)) as Queue<M> as TaskQueue<M>
 }
 
-/** The signal in these options. Undefined if it is none: the queue will refuse that. */
+/** Returns `options.signal` if it is an AbortSignal. The real queue rejects any other value. */
 function signalIn(options: unknown): AbortSignal | undefined {
   const { signal } = Object(options) as { readonly signal?: AbortSignal }
   return isSignal(signal) ? signal : undefined

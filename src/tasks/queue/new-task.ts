@@ -1,3 +1,4 @@
+// Validates the options of `add`, and builds the record of a new task.
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames, warnOnce } from '../../client/known-options.ts'
 import { checkCallback, checkWait } from '../../recipes/arguments.ts'
@@ -9,7 +10,7 @@ import type { AddOptions, DedupOptions } from '../task-types.ts'
 import type { Value } from '../values/value.ts'
 import { checkDedup } from './deduplication.ts'
 
-/** The options of `add`, each with wrong names for it that callers may try. */
+/** The options of `add`, each with names that callers may use by mistake, for a warning. */
 const ADD: WrongNames<AddOptions> = {
   id: 'jobId taskId',
   priority: 'prio',
@@ -31,7 +32,7 @@ const ADD: WrongNames<AddOptions> = {
 }
 const DEDUP: WrongNames<DedupOptions> = { key: 'id', mode: 'type', throttle: 'ttl' }
 
-/** The fields of an item of `addAll`, with wrong names for them. */
+/** The fields of an item of `addAll`, with likely wrong names. */
 export const ITEM: WrongNames<{ name?: unknown; input?: unknown; options?: unknown }> = {
   name: 'task',
   input: 'data payload',
@@ -46,7 +47,7 @@ interface ScheduledTask {
   overlap?: unknown
 }
 
-/** The fields of the task that is passed to `schedule`, with wrong names for them. */
+/** The fields of the task that is passed to `schedule`, with likely wrong names. */
 export const SCHEDULED_TASK: WrongNames<ScheduledTask> = {
   name: 'task',
   input: 'data payload',
@@ -73,7 +74,10 @@ export function checkAddOptions(options: AddOptions): AddOptions {
   return options
 }
 
-/** Names options of which one makes the other pointless. Released programs may pass them. */
+/**
+ * Warns if one option makes another pointless. This is not an error, because existing applications
+ * may pass such options.
+ */
 function warnOfContradictions({
   id,
   delay = 0,
@@ -96,8 +100,8 @@ export function checkOnProgress({ onProgress }: { readonly onProgress?: unknown 
 }
 
 /**
- * Checks the options of the tasks that a schedule adds. Throws BadArguments for one that they
- * cannot have.
+ * Validates the options of the tasks that a schedule adds. Throws BadArguments for an option that
+ * scheduled tasks cannot have.
  */
 export function checkTemplateOptions(options: AddOptions = {}): AddOptions {
   checkAddOptions(options)
@@ -109,7 +113,7 @@ export function checkTemplateOptions(options: AddOptions = {}): AddOptions {
 
 const DAYS_3650: number = 3650 * 24 * 3600 * 1000
 
-/** The record of a new task. Throws BadArguments, which names what is wrong. */
+/** Builds the record of a new task. Throws BadArguments, which names the invalid option. */
 export const newRecord = (name: string, value: Value, nonce: string, options: AddOptions): TaskRecord => ({
   state: 'wait',
   name: checkTaskName('name', name),
@@ -139,10 +143,10 @@ export const newRecord = (name: string, value: Value, nonce: string, options: Ad
   value,
 })
 
-/** 0: there is none. A time that has passed is accepted: the task can start at once. */
+/** Returns `runAt` in milliseconds since 1970, or 0 if it is not set. A past time is valid. */
 function runAtOf({ runAt, delay }: AddOptions): number {
   if (runAt === undefined) return 0
-  // `Number` would make times in 1970 of true and [], and would throw a TypeError for a symbol.
+  // `Number` would turn `true` and `[]` into times in 1970, and throw a TypeError for a symbol.
   if (typeof runAt === 'boolean' || typeof runAt === 'symbol' || Array.isArray(runAt)) {
     throw refuse('runAt', 'must be a Date, or milliseconds since 1970')
   }
@@ -152,7 +156,7 @@ function runAtOf({ runAt, delay }: AddOptions): number {
   return checkNumber('runAt', Number(runAt), 0, Number.MAX_SAFE_INTEGER)
 }
 
-/** The id of a task that is named by its id or its handle. */
+/** Returns the id of a dependency, which may be given as an id or as a handle. */
 export const idOf = (one: string | { readonly id: string }): string => (typeof one === 'string' ? one : one?.id)
 
 function checkAfter(after: AddOptions['after']): readonly string[] {

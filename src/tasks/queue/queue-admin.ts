@@ -32,18 +32,24 @@ import { StoredTask } from './task-handle.ts'
 import { listTasks, readTasks } from './task-list.ts'
 import { checkQuery, type TaskQuery } from './task-query.ts'
 
-/** A task that has failed for good. Its input is kept, so that it can be tried again. */
+/** A task that has failed permanently. The queue keeps its input, so that it can be retried. */
 export interface DeadLetter {
+  /** The task's id, for {@link TaskQueue.handle}. */
   readonly id: string
+  /** The task's name. */
   readonly name: string
+  /** Why the task has failed. */
   readonly failure: TaskFailure
 }
 
-/** For a failed record that says nothing about its failure. */
+/** The fallback for a failed record that has no `failure`. */
 const NO_FAILURE: TaskFailure = { name: 'Error', message: '' }
 
-/** What concerns a queue as a whole. Changes hold for all pages. */
+/**
+ * The methods of a {@link TaskQueue} that apply to the queue as a whole. Changes affect all pages.
+ */
 export abstract class QueueAdmin extends Opaque {
+  /** The queue's name. */
   readonly name: string
   readonly #context: QueueContext
   readonly #paths: QueuePaths
@@ -56,16 +62,25 @@ export abstract class QueueAdmin extends Opaque {
     this.#paths = paths
   }
 
-  /** The queue's limits as they are now. */
+  /** Resolves with the queue's current limits. */
   async config(): Promise<QueueConfig> {
     const { client } = this.#context
     return readConfig((await readNode(client, this.#paths.root))?.data ?? null)
   }
 
   /**
-   * Changes the given limits, and leaves the others. `undefined` removes a limit. `rate`,
-   * `eachGroup` and `groups` are each replaced as a whole. Resolves with all limits. Rejects with
-   * BadArguments, which names what is wrong.
+   * Changes the given limits for all pages, and leaves the others unchanged. `undefined` removes a
+   * limit. `rate`, `eachGroup` and `groups` are each replaced as a whole.
+   *
+   * @returns All limits after the change.
+   * @throws {@link KeeperError} `BadArguments` for an invalid limit, which the error names.
+   *
+   * @example
+   * ```ts
+   * const queue = keeper.queue('mail')
+   * await queue.configure({ concurrency: 4, rate: { limit: 10, per: 1000 } })
+   * await queue.configure({ rate: undefined }) // removes the rate limit
+   * ```
    */
   async configure(change: ConfigChange): Promise<QueueConfig> {
     checkChange(change)
@@ -77,8 +92,8 @@ export abstract class QueueAdmin extends Opaque {
       const next = checkConfig(Object.fromEntries(given))
       try {
         const { version } = stat
-        // After a lost reply the write is repeated. If the first one was applied, it has raised the
-        // version, so the second one is refused, and the loop writes the same again.
+        // After a lost reply the write is retried. If the first write was applied, the retry fails
+        // with BadVersion, and the loop writes the same configuration again.
         const write = () => client.setData(this.#paths.root, encodeConfig(next), { version })
         const { mzxid } = await untilAnswered(client, write)
         if (hasLimits(next)) await untilRightsEnd(this.#context, this.#paths, mzxid)
@@ -89,34 +104,37 @@ export abstract class QueueAdmin extends Opaque {
     }
   }
 
-  /** No task is started on any page until `resume`. Running tasks go on. */
+  /** Pauses the queue: no task starts on any page until `resume`. Running tasks continue. */
   async pause(): Promise<void> {
     await this.configure({ paused: true })
   }
 
-  /** Ends a pause: waiting tasks are given to workers again. */
+  /** Ends a pause, so that waiting tasks are assigned to workers again. */
   async resume(): Promise<void> {
     await this.configure({ paused: undefined })
   }
 
   /**
-   * How many tasks are in each state, and what the workers can take, as of about the last second.
-   * Ended tasks are counted as long as the queue keeps them.
+   * Resolves with the number of tasks in each state, and with the capacity of the workers. The
+   * numbers are about a second old. Ended tasks are counted as long as the queue retains them.
    */
   async stats(): Promise<QueueStats> {
     return (await readStats(this.#context, this.#paths)).stats
   }
 
   /**
-   * Resolves when the queue has no open task. All tasks that were added before the call are taken
-   * into account. Rejects with Timeout, Aborted, SessionExpired or Closed.
+   * Resolves when the queue has no unfinished task. This covers all tasks that were added before
+   * the call, and also those that are added while it waits.
+   *
+   * @throws {@link KeeperError} `Timeout` or `Aborted` as the options demand, and `SessionExpired`
+   * or `Closed` if the session ends.
    */
   async drained(options: WaitOptions = {}): Promise<void> {
     const { client, clock } = this.#context
     using wait = waitSignal(clock, options)
     await ensureQueue(client, this.#paths, wait.signal)
-    // A write of `poke` asks the dispatcher for new statistics. Those whose `upTo` is at least the
-    // zxid of this write count all tasks that were added before it.
+    // A write to `poke` asks the dispatcher for new statistics. Statistics whose `upTo` is at least
+    // the zxid of this write include all tasks that were added before it.
     const { mzxid } = await untilAnswered(client, (call) => client.setData(this.#paths.poke, null, call), wait.signal)
     for (let empty = false; !empty; ) {
       await untilChange(
@@ -132,32 +150,51 @@ export abstract class QueueAdmin extends Opaque {
   }
 
   /**
-   * Reports of the queue's tasks, in no order: of all, or of those that the query selects. It reads
-   * only as far as the caller does, so that a few tasks of a long queue cost a few reads. A task
-   * that is added or deleted meanwhile may be missing. Ends by `break`. Throws Aborted if `signal`
-   * aborts, the reason if the session ends, and BadArguments if the query is wrong.
+   * Yields a report for each task that matches the query, in no particular order. Tasks are read on
+   * demand, so taking a few from a long queue costs only a few reads. A task that is added or
+   * deleted meanwhile may be missing.
+   *
+   * @throws {@link KeeperError} `BadArguments` for an invalid query, `Aborted` if its signal
+   * aborts, and `SessionExpired` or `Closed` if the session ends.
+   *
+   * @example
+   * ```ts
+   * const queue = keeper.queue('mail')
+   * await queue.add('send', 'hello')
+   * for await (const { id, reason } of queue.tasks({ state: 'waiting', limit: 10 })) {
+   *   console.log(id, reason)
+   * }
+   * ```
    */
   tasks(query: TaskQuery = {}): AsyncGenerator<TaskReport, void, undefined> {
     return listTasks(this.#context, this.#paths, checkQuery(query))
   }
 
   /**
-   * Every change of a task from now on. Ends by `break`. Throws Aborted if `signal` aborts, or why
-   * there is no further session, if the keeper is closed for example.
+   * Yields the changes of the queue's tasks from now on, until you leave the loop.
+   *
+   * @throws {@link KeeperError} `Aborted` if the signal aborts, and `SessionExpired` or `Closed` if
+   * no new session follows.
    */
   events(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<QueueEvent, void, undefined> {
     return queueEvents(this.#context, this.#paths, checkWait(options, SIGNAL).signal)
   }
 
   /**
-   * The same changes for `addEventListener`. Their types are `waiting`, `progress`, `done`,
-   * `failed`, `cancelled`, `collected` and `resync`, and `end` when no more will come.
+   * Returns an EventTarget for the same changes that `events` yields. The event types are
+   * `waiting`, `progress`, `done`, `failed`, `cancelled`, `collected` and `resync`, and `end` when
+   * no more events will follow. Abort the signal to stop listening.
    */
   listen(options: { readonly signal?: AbortSignal } = {}): QueueEventTarget {
     return eventTargetOf(this.events(options), options.signal)
   }
 
-  /** Tasks that have failed for good, the latest first, at most `max` (default 100). */
+  /**
+   * Lists the tasks that have failed permanently, the most recent first.
+   *
+   * @param max - The maximum number of tasks to return. The default is 100.
+   * @throws {@link KeeperError} `BadArguments` if `max` is not an integer of 0 or more.
+   */
   async deadLetters(max = 100): Promise<readonly DeadLetter[]> {
     checkInteger('max', max, 0, Number.MAX_SAFE_INTEGER)
     const ids = await childrenOf(this.#context.client, this.#paths.dead)
@@ -170,10 +207,14 @@ export abstract class QueueAdmin extends Opaque {
   }
 
   /**
-   * Retries the tasks that have failed for good, and resolves with the number of those retried.
-   * Each waits for those tasks of its `after` that are among them. Of several with one
-   * deduplication key only the latest is retried, and none while another task has the key, or after
-   * one has replaced it. The others stay as they are, and so do tasks that would fail with them.
+   * Retries the tasks that have failed permanently. Each waits for those of its dependencies
+   * (`after`) that are retried with it.
+   *
+   * Of several tasks with one deduplication key, only the latest is retried, and not even that one
+   * if another task holds the key or has replaced it. Skipped tasks stay failed, and so do the
+   * tasks that would fail because they depend on them.
+   *
+   * @returns The number of retried tasks.
    */
   async retryDeadLetters(): Promise<number> {
     const letters = await this.#failed()
@@ -181,9 +222,8 @@ export abstract class QueueAdmin extends Opaque {
     const outcomes = new Map<string, Promise<RetryOutcome>>()
     for (const { id, record } of letters) {
       const isLatest = record.dedup === '' || (latest.get(record.dedup) === id && replacedBy(record) === null)
-      // The letters are sorted by age, and a task is older than those that wait for it. So the
-      // outcomes of the tasks in `after` are in the map already, and none of them waits for this
-      // one.
+      // The dead letters are sorted oldest first, and a task is older than its dependents. So the
+      // outcomes of its dependencies are already in the map, and none of them waits for this task.
       const before = record.after.flatMap((other) => {
         const outcome = outcomes.get(other)
         return outcome === undefined ? [] : [outcome.then((known) => ({ other, stays: known === 'stays' }))]
@@ -197,7 +237,7 @@ export abstract class QueueAdmin extends Opaque {
     return (await Promise.all(outcomes.values())).filter((outcome) => outcome === 'retried').length
   }
 
-  /** The failed tasks, without their inputs, the oldest first. */
+  /** Reads the failed tasks, without their inputs, the oldest first. */
   async #failed(): Promise<readonly Letter[]> {
     const { client } = this.#context
     const ids = await childrenOf(client, this.#paths.dead)
@@ -224,20 +264,27 @@ export abstract class QueueAdmin extends Opaque {
   }
 
   /**
-   * Deletes the queue: its tasks and their results, its schedules and its limits. Tasks that are
-   * added later make a new one. False: there was none. Rejects with NotEmpty while a page has a
-   * worker of this queue, which must be closed first: the message names those that are open.
+   * Deletes the queue with its tasks, results, schedules and limits. Adding a task later creates a
+   * new, empty queue.
+   *
+   * @returns False if the queue did not exist.
+   * @throws {@link KeeperError} `NotEmpty` while any page has an open worker for this queue (the
+   * message lists them), or if tasks keep being added.
    */
   delete(): Promise<boolean> {
     return deleteQueue(this.#context, this.#paths)
   }
 
-  /** All schedules of this queue, with their next times. */
+  /** Lists the queue's schedules, each with its next time. */
   schedules(): Promise<readonly ScheduleInfo[]> {
     return schedulesOf(this.#context, this.#paths)
   }
 
-  /** Deletes a schedule. The tasks that it has added stay. False: there was none with this id. */
+  /**
+   * Deletes a schedule. The tasks that it has already added remain.
+   *
+   * @returns False if there was no schedule with this id.
+   */
   unschedule(id: string): Promise<boolean> {
     return dropSchedule(this.#context, this.#paths, id)
   }

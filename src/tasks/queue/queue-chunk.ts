@@ -4,8 +4,8 @@ import { TaskQueue, type TaskQueueOptions } from './task-queue.ts'
 
 export { dispatch } from '../dispatcher/page-dispatcher.ts'
 
-// All of the queue's code that a page loads on first use. It is one module, so that a page that has
-// loaded it needs nothing more later, when the site may have been deployed again.
+// The entry point of the queue's lazy chunk, which a page loads on first use. It is a single chunk,
+// so that the page needs no further code later, when a new deployment may have replaced the files.
 
 export const openQueue = <M extends TaskMap<M>>(
   context: QueueContext,

@@ -3,13 +3,17 @@ import type { QueueEvent } from './queue-events.ts'
 
 type Kind = QueueEvent['kind']
 type ChangeOf<K, E = QueueEvent> = E extends { readonly kind: infer Kinds } ? (K extends Kinds ? E : never) : never
-/** `detail` is the change. For `end` it is the KeeperError that says why no more will come. */
+/**
+ * The event of type `K` of a {@link QueueEventTarget}. Its `detail` is the {@link QueueEvent}. For
+ * `end`, it is the error that has ended the events.
+ */
 export type QueueEventFor<K extends Kind | 'end'> = CustomEvent<K extends 'end' ? unknown : ChangeOf<K>>
 
 /**
- * Dispatches an event for each change of a task, by its kind, and `end` when no more will come, for
- * example because the keeper is closed. Once the signal that was given to `listen` has aborted, no
- * more events come, not even `end`.
+ * The EventTarget that `queue.listen` returns. It dispatches an event for each change of a task,
+ * with the change's `kind` as the event type. It dispatches `end` when no more events will follow,
+ * for example because the keeper was closed. Once the signal that was passed to `listen` has
+ * aborted, it dispatches nothing, not even `end`.
  */
 export class QueueEventTarget extends TypedEventTarget<{ [K in Kind | 'end']: QueueEventFor<K> }> {}
 

@@ -9,22 +9,34 @@ import { attemptOf, readRecord } from '../records/task-record.ts'
 import { displayPart } from '../values/value.ts'
 
 /**
- * A change of a task: `waiting` when it was added or waits for another attempt, `progress` when its
- * handler has reported something, its end, or `collected` when it was deleted. Each change comes
- * once, but of several in quick succession those between the first and the latest may be left out.
- * `resync`: changes may have been missed.
+ * A change of a task, from `queue.events` or `queue.listen`. Its `kind` is one of:
+ *
+ * - `waiting`: the task was added, or waits for another attempt.
+ * - `progress`: its handler has reported something.
+ * - `done`, `failed`, `cancelled`: it has ended.
+ * - `collected`: it was deleted.
+ * - `resync`: changes of any task may have been missed.
+ *
+ * No change is reported twice. Of several changes in quick succession, those between the first and
+ * the last may be skipped.
  */
 export type QueueEvent =
   | {
+      /** What has happened to the task. */
       readonly kind: 'waiting' | 'progress' | 'done' | 'failed' | 'cancelled'
+      /** The task's id. */
       readonly id: string
+      /** The task's name. */
       readonly name: string
+      /** The number of the attempt, from 0, as in the task's report. */
       readonly attempt: number
+      /** The latest value that the handler passed to `context.progress`, or undefined. */
       readonly progress: unknown
     }
   | { readonly kind: 'collected'; readonly id: string }
   | { readonly kind: 'resync' }
 
+/** Implements `queue.events` with a recursive watch on the task records, across sessions. */
 export async function* queueEvents(
   context: QueueContext,
   paths: QueuePaths,
@@ -38,8 +50,8 @@ export async function* queueEvents(
 }
 
 /**
- * The changes during one session. `resync`: begin with that event, because changes before this
- * session were missed.
+ * Yields the changes during one session. With `resync`, it starts with a `resync` event, because
+ * changes before this session were missed.
  */
 async function* changes(
   { client }: QueueContext,
@@ -68,29 +80,29 @@ async function* changes(
     }
     const node = await readNode(client, path, signal)
     const record = readRecord(node?.data ?? null)
-    // The task was deleted meanwhile, and the notice of that follows.
+    // The task was deleted meanwhile. A later watch event reports that.
     if (node === null || record === null) continue
     const known = emitted.get(id)
     const { mzxid } = node.stat
-    // ZooKeeper servers before 3.9 do not say which change a notice is about.
+    // ZooKeeper servers before 3.9 send no zxid with a watch event.
     const isKnown = zxid > 0
     if (known !== undefined && (isKnown ? zxid : mzxid) <= known.upTo) continue
     const { name, state, progress } = record
     const attempt = attemptOf(record)
     if (isKnown && mzxid > zxid) {
-      // The task has changed again, and the notice of that follows. All that is known of this
-      // change is whether it has added the task.
+      // The task has changed again, and a later watch event reports that. All that is known about
+      // this change is whether it created the task.
       if (type !== 'NodeCreated') continue
       emitted.set(id, { attempt: 0, upTo: zxid })
       yield { kind: 'waiting', id, name, attempt: 0, progress: undefined }
       continue
     }
-    // Kept after the end of the task, too, because it may be retried.
+    // The entry is kept after the task has ended, because the task may be retried.
     emitted.set(id, { attempt: record.attempt, upTo: mzxid })
-    // The first change of a task that was added before this stream began counts as progress,
-    // because it is not known which attempt it had.
+    // For a task that was added before this stream began, the first change counts as progress,
+    // because its previous attempt number is unknown.
     if (type === 'NodeCreated' && state !== 'wait') {
-      // A page of the previous release has run the task before it added it.
+      // A page of the previous release ran the task before adding it, so it was created as ended.
       yield { kind: 'waiting', id, name, attempt, progress: undefined }
     }
     const continues = type === 'NodeDataChanged' && (known === undefined || known.attempt === record.attempt)
@@ -104,7 +116,7 @@ async function* changes(
   }
 }
 
-/** What was told of a task: its attempt, and up to which transaction. */
+/** What has been emitted for a task: its attempt number, and the zxid of the last change. */
 interface Emitted {
   readonly attempt: number
   readonly upTo: Zxid

@@ -5,8 +5,8 @@ import type { ValueLimit } from '../values/outgoing.ts'
 import type { StandardSchema } from './schemas.ts'
 import type { TaskQueueOptions } from './task-queue.ts'
 
-// Checks the options of a queue when it is made. Every page has this code; the rest is loaded when
-// a page first uses a queue.
+// Validates the options of `keeper.queue`. This file is in the main bundle, so that the call can
+// throw synchronously. The rest of the queue is loaded when a page first uses one.
 
 const VALUE_BYTES_DEFAULT: number = 32 * 1024
 const VALUE_BYTES_MAX: number = 256 * 1024
@@ -20,13 +20,13 @@ const QUEUE: WrongNames<Unchecked> = {
 }
 
 interface CheckedQueueOptions {
-  /** The names of the tasks that may be added; null: any. */
+  /** The names of the tasks that may be added. Null allows any name. */
   readonly names: ReadonlySet<string> | null
   readonly valueLimit: ValueLimit
   readonly schemas: Schemas
 }
 
-/** Throws BadArguments, which names what is wrong. */
+/** Throws BadArguments, which names the invalid option. */
 export function checkQueueOptions(options: Unchecked): CheckedQueueOptions {
   const { names, valueBytesMax, schemas } = checkOptions(options, QUEUE)
   return {
@@ -41,13 +41,13 @@ export function checkQueueOptions(options: Unchecked): CheckedQueueOptions {
 
 function checkNames(names: unknown): ReadonlySet<string> | null {
   if (names === undefined) return null
-  // Texts can be iterated, too, by their letters.
+  // A string is iterable too, but is not a list of names.
   const isList = typeof names === 'object' && names !== null && Symbol.iterator in names
   if (!isList) throw refuse('names', 'must be a list of task names')
   return new Set([...(names as Iterable<unknown>)].map((name) => checkTaskName('names', name)))
 }
 
-/** The schemas of one task. */
+/** The schemas for the input and the output of one task. */
 interface Sides {
   readonly in?: StandardSchema
   readonly out?: StandardSchema
@@ -56,7 +56,7 @@ export type Schemas = ReadonlyMap<string, Sides>
 
 const SIDES: WrongNames<Sides> = { in: 'input args', out: 'output result' }
 
-/** Throws BadArguments if one of them is no Standard Schema. */
+/** Throws BadArguments if one of the schemas is not a Standard Schema. */
 function checkSchemas(schemas: object): Schemas {
   const byName = new Map(Object.entries(schemas).map(([name, sides]) => [name, (sides ?? {}) as Sides]))
   for (const [name, sides] of byName) {

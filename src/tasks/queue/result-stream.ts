@@ -8,10 +8,13 @@ import type { TaskHandle } from '../task-types.ts'
 import { hasFiles } from '../values/value.ts'
 import { QueuedTask, resultOf } from './task-handle.ts'
 
-/** A task that has ended. If it is a batch of items, its result is the list of theirs. */
+/**
+ * A task that has ended. With `isBatch`, it holds several items of a job, and its result is the
+ * array of their results.
+ */
 export interface EndedTask {
   readonly id: string
-  /** Null: it was deleted, but its `handle` may have saved the result. */
+  /** Null if the task was deleted. Its `handle` may still have a saved result. */
   readonly record: TaskRecord | null
   readonly handle?: TaskHandle<unknown> | undefined
   /** The index of its first result. */
@@ -19,15 +22,16 @@ export interface EndedTask {
   readonly isBatch: boolean
 }
 
-/** Reports each task as it ends, and resolves after the last one. */
+/** Calls `onEnd` for each task as it ends, and resolves after the last one. */
 export type FollowTasks = (onEnd: (task: EndedTask) => void, signal: AbortSignal) => Promise<void>
 
-/** The files of so many results are fetched ahead of the reader. */
+/** How many results have their files prefetched ahead of the reader. */
 const FETCHED_AHEAD = 8
 
 /**
- * The results of a job or a batch as they finish, each index once. The first task without a result
- * makes this throw: immediately with `failsFast`, and otherwise after all other results.
+ * Yields the results of a job or of `addAll` as they finish, each index once. If a task has no
+ * result, it throws the first such error: immediately with `failsFast`, and otherwise after all
+ * other results.
  */
 export async function* resultStream<Out>(
   context: QueueContext,
@@ -38,11 +42,11 @@ export async function* resultStream<Out>(
   const stop = new AbortController()
   const signal = outer === undefined ? stop.signal : AbortSignal.any([outer, stop.signal])
   const news = new WakeSignal()
-  /** Sets serve as queues, because the first element of a long array is slow to remove. */
+  /** These sets serve as FIFO queues, because `shift` is slow on a long array. */
   const withFiles = new Set<EndedTask>()
   const ready = new Set<{ readonly task: EndedTask; readonly read: () => unknown }>()
   const yielded = new Set<number>()
-  /** By task, because one that is retried by hand may still succeed. */
+  /** The errors by task id. An entry is removed if the task is manually retried and succeeds. */
   const failures = new Map<string, unknown>()
   let fetching = 0
   let end: { readonly error?: unknown } | null = null

@@ -7,15 +7,15 @@ import { hasFiles } from '../values/value.ts'
 import { noTask, readHandles, resultOf, savedResults } from './task-handle.ts'
 import { waitForEnd } from './wait-for-end.ts'
 
-/** A batch saves results of so many bytes at most, with their files. */
+/** The most bytes of results, including their files, that one batch saves. */
 const SAVED_BYTES_MAX: number = 128 * 1024 * 1024
-/** About how many bytes of memory a record takes beside its value. */
+/** The approximate memory overhead of a record in bytes, excluding its value. */
 const RECORD_BYTES = 1000
 
 /**
- * Saves the results of a batch in the page's memory as they finish, so that its handles have them
- * after the queue has deleted the tasks. This begins shortly before the first task can be deleted,
- * so that a batch that is read quickly, or that the page does not hold, costs nothing.
+ * Saves the results of an `addAll` batch in the page's memory as they finish, so that its handles
+ * still have them after the queue has deleted the tasks. Saving starts shortly before the first
+ * task can be deleted. So it costs nothing if the batch is read quickly, or was garbage-collected.
  */
 export function saveResults(context: QueueContext, paths: QueuePaths, batch: readonly TaskHandle<unknown>[]): void {
   const held = new WeakRef(batch)
@@ -27,13 +27,13 @@ export function saveResults(context: QueueContext, paths: QueuePaths, batch: rea
     const bytes = (files ?? []).reduce((sum, { size }) => sum + size, RECORD_BYTES + record.value.bytes.length)
     if (bytes > left) return
     left -= bytes
-    // The value is a view of a whole frame, which it would keep in memory.
+    // Copy the bytes: they are a view of a whole network frame, and would keep it in memory.
     const own = { ...record, value: { ...record.value, bytes: record.value.bytes.slice() } }
     const fetched = files && (await handle.result())
     savedResults.set(handle, () => (files === null ? resultOf(id, own) : fetched))
   }
   context.clock.after(COLLECT_AFTER / 2, () => {
-    // A result that cannot be saved is reported when the page asks for it.
+    // Errors are ignored here. The page gets them when it asks for the result.
     for (const handle of held.deref() ?? []) if (!readHandles.has(handle)) save(handle).catch(() => undefined)
   })
 }

@@ -1,3 +1,4 @@
+// Creates, deletes and lists the schedules of a queue. The dispatcher runs them.
 import { hasCode } from '../../base/errors.ts'
 import { checkObject, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames, warn } from '../../client/known-options.ts'
@@ -19,7 +20,7 @@ import {
 import type { TaskRecord } from '../records/task-record.ts'
 import { dispatcherTime } from './dispatcher-time.ts'
 
-/** In characters. The ids of the schedule's tasks are longer, because they end with a time. */
+/** The longest schedule id, in characters. It leaves room for the `@<time>` in its tasks' ids. */
 const ID_MAX = 100
 
 const TIMES: WrongNames<AllTimes> = {
@@ -31,13 +32,15 @@ const TIMES: WrongNames<AllTimes> = {
 }
 type AllTimes = { readonly [K in 'cron' | 'tz' | 'timezone' | 'every' | 'start']?: unknown }
 
-/** A schedule of a queue. */
+/** A schedule, as `queue.schedules` lists it. */
 export interface ScheduleInfo {
+  /** The schedule's id. */
   readonly id: string
   /** The name of the tasks that it adds. */
   readonly task: string
+  /** The schedule's cron expression or interval. */
   readonly times: ScheduleTimes
-  /** The next time; null: there is no further one. */
+  /** When the schedule adds its next task, or null if it has no further time. */
   readonly next: Date | null
 }
 
@@ -56,7 +59,8 @@ export async function putSchedule(
     throw refuse('id', `must be at most ${ID_MAX} characters`)
   }
   const { every, tz, timezone } = checkOptions<AllTimes>(checkObject(times, 'times'), TIMES)
-  // Only refuses what is wrong, before anything is written. The dispatcher's time takes a write.
+  // This call only validates, so that invalid arguments fail before anything is written. It uses
+  // the local clock, because reading the dispatcher's time takes a write.
   newSchedule(times, missed, template, context.wallTime(), overlap)
   if (every !== undefined && (tz ?? timezone) !== undefined) warn('the option tz has no effect together with every')
   await ensureQueue(client, paths)
@@ -66,8 +70,7 @@ export async function putSchedule(
   const { now } = await dispatcherTime(context, paths)
   const added = newSchedule(times, missed, template, now, overlap)
   const data = encodeSchedule(added)
-  // Each attempt succeeds unless the schedule is deleted, created or run in between. Then it is
-  // repeated.
+  // Create the schedule or replace it. Try again if it is deleted, created or fired in between.
   for (;;) {
     try {
       await untilAnswered(client, () => client.create(path, data))
@@ -86,7 +89,7 @@ export async function putSchedule(
   }
 }
 
-/** Deletes a schedule. False: there was none. */
+/** Deletes a schedule. Resolves with false if it did not exist. */
 export async function dropSchedule({ client }: QueueContext, paths: QueuePaths, id: string): Promise<boolean> {
   const path = paths.schedule(checkWord('id', id))
   const existed = (await untilAnswered(client, () => client.exists(path))) !== null
@@ -98,7 +101,7 @@ export async function dropSchedule({ client }: QueueContext, paths: QueuePaths, 
     })
     return true
   } catch (error) {
-    // If the reply to the first attempt was lost, that one has probably deleted the schedule.
+    // If the reply to the first attempt was lost, that attempt has probably deleted the schedule.
     if (hasCode(error, 'NoNode')) return existed && attempts > 1
     throw error
   }

@@ -11,39 +11,48 @@ import type { Schemas } from './queue-options.ts'
  * (standardschema.dev).
  */
 export interface StandardSchema {
+  /** The property that Standard Schema defines. */
   readonly '~standard': {
+    /** The version of the standard. */
     readonly version: 1
+    /** The name of the validation library. */
     readonly vendor: string
+    /** Validates a value, synchronously or asynchronously. */
     readonly validate: (value: unknown) => SchemaResult | Promise<SchemaResult>
   }
 }
 
+/** The outcome of a validation: the validated `value`, or the `issues` that were found. */
 export type SchemaResult =
   | { readonly value: unknown; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] }
 
+/** One problem that a {@link StandardSchema} has found. */
 export interface SchemaIssue {
+  /** A human-readable description of the problem. */
   readonly message: string
+  /** The keys that lead to the invalid part of the value. */
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
 }
 
 /**
- * Schemas for inputs and outputs, by the names of the tasks. `add` only checks an input: what the
- * schema returns is not sent. The page that runs the task checks it again, and its handler gets
- * what the schema returns. An output is checked before it is committed; what the schema returns is
- * committed.
+ * Schemas for inputs (`in`) and outputs (`out`), by task name.
+ *
+ * `add` validates an input, but sends the original value, not the schema's output. The page that
+ * runs the task validates the input again, and passes the schema's output to the handler. That page
+ * also validates the handler's result, and commits the schema's output.
  */
 export type TaskSchemas<M extends TaskMap<M>> = {
   readonly [K in keyof M & string]?: { readonly in?: StandardSchema; readonly out?: StandardSchema }
 }
 
-/** Schemas for which there was a warning that they do not fit what arrives. */
+/** The schemas that `checkInput` has already warned about. */
 const warned = new WeakSet<StandardSchema>()
 
 /**
- * Checks the input as it will arrive, which is `sent`: a Date as its text, for example. Rejects
- * with BadArguments, which says what is wrong, and where. If the schema accepts the input only as
- * it was given, this warns once, and accepts it.
+ * Validates the input in the form in which the handler will receive it, `sent`: a Date as a string,
+ * for example. Rejects with BadArguments, which lists the issues and their paths. If the schema
+ * accepts only the original `input`, this warns once and accepts it.
  */
 export async function checkInput(schemas: Schemas, name: string, input: unknown, sent: OutgoingValue): Promise<void> {
   const schema = schemas.get(name)?.in
@@ -51,8 +60,8 @@ export async function checkInput(schemas: Schemas, name: string, input: unknown,
   const { issues } = await schema['~standard'].validate(await sent.arriving())
   if (issues === undefined) return
   const words = `input of ${name}: ${listIssues(issues)}`
-  // Applications that are in use may have schemas that only fit the value before it is sent, for
-  // example for a Date.
+  // Existing applications may have schemas that only match the value before serialization, for
+  // example one that expects a Date.
   const fitsBefore =
     (await schema['~standard'].validate(input instanceof CopiedInput ? input.value : input)).issues === undefined
   if (!fitsBefore) throw new KeeperError('BadArguments', words, { path: 'input' })
@@ -62,8 +71,9 @@ export async function checkInput(schemas: Schemas, name: string, input: unknown,
 }
 
 /**
- * Checks input and output of a handler. An input that does not fit was most probably added by a
- * page of another release, so the task is given back. Another attempt may give another output.
+ * Wraps a handler so that its input and output are validated. An invalid input most probably comes
+ * from a page of another release, so the task is returned to the queue for another worker. An
+ * invalid output is an ordinary failure, because another attempt may return a valid one.
  */
 export function withSchemas(
   schemas: Schemas,
@@ -88,7 +98,7 @@ export function withSchemas(
   }
 }
 
-/** Throws if the schema for this name's output refuses the value. */
+/** Throws if the output schema of the task `name` rejects the value. */
 export async function checkOutput(schemas: Schemas, name: string, output: unknown): Promise<void> {
   const issues = (await schemas.get(name)?.out?.['~standard'].validate(output))?.issues
   if (issues !== undefined) throw new Error(`output of ${name}: ${listIssues(issues)}`)

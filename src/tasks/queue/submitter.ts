@@ -20,8 +20,9 @@ const BATCH_TASKS = 64
 const BATCH_BYTES: number = 512 * 1024
 
 /**
- * Adds tasks without conditions. Tasks that are added at the same moment share transactions. Each
- * task has its id and its nonce before the first try, so that a try can safely be repeated.
+ * Adds tasks that have no conditions, and batches those that are added together into shared
+ * transactions. Each task has its id and a unique nonce before the first try, so a retry can
+ * recognize its own earlier write.
  */
 export class Submitter {
   readonly #context: Pick<RecipeContext, 'client'>
@@ -34,8 +35,8 @@ export class Submitter {
   }
 
   /**
-   * Resolves when a quorum has the task, or has one with this id and name already. Rejects with
-   * NodeExists if that has another name. The task leaves with the next `flush`.
+   * Queues the task for the next `flush`. Resolves when a quorum has stored it, or if a task with
+   * this id and name already exists. Rejects with NodeExists if the existing task has another name.
    */
   submit(id: string, record: TaskRecord): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -59,7 +60,8 @@ export class Submitter {
     }
     for (const submission of pending) {
       const isFull = batch.length === BATCH_TASKS || bytes + submission.bytes.length > BATCH_BYTES
-      // A transaction that creates one node twice is refused, however often it is repeated.
+      // A transaction that creates the same node twice always fails, so a repeated id starts a new
+      // batch.
       if (isFull || ids.has(submission.id)) cut()
       ids.add(submission.id)
       batch.push(submission)
@@ -88,7 +90,9 @@ export class Submitter {
     }
   }
 
-  /** Tries to add all tasks of `left`. False: it must be called again, perhaps with fewer left. */
+  /**
+   * Tries to add all tasks of `left`, and may remove duplicates from it. False means: try again.
+   */
   async #try(client: ZnodeClient, left: Submission[]): Promise<boolean> {
     needBuckets(
       client,
@@ -110,8 +114,9 @@ export class Submitter {
   }
 
   /**
-   * A task with this id exists. Either it is the same one, written by a transaction whose reply was
-   * lost, which then has added all; or it was added before.
+   * Handles a task whose id exists. If the stored nonce is ours, an earlier transaction whose reply
+   * was lost has added the whole batch, and this returns true. Otherwise the task is a duplicate:
+   * it is settled, and removed from `left`.
    */
   async #handleExisting(
     client: ZnodeClient,

@@ -36,7 +36,10 @@ export const noTask = (id: string): KeeperError =>
     { path: 'id' },
   )
 
-/** The result of an ended task, or an UnfetchedValue. Throws if it has none. */
+/**
+ * Returns the result of an ended task, or an UnfetchedValue if the result has files. Throws if the
+ * task has failed or was cancelled.
+ */
 export function resultOf(id: string, record: TaskRecord): unknown {
   const failure = record.failure ?? { name: 'Error', message: '' }
   if (record.state === 'failed') throw new TaskFailedError(id, failure)
@@ -44,14 +47,14 @@ export function resultOf(id: string, record: TaskRecord): unknown {
   return fromValue(record.value)
 }
 
-/** Results that a batch has saved for its handles, in case the queue deletes their tasks. */
+/** The results that an `addAll` batch has saved, by handle, in case the queue deletes the tasks. */
 export const savedResults = new WeakMap<object, () => unknown>()
-/** The handles whose result the page has got. They need no saving. */
+/** The handles whose result the page has already received, and which need no saving. */
 export const readHandles = new WeakSet<object>()
 
 /**
- * A handle of a task by its id. It keeps nothing open. If the result has files, it gives an
- * UnfetchedValue.
+ * The basic implementation of TaskHandle. It holds no resources, so it needs no closing. If the
+ * result has files, `result` returns an UnfetchedValue; the subclass QueuedTask fetches them.
  */
 export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
   readonly id: string
@@ -72,8 +75,8 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
   }
 
   /**
-   * The record as soon as `isEnough` accepts it. Sets a watch with each read, so that no change is
-   * missed.
+   * Resolves with the record as soon as `isEnough` accepts it. Each read sets a watch, so that no
+   * change is missed.
    */
   async #recordWhen(signal: AbortSignal | undefined, isEnough: (now: Known) => boolean): Promise<Known> {
     const { client } = this.#context
@@ -151,17 +154,18 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
   }
 
   /**
-   * See TaskHandle. Of the tasks in `after` it waits for those that have not ended, such as one
-   * that was retried before it. One that stays failed does not matter: the caller who retries only
-   * this task wants it to run.
+   * Implements `TaskHandle.retry`. The task waits for its unfinished dependencies, such as one that
+   * was retried before it. A dependency that stays failed is ignored, because a caller who retries
+   * only this task wants it to run.
    */
   retry(): Promise<boolean> {
     return this.retryWith(new Set())
   }
 
   /**
-   * As `retry`, together with `others`: the task waits for those of its `after` that are among
-   * these, even if they have ended by now, and fails with them unless its `onDepFail` is `run`.
+   * Retries the task as part of a bulk retry of the tasks `others`. It also waits for its
+   * dependencies among `others`, even if they have ended by now, and fails with them unless its
+   * `onDepFail` is `run`.
    */
   retryWith(others: ReadonlySet<string>): Promise<boolean> {
     return this.#rewrite(
@@ -191,8 +195,9 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
   }
 
   /**
-   * If the task was cancelled while it ran, its worker may still have the lease, with which the run
-   * could complete the task now.
+   * Returns the operation that deletes the attempt's lease, if there is one. A task that was
+   * cancelled while running may still have its lease, and the old run could use it to complete the
+   * retried task.
    */
   async #endRun(attempt: number): Promise<readonly Op[]> {
     const wid = (await new QueueFacts(this.#context, this.#paths).leases()).get(leaseName(this.id, attempt))
@@ -200,8 +205,8 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
   }
 
   /**
-   * The version of the key's node, null if there is none. Rejects with NodeExists if another task
-   * has the key and has not ended.
+   * Returns the version of the deduplication key's node, or null if there is no node. Rejects with
+   * NodeExists if another unfinished task holds the key.
    */
   async #freeKey(key: string): Promise<number | null> {
     const { client } = this.#context
@@ -218,9 +223,9 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
   }
 
   /**
-   * Commits the operations that `plan` returns for the record. Null: there are none, and this
-   * resolves with false. If the reply is lost, `isCommitted` says by the record, and the record
-   * before, whether they were committed.
+   * A compare-and-set loop: reads the record, and commits the operations that `plan` returns for
+   * it. Resolves with false if `plan` returns null. After a lost reply, `isCommitted` compares the
+   * current record with the earlier one to decide whether the operations were applied.
    */
   async #rewrite(
     plan: (known: Known) => readonly Op[] | null | Promise<readonly Op[] | null>,
@@ -254,7 +259,7 @@ interface Known {
 
 const RESULT: WrongNames<ResultOptions> = { ...WAIT, onProgress: 'progress onDownloadProgress' }
 
-/** The handle that pages get from a queue: it fetches the files of the result. */
+/** The TaskHandle that applications get. Its `result` also fetches the result's files. */
 export class QueuedTask<Out> extends StoredTask<Out> {
   readonly #context: QueueContext
   readonly #path: string
@@ -293,8 +298,8 @@ export class QueuedTask<Out> extends StoredTask<Out> {
   }
 
   /**
-   * Fetches the files of the result. Null: the task runs again or was deleted, so they may never
-   * arrive.
+   * Fetches the files of the result. Resolves with null if the task is retried or deleted
+   * meanwhile, because the files may then never arrive.
    */
   async #fetch(
     value: Value,
@@ -306,7 +311,7 @@ export class QueuedTask<Out> extends StoredTask<Out> {
       const record = readRecord((await dataOrNull(client, this.#path, { watch }))?.data ?? null)
       return record === null || !equalBytes(record.value.bytes, value.bytes)
     }
-    // Without a session the files may still arrive.
+    // A failure of this watch is ignored, because the files can arrive without a session.
     untilTrue(client, isReplaced, replaced.signal).then(
       () => replaced.abort(),
       () => undefined,

@@ -9,15 +9,18 @@ import { hasFiles, NO_VALUE } from '../values/value.ts'
 import { OPEN, type Wanted } from './task-query.ts'
 import { QueueFacts, reportOf } from './task-report.ts'
 
-/** How many buckets are read at once, and how many tasks: few at first, later more. */
+/**
+ * How many buckets (the parent nodes of task records) are listed concurrently. Records are read in
+ * chunks that grow from READ_FIRST to READ_MAX.
+ */
 const BUCKET_CONCURRENCY = 16
 const READ_FIRST = 32
 const READ_MAX = 1024
 
 /**
- * Reports of the wanted tasks, in no order, each as of the time when it was read. Reads on only
- * while the caller does, so that a few tasks of a long queue cost a few reads. Throws Aborted as
- * soon as the signal aborts.
+ * Implements `queue.tasks`: yields a report for each matching task, in no particular order, each as
+ * of the time when it was read. It reads on demand, so taking a few tasks from a long queue costs
+ * only a few reads. Throws Aborted as soon as the signal aborts.
  */
 export async function* listTasks(
   context: QueueContext,
@@ -43,8 +46,8 @@ async function* reportsOf(
   for await (const ids of idsOf(context, paths, states)) {
     for (let from = 0; from < ids.length; from += most, most = Math.min(2 * most, READ_MAX)) {
       const facts = new QueueFacts(context, paths)
-      // Read before the records: so a task that ends in between is reported as ended, and not as
-      // waiting.
+      // Read the leases before the records, so that a task that ends in between is reported as
+      // ended, not as waiting.
       await facts.leases()
       for (const { id, record, stat } of await readTasks(context, paths, ids.slice(from, from + most))) {
         if ((name !== null && record.name !== name) || !mayBe(record, states)) continue
@@ -89,7 +92,8 @@ interface Known {
 }
 
 /**
- * The tasks that exist, without their inputs and outputs, which may be large unless they are files.
+ * Reads these tasks, and skips those that do not exist. Inputs and outputs are dropped because they
+ * may be large, except for values with files, whose file list a report needs.
  */
 export async function readTasks(
   { client }: QueueContext,

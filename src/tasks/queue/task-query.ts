@@ -4,14 +4,22 @@ import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { checkInteger, checkTaskName } from '../names.ts'
 import type { TaskState } from '../task-types.ts'
 
-/** Which tasks `queue.tasks` gives. An option that is left out selects all. */
+/** Filters the tasks that `queue.tasks` yields. An omitted filter matches all tasks. */
 export interface TaskQuery {
-  /** One state, or several. For `failed`, `running` or both, no other tasks are looked at. */
+  /**
+   * Only tasks in this state, or in one of these. A query for `failed`, `running` or both is cheap,
+   * because it reads no other tasks.
+   */
   readonly state?: TaskState | readonly TaskState[]
+  /** Only tasks with this name. */
   readonly name?: string
-  /** How many tasks at most. */
+  /**
+   * The maximum number of tasks.
+   *
+   * @defaultValue no limit
+   */
   readonly limit?: number
-  /** Ends the search: it throws Aborted. */
+  /** Aborts the listing, which then throws `Aborted`. */
   readonly signal?: AbortSignal
 }
 
@@ -25,6 +33,7 @@ const QUERY: WrongNames<TaskQuery> = {
 export const OPEN = ['waiting', 'delayed', 'blocked', 'running'] as const
 const STATES: readonly TaskState[] = [...OPEN, 'done', 'failed', 'cancelled']
 
+/** A validated TaskQuery. */
 export interface Wanted {
   readonly states: ReadonlySet<TaskState>
   readonly name: string | null
@@ -32,7 +41,7 @@ export interface Wanted {
   readonly signal: AbortSignal | undefined
 }
 
-/** Throws BadArguments, which names what is wrong. */
+/** Validates a query. Throws BadArguments, which names the invalid option. */
 export function checkQuery(query: TaskQuery): Wanted {
   const { state, name, limit, signal } = checkWait(query, QUERY)
   const states = new Set<TaskState>(state === undefined ? STATES : [state].flat())

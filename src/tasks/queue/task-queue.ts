@@ -1,15 +1,16 @@
 /*
- * What a page does with a queue: it adds tasks, waits for their results, offers to run tasks, and
+ * The public task queue: a page adds tasks, waits for their results, starts workers, and
  * administers the queue.
  *
- * Begin here. `add` makes a record from its options (new-task.ts), and writes it when its turn has
- * come (write-order.ts). Most tasks share a transaction (submitter.ts). One with `after`, `dedup`
- * or `onDuplicate: 'reject'` is written with its conditions (guarded-submit.ts), and one with files
- * after these are stored (file-submitter.ts).
+ * `add` builds a record from its options (new-task.ts), and writes it in the order of the calls
+ * (write-order.ts). Most tasks are batched into shared transactions (submitter.ts). A task with
+ * `after`, `dedup` or `onDuplicate: 'reject'` gets its own transaction, which checks these
+ * conditions (guarded-submit.ts). A task with files is written after the files are stored
+ * (file-submitter.ts).
  *
- * task-handle.ts waits for results, and ../jobs has what `map` makes. QueueAdmin has what concerns
- * the queue as a whole. A page loads this code when it first uses a queue; until then lazy-queue.ts
- * takes its calls.
+ * task-handle.ts waits for results, ../jobs implements `map`, and the base class QueueAdmin has the
+ * methods for the queue as a whole. This code is a lazy chunk. Until it has loaded, lazy-queue.ts
+ * buffers the calls.
  */
 import { KeeperError } from '../../base/errors.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
@@ -59,16 +60,27 @@ import { Submitter } from './submitter.ts'
 import { QueuedTask } from './task-handle.ts'
 import { WriteOrder } from './write-order.ts'
 
+/** The options of `keeper.queue`. They apply only to the returned object, not to other pages. */
 export interface TaskQueueOptions<M extends TaskMap<M>> {
-  /** The names of the tasks that this page may add. Default: any. */
+  /**
+   * The names of the tasks that this queue object may add. Other names are refused with
+   * `BadArguments`.
+   *
+   * @defaultValue any name
+   */
   readonly names?: readonly string[]
   /**
-   * How many bytes an input or output may take, without its files: 1 to 262 144. A larger one is
-   * refused with TooLarge. By default, one of more than 32 768 bytes travels as a file, up to 64
-   * MiB.
+   * The size limit of an input or output in bytes, not counting its files: 1 to 262,144. A larger
+   * value is refused with `TooLarge`.
+   *
+   * @defaultValue none; a value of more than 32,768 bytes is sent as a file, up to 64 MiB
    */
   readonly valueBytesMax?: number
-  /** Schemas by which this page checks inputs and outputs. Default: none. */
+  /**
+   * Schemas with which this page validates inputs and outputs.
+   *
+   * @defaultValue no validation
+   */
   readonly schemas?: TaskSchemas<M>
 }
 
@@ -87,9 +99,12 @@ const WORKER: WrongNames<WorkerOptions> = {
 const GUESTS: WrongNames<ServeGuestsOptions> = { ...SIGNAL, check: 'validate verify', resultBytesMax: 'maxBytes' }
 
 /**
- * A queue of tasks, shared by all pages of the ensemble. `M` says what each task takes and returns.
- * A task that was added is never lost: it ends `done`, `failed` or `cancelled`. It may run more
- * than once, and completes once.
+ * A task queue that all pages of the ensemble share. Get one from `keeper.queue(name)`.
+ *
+ * A task that was added is never lost: it ends as `done`, `failed` or `cancelled`. It may run more
+ * than once, but completes exactly once.
+ *
+ * @typeParam M - The input and output types of the tasks, by name: see {@link TaskMap}.
  */
 export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements AsyncDisposable {
   readonly #context: QueueContext
@@ -106,13 +121,13 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   readonly #guestServices = new Set<GuestService>()
   readonly #series: string
   #count = 0
-  /** How many tasks and schedules were added. */
+  /** The number of tasks and schedules so far. It gives each record its position in call order. */
   #calls = 0
   #closed = false
 
   /**
-   * Throws BadArguments, which names what is wrong. Writes nothing: the first call that must write
-   * creates the queue.
+   * Throws BadArguments for an invalid name or option. Writes nothing: the first call that writes
+   * creates the queue's nodes.
    * @internal
    */
   constructor(context: QueueContext, name: string, options: TaskQueueOptions<M> = {}) {
@@ -131,15 +146,32 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   }
 
   /**
-   * Adds a task. Resolves when a quorum has it, and enough browsers store its files. If a task with
-   * the same `id` exists, nothing is added, and this returns its handle.
+   * Adds a task. Resolves with its handle when a quorum has stored the task, and enough browsers
+   * have stored its files. If a task with the same `id` exists, nothing is added, and the handle
+   * refers to the existing task.
    *
-   * Rejects with BadArguments or TooLarge, which name the argument; with NodeExists if the id or
-   * the deduplication key belongs to a task of another name, or if a duplicate is to be refused;
-   * with NoNode if a task of `after` does not exist; with QueueFullError, QuotaExceeded or Aborted;
-   * with StorageFailed or Unsupported if the files cannot be stored. Nothing is added then. After
-   * SessionExpired the task may have been added: if it has an `id`, the call can safely be
-   * repeated.
+   * If the call rejects with `SessionExpired`, the task may have been added. With an `id`, the call
+   * is idempotent, and can be repeated. With the other errors below, nothing was added.
+   *
+   * @param name - Selects the handler that runs the task. 1 to 128 characters.
+   * @param input - The value for the handler: see {@link TaskType} for what can be sent.
+   * @throws {@link KeeperError} `BadArguments` or `TooLarge` for an invalid argument, which the
+   * error names.
+   * @throws {@link KeeperError} `NodeExists` if the id or the deduplication key belongs to a task
+   * with another name, or if the options reject duplicates.
+   * @throws {@link KeeperError} `NoNode` if a task in `after` does not exist.
+   * @throws {@link KeeperError} `QuotaExceeded`, `StorageFailed` or `Unsupported` if the task or
+   * its files cannot be stored.
+   * @throws {@link KeeperError} `Aborted` if the signal aborts, and `Closed` after `close`.
+   * @throws {@link QueueFullError} if the queue has reached its `maxPending`.
+   *
+   * @example
+   * ```ts
+   * const queue = keeper.queue('pictures')
+   * await queue.worker({ resize: ({ width }) => `${width} wide` })
+   * const task = await queue.add('resize', { width: 800 }, { retry: 3, timeout: 30_000 })
+   * console.log(await task.result()) // '800 wide'
+   * ```
    */
   async add<K extends keyof M & string>(
     name: K,
@@ -154,14 +186,16 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     if (record.after.includes(id)) {
       throw new KeeperError('BadArguments', `${id} would wait for itself: a cycle`, { path: 'after' })
     }
-    // What is read after this was copied by now, because the caller may change its objects.
+    // Everything that is needed after the first `await` is copied here or above, because the caller
+    // may change its objects.
     const { signal, id: givenId, onProgress } = options
     const isGuarded = record.after.length > 0 || dedup !== null || !joinsSameId
     const place = this.#groups.enter(record.group, value.files.length > 0)
-    // Files may take minutes, so later calls of other groups do not wait for them.
+    // Storing files may take minutes, so a call with files takes no place in the write order. Later
+    // calls of other groups do not wait for it.
     const turn = value.files.length > 0 ? null : this.#turns.take(!isGuarded)
     try {
-      // The first call creates the queue.
+      // On the first call, `admitTask` also creates the queue's nodes.
       const admitted = checkInput(this.#schemas, name, input, value).then(() => this.#capacity.admitTask(givenId))
       await unlessAborted(admitted, signal)
       const task = { id, record: this.#keptForRepeats(record), dedup, joinsSameId }
@@ -169,7 +203,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
       const after = isOrdered ? place.after : undefined
       if (turn === null) {
         const hasConditions = isGuarded || givenId !== undefined
-        // A task that starts early cannot be taken back without a trace.
+        // A task that starts before its files are copied cannot be withdrawn without a trace.
         const mayStartEarly = !hasConditions && !isOrdered && signal === undefined
         const terms = { signal, onProgress, hasConditions, mayStartEarly, after }
         return this.handle(name, await this.#fileSubmitter.submit(task, value, terms))
@@ -189,9 +223,10 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   }
 
   /**
-   * If a reply is lost, a ZooKeeper server does not repeat it. Then this page writes the task
-   * again, as long as its session is alive. If the first write was applied, the task must still be
-   * there then, or it would run twice. The stored field `throttle` keeps an ended task for longer.
+   * Extends how long the ended task is retained, if the client may use ZooKeeper servers. These do
+   * not resend a lost reply, so this page repeats the write for as long as its session lives. If
+   * the first write was applied, the task must still exist then, or it would run twice. The
+   * record's field `throttle` sets the minimum retention.
    */
   #keptForRepeats(record: TaskRecord): TaskRecord {
     const { client, isOnZooKeeper = false } = this.#context
@@ -200,8 +235,8 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   }
 
   /**
-   * Checks name, input and options. The record has no value yet if the input has files, which must
-   * be stored first.
+   * Validates the name, input and options, and builds the task's record. If the input has files,
+   * the record has no value yet, because the files must be stored first.
    */
   #draft(
     name: string,
@@ -230,14 +265,24 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   }
 
   /**
-   * Starts a job that runs the task `name` for each input. Resolves when the job and its `shared`
-   * are stored. The inputs are then read with backpressure, and `job.added` resolves when all are
-   * stored. Short items share tasks. Rejects as `add` does, and with NodeExists if the id belongs
-   * to a task, or to a job of another name.
+   * Starts a job, which runs the task `name` once for each input. Short items are batched into
+   * shared tasks.
+   *
+   * Resolves as soon as the job and its `shared` value are stored. The inputs are then read with
+   * backpressure. Keep the page open until {@link Job.added} resolves, which means that all inputs
+   * are stored.
+   *
+   * @throws {@link KeeperError} `NodeExists` if the id belongs to a task, or to a job with another
+   * name. Otherwise it rejects like {@link TaskQueue.add}, but it waits while the queue is full.
    *
    * @example
-   * const job = await queue.map('convert', files, { id: 'holiday', shared: { quality: 80 } })
-   * for await (const { index, value } of job) show(index, value)
+   * ```ts
+   * const queue = keeper.queue('math')
+   * await queue.worker({ scale: (n, { shared }) => n * shared.factor })
+   * const job = await queue.map('scale', [1, 2, 3], { shared: { factor: 10 } })
+   * for await (const { index, value } of job) console.log(index, value)
+   * console.log(await job.result()) // [10, 20, 30]
+   * ```
    */
   async map<K extends keyof M & string>(
     name: K,
@@ -258,25 +303,37 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     return startJob(parts, name, inputs, options)
   }
 
-  /** The job with this id, whichever page has started it. Null: there is none. */
+  /** Finds a job by its id, whichever page started it. Resolves with null if there is none. */
   async job<Out = M[keyof M & string]['out']>(id: string): Promise<Job<Out> | null> {
     return StoredJob.find(this.#context, this.#paths, checkWord('id', id))
   }
 
-  /** All jobs that have an item, by their ids. It reads the ids of all tasks. */
+  /** Lists all jobs that have at least one item, sorted by id. This reads the ids of all tasks. */
   jobs(): Promise<Job<unknown>[]> {
     return StoredJob.all(this.#context, this.#paths)
   }
 
   /**
-   * Adds many tasks in few transactions, and returns the list of their handles, which also has a
-   * result and a progress of its own. Tasks may wait for one another by `id` and `after`; a cycle
-   * is refused (BadArguments) before anything is added. Rejects with the first refusal; the other
-   * tasks may have been added.
+   * Adds many tasks in few transactions. Resolves with a {@link Batch}: the array of their handles,
+   * with methods for their combined result and progress. The tasks may depend on each other through
+   * `id` and `after`.
+   *
+   * The call is not atomic. It rejects with the first error of any task, as {@link TaskQueue.add}
+   * would, and the other tasks may have been added.
+   *
+   * @throws {@link KeeperError} `BadArguments` for a dependency cycle. Nothing is added then.
+   *
+   * @example
+   * ```ts
+   * const queue = keeper.queue('math')
+   * await queue.worker({ square: (n) => n * n })
+   * const batch = await queue.addAll([1, 2, 3].map((input) => ({ name: 'square', input })))
+   * console.log(await batch.result()) // [1, 4, 9]
+   * ```
    */
   async addAll(items: readonly TaskItem<M>[]): Promise<Batch<M[keyof M & string]['out']>> {
     const dependencies = dependenciesOf(items)
-    // Those that wait for others are added later.
+    // Items with dependencies are added later, so copy them before the caller can change them.
     const tasks = items.map((item, i) => ((dependencies[i] ?? []).length === 0 ? item : copyTask(item)))
     const added: Promise<TaskHandle<M[keyof M & string]['out']>>[] = []
     const begin = (i: number): Promise<TaskHandle<M[keyof M & string]['out']>> => {
@@ -284,7 +341,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
       const first = dependencies[i] ?? []
       if (first.length === 0) return this.add(name, input, options)
       return Promise.all(first.map((one) => added[one])).then((handles) => {
-        // A task that has joined another one by its deduplication key has the id of that one.
+        // A dependency that was deduplicated has the id of the task that it joined.
         const joinedIds = new Map(first.map((one, at) => [tasks[one]?.options?.id, handles[at]?.id]))
         const after = options?.after?.map((one) => joinedIds.get(idOf(one)) ?? one)
         return this.add(name, input, { ...options, ...(after === undefined ? {} : { after }) })
@@ -301,13 +358,27 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   }
 
   /**
-   * Adds a task at each of these times from now on, as long as any page is open or a gateway is a
-   * member. Each time adds one task, with the id `<id>@<time>`, where the time is in milliseconds
-   * since 1970. Times go by the dispatcher's clock. A schedule with the same id is replaced: with
-   * the same `times` it continues with its next one, with others it begins now. While the queue is
-   * paused, or `maxPending` tasks wait, no task is added; `missed` says what happens to these
-   * times. `overlap: 'skip'` skips a time while the task of an earlier one has not ended. Rejects
-   * with BadArguments or TooLarge, which name what is wrong.
+   * Creates a schedule, which adds a task at each of the given times, as long as any page is open
+   * or a gateway is a member. Each task gets the id `<id>@<time>`, with the time in milliseconds
+   * since 1970. Times follow the dispatcher's clock.
+   *
+   * An existing schedule with the same id is replaced. If `times` is unchanged, the schedule keeps
+   * its next time; otherwise it starts over from now.
+   *
+   * While the queue is paused or has reached its `maxPending`, no task is added. `task.missed`
+   * decides what happens to such times.
+   *
+   * @param id - The schedule's id, with the syntax of a task id and at most 100 characters.
+   * @param times - A cron expression or an interval.
+   * @param task - The task to add. Its input cannot contain files.
+   * @throws {@link KeeperError} `BadArguments` or `TooLarge` for an invalid argument, which the
+   * error names.
+   *
+   * @example
+   * ```ts
+   * const queue = keeper.queue('chores')
+   * await queue.schedule('nightly', { cron: '0 3 * * *', tz: 'UTC' }, { name: 'clean', input: null })
+   * ```
    */
   async schedule<K extends keyof M & string>(
     id: string,
@@ -333,18 +404,33 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   }
 
   /**
-   * The ids of one queue object sort in the order of the calls, so that tasks of one transaction
-   * run in that order.
+   * Generates a task id. The ids of one queue object sort in call order, so that tasks that share a
+   * transaction run in that order.
    */
   #nextId(): string {
     return `${this.#series}-${(this.#count++).toString(36).padStart(6, '0')}`
   }
 
   /**
-   * Offers to run the tasks that have a handler: in this page, or in Web Workers of a module that
-   * calls `serveTasks`. Each slot then has a Web Worker, which is terminated if a run ignores its
-   * signal. Resolves when the dispatcher can give it tasks. Rejects with BadArguments or Aborted,
-   * and with WorkerFailed if the module cannot be loaded or does not call `serveTasks`.
+   * Starts a worker, which runs the queue's tasks for which it has a handler. Resolves when the
+   * dispatcher can assign tasks to it.
+   *
+   * @param handlers - Functions by task name, which run in this page. Or a module that calls
+   * `serveTasks`, whose handlers run in Web Workers. Each slot then has its own Web Worker, which
+   * is terminated if a run ignores its signal.
+   * @throws {@link KeeperError} `WorkerFailed` if the module cannot be loaded or does not call
+   * `serveTasks`.
+   * @throws {@link KeeperError} `BadArguments` for an invalid option, `Aborted` if the signal
+   * aborts, and `Closed` after `close`.
+   *
+   * @example
+   * ```ts
+   * const queue = keeper.queue('words')
+   * const worker = await queue.worker({ count: (text) => text.split(' ').length }, { slots: 2 })
+   * const task = await queue.add('count', 'one two three')
+   * console.log(await task.result()) // 3
+   * await worker.close()
+   * ```
    */
   async worker(handlers: Handlers<M> | HandlerModule, options: WorkerOptions = {}): Promise<TaskWorker> {
     this.#checkOpen()
@@ -371,13 +457,16 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   }
 
   /**
-   * Serves the guests of this queue's links (see `Keeper.invitation`) while this page is open. For
-   * each guest the page holds the lease, sends the input, checks the result and writes it. Several
-   * pages may serve one queue. Rejects with BadArguments or Aborted, and with Unsupported without
-   * WebRTC or signaling servers.
+   * Lets guests run this queue's tasks while this page is open. A guest is a page that has opened
+   * an invitation link for the queue (see `Keeper.invitation`), and sees only the inputs that it is
+   * sent.
    *
-   * @example
-   * await queue.serveGuests({ check: ({ input, result }) => result === 2 * input })
+   * On behalf of each guest, this page holds the lease, sends the input, checks the result with
+   * `options.check`, and stores it. Several pages may serve one queue.
+   *
+   * @throws {@link KeeperError} `Unsupported` without WebRTC or signaling servers.
+   * @throws {@link KeeperError} `BadArguments` for an invalid option, `Aborted` if the signal
+   * aborts, and `Closed` after `close`.
    */
   async serveGuests(options: ServeGuestsOptions = {}): Promise<GuestService> {
     this.#checkOpen()
@@ -409,7 +498,10 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     })
   }
 
-  /** The guests of all serving pages, with their results so far, as of about the last second. */
+  /**
+   * Lists the guests of all serving pages, with their results so far. The data is about a second
+   * old.
+   */
   guests(): Promise<readonly GuestInfo[]> {
     return listGuests(this.#context.client, this.name)
   }
@@ -473,22 +565,26 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   }
 
   /**
-   * A handle of the task with this id, whether it exists or not. The name only determines the type
-   * of the result.
+   * Returns a handle for the task with this id, without checking that the task exists. The name
+   * only determines the TypeScript type of the result.
+   *
+   * @throws {@link KeeperError} `BadArguments` if `id` is not a valid task id.
    */
   handle<K extends keyof M & string>(_name: K, id: string): TaskHandle<M[K]['out']> {
     return new QueuedTask(this.#context, this.#paths, checkWord('id', id))
   }
 
   /**
-   * Closes the workers and guest services of this queue object, and resolves when the running tasks have ended. From
-   * the call on, `add`, `addAll`, `map`, `schedule` and `worker` reject with Closed. Idempotent.
+   * Closes the workers and guest services of this queue object, and resolves when their running
+   * tasks have ended. Afterwards, `add`, `addAll`, `map`, `schedule`, `worker` and `serveGuests`
+   * reject with `Closed`. The shared queue and its tasks are not affected. Idempotent.
    */
   async close(): Promise<void> {
     this.#closed = true
     await Promise.all([...this.#guestServices, ...this.#workers].map((one) => one.close()))
   }
 
+  /** Calls {@link TaskQueue.close}, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -24,8 +24,9 @@ import { dispatcherTime } from './dispatcher-time.ts'
 import { isAwaited } from './wait-for-end.ts'
 
 /**
- * Reads what is needed to say in which state a task is, and why. Of other tasks it only reads those
- * that this one waits for.
+ * Builds a task's report. The record of an unfinished task only says `wait`, so this also reads the
+ * leases, the workers, the configuration and the task's dependencies to find its state and the
+ * reason for it.
  */
 export async function reportOf(
   context: QueueContext,
@@ -49,7 +50,8 @@ export async function reportOf(
       state: readRecord((await read(paths.record(one)))?.data ?? null)?.state ?? 'gone',
     })),
   )
-  // By the dispatcher's clock, which decides. A task without a delay needs no clock.
+  // Use the dispatcher's clock, because it decides when a task is due. A task without a delay needs
+  // no clock.
   const isTimed = waits && (record.delay > 0 || (record.attempt === 0 && record.runAt > 0))
   const time = isTimed ? await facts.time() : null
   const { state, reason } = stateOf(record, {
@@ -75,22 +77,23 @@ export async function reportOf(
   return { id, name, state, reason, attempt, worker, fails, crashes, progress, log, failure, workerLabels, copies }
 }
 
-/** What the state of an open task depends on, apart from its record. */
+/** Everything besides its record that determines a task's state and the reason for it. */
 interface TaskConditions {
   readonly config: QueueConfig
   readonly isDispatched: boolean
   readonly workers: readonly KnownWorker[]
   readonly lease: TaskLease | null
-  /** The tasks that it waits for and that have not ended, and those that have not succeeded. */
+  /** The dependencies that have not ended. `failed` has those that ended without a result. */
   readonly pending: readonly string[]
   readonly failed: readonly string[]
   readonly due: number
   readonly now: number
   /**
-   * If this page waits for the task's result: the tasks that run here, of which one may do that.
+   * If this page is waiting for the task's result, the ids of the tasks that run in this page. One
+   * of their handlers may be the waiter, and occupy the slot that the task needs.
    */
   readonly awaitedBy: readonly string[]
-  /** A file of its result that no open browser has. */
+  /** A file of the task's result that no open browser has. */
   readonly unreachable?: FilePart | null
 }
 
@@ -116,8 +119,8 @@ const listOf = (ids: readonly string[]): string =>
   ids.length > 3 ? `${ids.slice(0, 3).join(', ')} and ${ids.length - 3} more` : ids.join(', ')
 
 /**
- * The state of a task, and the reason for it in words, which is never empty while the task has not
- * ended.
+ * Returns the state of a task and a human-readable reason, which is never empty while the task has
+ * not ended.
  */
 export function stateOf(record: TaskRecord, about: TaskConditions): StateWithReason {
   const { state, failure } = record
@@ -188,11 +191,11 @@ function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaited
 }
 
 /**
- * What reports need of the queue, apart from the records. Each part is read once, when it is first
- * needed. Several reports can share it.
+ * A cache of the queue-wide data that reports need: leases, workers, configuration and time. Each
+ * part is read once, when it is first needed. Several reports can share one instance.
  */
 export class QueueFacts {
-  /** The ids of the workers by the names of the leases that they have. */
+  /** Maps the name of each lease to the id of the worker that holds it. */
   readonly leases: () => Promise<ReadonlyMap<string, string>>
   readonly workers: () => Promise<readonly KnownWorker[]>
   readonly config: () => Promise<QueueConfig>
@@ -219,7 +222,7 @@ function once<T>(read: () => Promise<T>): () => Promise<T> {
   }
 }
 
-/** One read for each worker. */
+/** Lists all leases, with one read for each worker. */
 async function leasesOf(client: ZnodeClient, paths: QueuePaths): Promise<Map<string, string>> {
   const leases = new Map<string, string>()
   const look = async (wid: string): Promise<void> => {

@@ -9,7 +9,7 @@ import { decodeRecord, isTerminal, readRecord, type TaskRecord } from '../record
 
 type StateListener = (state: ClientState) => void
 
-/** All waits of a session, by its client. One listener for the client's state serves them all. */
+/** The state listeners of all waits, by client. One `onState` subscription serves them all. */
 const waits = new WeakMap<ZnodeClient, Set<StateListener>>()
 
 function waitsOf(client: ZnodeClient): Set<StateListener> {
@@ -23,12 +23,13 @@ function waitsOf(client: ZnodeClient): Set<StateListener> {
   return listeners
 }
 
-/** The waits that the library has begun by itself. */
+/** The callbacks of waits that the library has started itself, and that `isAwaited` ignores. */
 const inBackground = new WeakSet<object>()
 
 /**
- * The waits of one client by the path of the task's record. All watches have the same callback. So
- * a watch that an earlier wait has left behind serves the next one, and none is set twice.
+ * Routes one client's watch events to the waits, by the path of the task's record. All watches use
+ * the same callback. So a watch that an earlier wait has left behind serves the next wait, and no
+ * watch is set twice.
  */
 class RecordWatches {
   readonly #waits = new Map<string, Set<(event: WatchEvent) => void>>()
@@ -61,13 +62,13 @@ function watchesOf(client: ZnodeClient): RecordWatches {
   return known
 }
 
-/** Does this page wait for the result of the task now? */
+/** True if the application in this page is currently waiting for the task's result. */
 export const isAwaited = (client: ZnodeClient, path: string): boolean => watches.get(client)?.has(path) === true
 
 /**
- * Resolves with the record of a task once it has ended. If the session is lost meanwhile, because
- * the page has slept for example, the wait goes on in the next one. `missing`: the error if there
- * is no such task.
+ * Resolves with the record of a task once the task has ended. If the session is lost meanwhile, for
+ * example because the page has slept, the wait continues in the next session. `missing` creates the
+ * error for a task that does not exist.
  */
 export function waitForEnd(
   context: Pick<QueueContext, 'client' | 'clock' | 'renewed'>,
@@ -115,13 +116,14 @@ export function waitForEnd(
 }
 
 /**
- * Calls `found` once, with the record of a task that has ended, or with null if there is none; or
- * `failed`, with whether the session is lost. The returned function ends the wait.
+ * Waits for a task within one session. Calls either `found`, with the record of the ended task or
+ * with null if it does not exist, or `failed`, with a flag for a lost session. The returned
+ * function cancels the wait.
  *
- * There may be thousands of such waits, so each usually costs one read: that sets a watch, and its
- * event brings the record. Some servers send no record along. Then a read without a watch follows:
- * most probably the task has ended, and another watch would stay at its node for nothing. If it has
- * not ended, or after a reconnection, the next read sets one.
+ * There may be thousands of waits, so each usually costs one read: the read sets a watch, and the
+ * watch event carries the new record. ZooKeeper servers send no data with the event. Then a read
+ * without a watch follows, because the task has most probably ended, and a new watch would never
+ * fire. If the task has not ended, or after a reconnection, the next read sets a watch again.
  */
 function waitInSession(
   client: ZnodeClient,

@@ -1,30 +1,30 @@
 import { abortError } from '../../client/abort.ts'
 import { microtask } from '../../client/microtask.ts'
 
-/** The turn of one call. */
+/** One call's reserved position in the write order. */
 export interface Turn {
   /**
-   * Calls `write` as soon as the writes of all earlier calls have left, and settles as that does.
-   * If the signal aborts before, rejects with Aborted.
+   * Calls `write` as soon as the writes of all earlier calls have been sent, and settles with its
+   * outcome. Rejects with Aborted if the signal aborts before then.
    */
   write<T>(write: () => Promise<T>, signal?: AbortSignal): Promise<T>
-  /** To be called at the end of the call: perhaps there was nothing to write. Idempotent. */
+  /** Gives up the position, in case nothing was written. Must be called at the end. Idempotent. */
   end(): void
 }
 
 interface Place {
-  /** Null: the call is not ready to write. */
+  /** Performs the call's write. Null until the call is ready to write. */
   go: (() => void) | null
-  /** Its write joins a batch, which leaves with `flush`. */
+  /** True if the write only joins a batch, which `flush` sends. */
   readonly isBatched: boolean
 }
 
 const NOTHING = (): void => {}
 
 /**
- * Sends the writes of calls in the order of the calls, although some have to read or validate
- * first. The ensemble applies the writes of a page in that order. They do not wait for one
- * another's replies.
+ * Sends the writes of `add` calls in the order of the calls, although some calls must read or
+ * validate first. The ensemble applies a page's writes in the order in which they were sent. The
+ * writes are pipelined: none waits for the reply to an earlier one.
  */
 export class WriteOrder {
   readonly #flush: () => void
@@ -63,7 +63,9 @@ export class WriteOrder {
     }
   }
 
-  /** The pass waits for a microtask, so that calls that become ready together share a batch. */
+  /**
+   * Runs the ready writes in a microtask, so that calls that become ready together share a batch.
+   */
   #passSoon(): void {
     if (this.#isPassing) return
     this.#isPassing = true

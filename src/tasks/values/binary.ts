@@ -17,23 +17,25 @@ const VIEWS: Readonly<Record<string, View | undefined>> = {
   DataView,
 }
 
-/** The kind of a value: `Map`, `Uint8Array` and so on. Works for a value of another window, too. */
+/** Returns the type tag of a value, such as `Map`. Unlike `instanceof`, it works across windows. */
 export function tagOf(value: unknown): string {
   const tag = Object.prototype.toString.call(value).slice(8, -1)
-  // The files of happy-dom, where applications are tested, can only be told by their class.
+  // In happy-dom, which applications use for tests, files have no tag, so check their class.
   if (tag !== 'Object' || typeof Blob === 'undefined' || !(value instanceof Blob)) return tag
   return 'name' in value ? 'File' : 'Blob'
 }
 
 export const isBinary = (value: object): boolean => ArrayBuffer.isView(value) || tagOf(value) === 'ArrayBuffer'
 
-/** True for a File, too. */
+/** True for a Blob or a File. */
 export const isBlob = (value: unknown): value is Blob => {
   const tag = tagOf(value)
   return tag === 'Blob' || tag === 'File'
 }
 
-/** The bytes as the kind that `tagOf` has named. Null: this platform does not have it. */
+/**
+ * Wraps the buffer in the type that `tagOf` named. Returns null if this platform lacks the type.
+ */
 export const binaryOf = (name: string, buffer: ArrayBuffer): ArrayBuffer | ArrayBufferView | null =>
   name === 'ArrayBuffer' ? buffer : viewOf(name, buffer)
 
@@ -43,8 +45,8 @@ function viewOf(name: string, buffer: ArrayBuffer): ArrayBufferView | null {
 }
 
 /**
- * A copy with a buffer of its own, which only has the bytes of the view. Null: this build does not
- * know its kind.
+ * Copies binary data into a new buffer that holds only the bytes of the view. Returns null for an
+ * unknown type of view.
  */
 export function copyBinary(value: ArrayBuffer | ArrayBufferView): ArrayBuffer | ArrayBufferView | null {
   if (!ArrayBuffer.isView(value)) return value.slice(0)

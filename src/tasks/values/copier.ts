@@ -1,7 +1,7 @@
 import { KeeperError } from '../../base/errors.ts'
 import { copyBinary, isBinary, isBlob, tagOf } from './binary.ts'
 
-/** What is sent of an Error. `structuredClone` keeps less: only built-in names, and no `errors`. */
+/** The parts of an Error that are sent. `structuredClone` would lose custom names and `errors`. */
 export interface ErrorParts {
   readonly name: string
   readonly message: string
@@ -10,7 +10,7 @@ export interface ErrorParts {
   readonly more: { readonly cause?: unknown; readonly errors?: unknown }
 }
 
-/** Takes the place of an Error in a copy. */
+/** The placeholder for an Error in a copy. */
 export class SentError {
   readonly parts: ErrorParts
   constructor(parts: ErrorParts) {
@@ -18,7 +18,7 @@ export class SentError {
   }
 }
 
-/** Takes the place of a file, or of bytes, which travel separately. */
+/** The placeholder for a file, or for bytes that are sent separately as a file. */
 export class SentFile {
   /** The position of the content in the list of the value's files, from 1. */
   readonly number: number
@@ -30,27 +30,32 @@ export class SentFile {
 export type Binary = Blob | ArrayBuffer | ArrayBufferView
 
 /**
- * Returns what takes the place of a Blob, or of bytes, in the copy. If it returns undefined, bytes
- * are copied, and a Blob is refused. `place` says where the content is, such as `input.photo`.
+ * Lets the caller extract binary content: returns the placeholder for a Blob or for bytes. If it
+ * returns undefined, bytes are copied inline, and a Blob is rejected. `place` returns the path to
+ * the content, such as `input.photo`.
  */
 export type TakeBinary = (content: Binary, place: () => string) => unknown
 
-/** A longer list would block the page for seconds, and is most probably a sparse one. */
+/**
+ * The longest array that can be sent. A longer one would block the page for seconds, and is most
+ * probably sparse.
+ */
 const ITEMS_MAX = 4_194_304
 /**
- * Takes the place of -0 while JSON is written: `JSON.stringify` writes 0, although `JSON.parse`
- * reads -0.
+ * The placeholder for -0 while JSON is written. `JSON.stringify` would write 0, although
+ * `JSON.parse` can read -0.
  */
 export const NEGATIVE_ZERO = '\u0000-0'
 
 /**
- * Copies a value. Getters and `toJSON` run here, once, so the copy can be copied again, with the
- * same result.
+ * Makes a deep copy of a task's value for serialization, and throws BadArguments with the path to
+ * anything that cannot be sent. It also finds out whether JSON can represent the copy. Getters and
+ * `toJSON` run only once, here, so copying the copy yields the same value.
  */
 export class Copier {
   /**
-   * Is JSON enough for all that was copied so far? If not, devalue writes the value. Always false
-   * for a copy that goes to the page.
+   * True while JSON can represent everything copied so far. Otherwise the library devalue
+   * serializes the value. Always false with `forPage`.
    */
   isJson: boolean
   hasNegativeZero = false
@@ -58,11 +63,13 @@ export class Copier {
   /** The path to the value that is being copied. */
   readonly #keys: (string | number)[] = []
   readonly #copies = new Map<object, unknown>()
-  /** The objects that contain the value that is being copied. */
+  /** The ancestors of the value that is being copied, to detect cycles. */
   readonly #containers = new Set<object>()
-  /** The place of a property `__proto__`, which devalue refuses. */
+  /**
+   * The path to a property named `__proto__`, if one was found. devalue rejects such a property.
+   */
   #proto: string | null = null
-  /** The copy goes from a Web Worker to its page: see `toPageText`. */
+  /** True if the copy is sent from a Web Worker to its page: see `toPageText`. */
   readonly #forPage: boolean
   readonly #take: TakeBinary | undefined
 
@@ -73,7 +80,7 @@ export class Copier {
     this.isJson = !forPage
   }
 
-  /** `isPart`: the copy becomes a part of other JSON, which loses the sign of -0. */
+  /** `isPart` is true if the copy will be embedded in other JSON, which loses the sign of -0. */
   copy(value: unknown, isPart: boolean): unknown {
     try {
       const copy = this.#copy(this.#afterToJson(value, ''))
@@ -88,7 +95,7 @@ export class Copier {
   }
 
   /**
-   * What `toJSON` returns, as with `JSON.stringify`. But bytes stay bytes, although a Buffer has
+   * Applies `toJSON`, as `JSON.stringify` does. Binary data is exempt, although Node's Buffer has
    * `toJSON`.
    */
   #afterToJson(value: unknown, key: string | number): unknown {
@@ -143,10 +150,10 @@ export class Copier {
     if (tag === 'Number' || tag === 'String' || tag === 'Boolean' || tag === 'BigInt')
       return this.#copy(value.valueOf())
     if (tag === 'Date') return new Date(Number(value))
-    // The files of an input element are a list in all but its class.
+    // A FileList, from an input element, is sent as an array.
     if (tag === 'FileList') return this.#array([...(value as Iterable<unknown>)])
     if (isBlob(value) || isBinary(value)) return this.#binary(value as Binary, tag)
-    // Of its own properties it only has `data`, which is useless without the width.
+    // The only own property of an ImageData is `data`, which is useless without the dimensions.
     if (tag === 'ImageData') {
       const { data, width, height } = value as ImageData
       return this.#plain({ data, width, height }, tag)
@@ -193,8 +200,8 @@ export class Copier {
 
   #plain(value: object, tag: string): unknown {
     const keys = Object.keys(value)
-    // An object of the platform, such as a promise or an element, has no properties that could be
-    // sent.
+    // A platform object, such as a promise or an element, has no own properties, and would silently
+    // arrive empty.
     if (keys.length === 0 && tag !== 'Object') this.#refuse(`is a ${tag}, which cannot be sent: pass what is in it`)
     const copy = {}
     this.#copies.set(value, copy)
@@ -246,11 +253,11 @@ export class Copier {
 }
 
 /**
- * A task's input as it was when the caller passed it to a queue whose code is still being loaded.
- * The caller may change the value meanwhile.
+ * A snapshot of a task's input, for a call that is carried out later, such as while the queue's
+ * code is still loading. The caller may change the original meanwhile.
  */
 export class CopiedInput {
-  /** The value itself, for schemas that want an instance of a class. */
+  /** The original value, for schemas that expect an instance of a class. */
   readonly value: unknown
   readonly copy: unknown
 
@@ -263,11 +270,11 @@ export class CopiedInput {
 function copyOf(value: unknown): unknown {
   if (value instanceof Uint8Array) return new Uint8Array(value)
   try {
-    // A Blob never changes, and needs no copy.
+    // A Blob is immutable, and needs no copy.
     const take = (content: unknown): unknown => (isBlob(content) ? content : undefined)
     return value === undefined ? undefined : new Copier('input', false, take).copy(value, false)
   } catch {
-    // The queue will refuse it, with the reason.
+    // The queue will reject the value later, with the same error.
     return value
   }
 }

@@ -7,7 +7,7 @@ import type { FilePart } from './file-part.ts'
 import { partsOf } from './files.ts'
 import { hasFiles, type Value } from './value.ts'
 
-/** For each file, the browsers that its record names. */
+/** Returns for each file its holders: the ids of the browsers that store it, by its znode. */
 export async function holdersOf(
   client: ZnodeClient,
   parts: readonly FilePart[],
@@ -20,7 +20,7 @@ export async function holdersOf(
   return holders
 }
 
-/** A file of the value that neither this browser nor another open one has; else null. */
+/** Returns a file of the value that neither this browser nor another open one has, or null. */
 export async function unreachableFile({ client, files }: QueueContext, value: Value): Promise<FilePart | null> {
   if (files === undefined || !hasFiles(value)) return null
   const parts = partsOf(value)

@@ -2,20 +2,23 @@ import type { FileRef } from '../../files/api.ts'
 import { Fields, malformed } from '../records/fields.ts'
 import { binaryOf } from './binary.ts'
 
-/** What a task's record says of a file in its value. */
+/** The metadata that a task's record stores for each file in its input or result. */
 export interface FilePart extends FileRef {
-  /** What the sender had given: `File`, `Blob`, `ArrayBuffer`, `Uint8Array` and so on. */
+  /** The type that the sender passed: `File`, `Blob`, `ArrayBuffer`, `Uint8Array` and so on. */
   readonly as: string
-  /** When a File was last changed, in milliseconds since 1970; 0 for other kinds. */
+  /** The `lastModified` of a File, in milliseconds since 1970. 0 for other types. */
   readonly modified: number
-  /** The name of the device that has stored it, if it has one. */
+  /** The name of the device that stored the file, if that device has a name. */
   readonly device?: string | undefined
 }
 
-/** The kind of the last file of a value whose text has no room in the record: it is that text. */
+/**
+ * The `as` of a file that holds the serialized value itself, because that was too large for the
+ * record. It is always the value's last file.
+ */
 export const TEXT_FILE = 'Text'
 
-/** Throws MarshallingError if another page wrote something else. */
+/** Decodes a stored FilePart. Throws MarshallingError if it is malformed. */
 export function readPart(part: unknown): FilePart {
   if (typeof part !== 'object' || part === null) throw malformed('file')
   const field = new Fields(part as Readonly<Record<string, unknown>>)
@@ -32,8 +35,8 @@ export function readPart(part: unknown): FilePart {
 }
 
 /**
- * The content as what the sender had given. Rejects with MarshallingError if this build or browser
- * has no such kind.
+ * Converts a file's content back to the type that the sender passed. Rejects with MarshallingError
+ * if this version or this browser does not know the type.
  */
 export async function restoreFile(
   { as, name, modified }: Pick<FilePart, 'as' | 'name' | 'modified'>,
@@ -49,9 +52,11 @@ export async function restoreFile(
   return bytes
 }
 
-/** False for bytes that are only stored as a file because the record has no room for them. */
+/**
+ * True for a File or Blob. False for data that is a file only because it is too large to inline.
+ */
 export const isFileKind = (as: string): boolean => as === 'File' || as === 'Blob'
 
-/** How messages name the file. */
+/** Describes the file for error messages. */
 export const fileName = ({ name, type, size }: FileRef): string =>
   name !== null ? `the file ${name}` : `a file of ${size} bytes${type === '' ? '' : ` (${type})`}`

@@ -1,3 +1,5 @@
+// Transfers all files of one input or result together, with a combined progress. The storage of
+// single files is in src/files.
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { abortError } from '../../client/abort.ts'
 import type { FileKeeper, FileProgress, KeepOptions } from '../../files/api.ts'
@@ -8,19 +10,20 @@ import { fromValue, hasFiles, splitFiles, type Value } from './value.ts'
 
 export interface TransferOptions {
   readonly signal?: AbortSignal | undefined
-  /** Called with the bytes of all files of the value together. */
+  /** Called with the combined progress of all files of the value, in bytes. */
   readonly onProgress?: ((progress: FileProgress) => void) | undefined
 }
 
-/** The store for these files. Throws Unsupported or TooLarge if the page has none. */
+/** Returns the page's file store. Throws Unsupported or TooLarge if the page has none. */
 export const storeFor = (context: QueueContext, [first]: readonly UnstoredFile[]): FileKeeper =>
   context.files ?? refuseToStore(first as UnstoredFile)
 
 /**
- * Takes the files of a value through the steps of their upload, and reports these as one transfer.
+ * Runs the steps of an upload (store locally, copy to a second browser) for all files of a value,
+ * and reports their progress as one transfer.
  */
 export class FileSteps {
-  /** Called with each progress. The copy counts as the second half of all bytes. */
+  /** Called with the remaining bytes at each progress. The copy counts as the second half. */
   onBytesLeft: (bytes: number) => void = () => undefined
   readonly #files: readonly UnstoredFile[]
   readonly #progressOf: ReturnType<typeof totalProgress>
@@ -36,7 +39,10 @@ export class FileSteps {
     )
   }
 
-  /** Rejects with the first refusal, which says where in the value the file is. */
+  /**
+   * Runs `step` for all files concurrently. Rejects with the first error, prefixed with the file's
+   * path in the value.
+   */
   each<R>(
     signal: AbortSignal | undefined,
     step: (at: number, options: Required<KeepOptions>) => Promise<R>,
@@ -68,17 +74,17 @@ function refuseToStore({ place, as, content }: UnstoredFile): never {
   throw new KeeperError('TooLarge', `${place} has ${content.size} bytes, and ${why}`, { path: argument })
 }
 
-/** The files in a value. */
+/** Returns the metadata of the files in a value. */
 export const partsOf = (value: Value): readonly FilePart[] => splitFiles(value).parts.map(readPart)
 
 interface FetchOptions extends TransferOptions {
-  /** Called with the files that no open browser has; again at each change. */
+  /** Called with the files that no open browser has, whenever that list changes. */
   readonly onWaiting?: (files: readonly FilePart[]) => void
 }
 
 /**
- * Fetches the files of a value, and returns it with them. As long as one of the files is in no open
- * browser, it waits. If the signal ends that, the error says which file was missing.
+ * Fetches the files of a value, and returns the decoded value. It waits as long as no open browser
+ * has one of the files. If the signal ends that wait, the error names the missing file.
  */
 export async function fetchValue(context: QueueContext, value: Value, options: FetchOptions = {}): Promise<unknown> {
   if (!hasFiles(value)) return fromValue(value)
@@ -125,7 +131,7 @@ function refuseToFetch(): never {
   throw new KeeperError('Unsupported', why)
 }
 
-/** Does the same for all items at once. The first failure ends the others. */
+/** Runs `act` for all items concurrently. The first failure aborts the others. */
 async function mapConcurrently<T, R>(
   all: readonly T[],
   signal: AbortSignal | undefined,
@@ -151,7 +157,10 @@ async function mapConcurrently<T, R>(
 
 const ALL: FileProgress = { done: 1, total: 1 }
 
-/** Reports several transfers as one, which never goes back. `sizes`: their bytes. */
+/**
+ * Combines the progress of several transfers into one that never decreases. `sizes` has their sizes
+ * in bytes. Returns a function that makes the progress callback for the transfer at an index.
+ */
 function totalProgress(
   sizes: readonly number[],
   onProgress: TransferOptions['onProgress'],
@@ -166,7 +175,8 @@ function totalProgress(
     try {
       onProgress({ done: Math.round(done), total })
     } catch (error) {
-      // The error is the application's. It is reported as one, and the transfer goes on.
+      // The application's callback has thrown. Report that as an uncaught error, and continue the
+      // transfer.
       queueMicrotask(() => {
         throw error
       })

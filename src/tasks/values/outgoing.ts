@@ -16,34 +16,35 @@ import {
 } from './value.ts'
 import { fromText, type SentText, toText } from './value-text.ts'
 
-/** A file that is not stored yet: its content is with the sender. */
+/** A file of a value that has not been stored yet. */
 export interface UnstoredFile extends Pick<FilePart, 'as' | 'modified'> {
   readonly content: Blob
-  /** Where in the value it is, such as `input.photo`. */
+  /** The file's path in the value, such as `input.photo`. */
   readonly place: string
 }
 
-/** About how many bytes the record needs for each file, in addition to the file's name and type. */
+/** The approximate size of a file's metadata in the record, in bytes, without name and type. */
 const PART_BYTES = 250
-/** Bytes below this size would save no space as a file. */
+/** Binary data up to this size stays inline, because a file would save no space. */
 const FILE_BYTES_MIN = 1024
-/** The text of a value is in memory several times while it is written and read. */
+/** The limit for a serialized value, which is in memory several times while it is processed. */
 const TEXT_BYTES_MAX: number = 64 * 1024 * 1024
 
 /** How large an input or a result may be. */
 export interface ValueLimit {
-  /** In the record, without its files. */
+  /** The most bytes in the task's record. Files do not count. */
   readonly bytes: number
-  /** A longer text becomes a file, and is not refused. */
+  /** If true, a larger value is stored as a file ("spilled") instead of being rejected. */
   readonly spills: boolean
 }
 
 /**
- * An input or a result that is to be written into a record. Its files must be stored before that.
+ * A serialized input or result, before it is written into a task's record. Its files must be stored
+ * first.
  */
 export class OutgoingValue {
   readonly files: readonly UnstoredFile[]
-  /** The value, if it has no files. */
+  /** The finished value if it has no files, otherwise null. */
   readonly #plain: Value | null
   readonly #text: string
 
@@ -53,12 +54,12 @@ export class OutgoingValue {
     this.#text = text
   }
 
-  /** Its text is its last file. */
+  /** True if the serialized text was too large for the record, and is the last of `files`. */
   get isSpilled(): boolean {
     return this.files.at(-1)?.as === TEXT_FILE
   }
 
-  /** The value as the record has it. `refs`: the files that `device` has stored. */
+  /** Returns the value in its stored form. `refs` are its files, as `device` has stored them. */
   value(refs: readonly FileRef[] = [], device?: string): Value {
     if (this.#plain !== null) return this.#plain
     const parts = this.files.map(
@@ -67,7 +68,7 @@ export class OutgoingValue {
     return valueWithFiles(parts, this.#text)
   }
 
-  /** The value as its receiver will get it. */
+  /** Returns the value as its receiver will see it. */
   async arriving(): Promise<unknown> {
     if (this.#plain !== null) return fromValue(this.#plain)
     const files = this.files.map((file) => restoreFile({ ...file, name: nameOf(file.content) }, file.content))
@@ -75,16 +76,18 @@ export class OutgoingValue {
   }
 }
 
-/** The value from its text in the record and its restored files. An empty text is in the last. */
+/**
+ * Decodes a value from its text and its restored files. If `text` is empty, the last file has it.
+ */
 export const withFiles = (text: string, files: readonly unknown[]): unknown =>
   text === '' ? fromMarkedText(String(files.at(-1)), files) : fromText(text, files)
 
 const nameOf = (content: Partial<File>): string | null => content.name ?? null
 
 /**
- * Takes Blobs out of a value, which travel as files, and also bytes if the value would take more
- * than the limit with them. All is copied now, because the caller may continue to write to its
- * bytes. Throws as `toValue` does.
+ * Serializes an input or result. Blobs are extracted, and sent as files. So is binary data, if it
+ * would push the value over the limit. Everything is copied now, because the caller may continue to
+ * write to its buffers. Throws as `toValue` does.
  */
 export function toOutgoing(argument: string, original: unknown, { bytes: limit, spills }: ValueLimit): OutgoingValue {
   const value = original instanceof CopiedInput ? original.copy : original
@@ -104,7 +107,7 @@ export function toOutgoing(argument: string, original: unknown, { bytes: limit, 
   const wholeFiles = [...files]
   let sent = whole
   if (canShrink && sizeOf(sent.text, files) > limit) {
-    // Smaller bytes become files, too. Those that are files already keep their numbers.
+    // Still too large: extract smaller binary data, too. Existing files keep their numbers.
     const places = files.map((_, at) => new SentFile(at + 1))
     sent = toText(argument, fromText(sent.text, places), 'whole', takeLarger(FILE_BYTES_MIN))
   }
@@ -116,7 +119,7 @@ export function toOutgoing(argument: string, original: unknown, { bytes: limit, 
   throw tooLarge(argument, size, limit)
 }
 
-/** Makes the text of a value one more of its files. */
+/** Moves the serialized text of a value out of the record, into an additional file. */
 function spill(argument: string, sent: SentText, files: readonly UnstoredFile[], limit: number): OutgoingValue {
   const content = new Blob([markedText(sent)])
   checkSize(argument, content.size, TEXT_BYTES_MAX)

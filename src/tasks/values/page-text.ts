@@ -1,16 +1,18 @@
-// This is apart from value-text.ts, so that `serveTasks` does not load the code that reads values.
+// The serialization that Web Workers need. It is separate from value-text.ts, so that `serveTasks`
+// does not load the code that parses values.
 import { stringify } from 'devalue'
 import { Copier, SentError, SentFile, type TakeBinary } from './copier.ts'
 
+/** Tells the library devalue how to serialize the placeholders for errors and files. */
 export const REDUCERS: Record<string, (value: unknown) => unknown> = {
   Error: (value: unknown) => (value instanceof SentError ? value.parts : undefined),
   File: (value: unknown) => (value instanceof SentFile ? value.number : undefined),
 }
 
 /**
- * Writes a value for the way from a Web Worker to its page, which then sends it on. `postMessage`
- * would lose `toJSON`, and would not say what cannot be sent. A Date stays one, so that the page's
- * schemas see what the handler has returned.
+ * Serializes a value for the trip from a Web Worker to its page, which then stores it.
+ * `postMessage` would ignore `toJSON`, and would not report which part cannot be sent. A Date stays
+ * a Date, so that the page's schemas see what the handler returned.
  */
 export const toPageText = (argument: string, value: unknown, take?: TakeBinary): string =>
   stringify(new Copier(argument, true, take).copy(value, true), REDUCERS)

@@ -6,7 +6,7 @@ import { fromValue, hasFiles, splitFiles, type Value } from './value.ts'
 
 const LENGTH_MAX = 2000
 
-/** A value as text for people. It names files, and fetches none. */
+/** Formats a task's input or result as human-readable text. Files are named, not fetched. */
 export function previewOf(value: Value): string {
   const parts = hasFiles(value) ? partsOf(value) : null
   const last = parts?.at(-1)

@@ -10,31 +10,40 @@ import { untilAnswered } from '../../recipes/retry.ts'
 type SharingParts = UploadParts & { readonly clock: Clock }
 type ProgressListener = (progress: FileProgress) => void
 
-/** The files of each session's inputs. A Blob never changes, so its identity is enough. */
+/**
+ * The shared files of each session, by Blob. A Blob is immutable, so its identity is a safe key.
+ */
 const known = new WeakMap<ZnodeClient, WeakMap<Blob, SharedFile>>()
 
 /**
- * The stored file of one Blob, for all tasks of this session that have the Blob in their input. It
- * is stored and copied once, and the calls that use it at the same time share each step.
+ * The upload of one Blob, shared by all tasks of this session that have the Blob in their input. It
+ * is stored and copied only once, and concurrent `add` calls share each step.
+ *
+ * An ephemeral *reservation* node protects the file from cleanup until a task refers to it. The
+ * file's *record* is a znode that lists its *holders*, the browsers that store it.
  */
 export class SharedFile {
   readonly listeners = new Set<ProgressListener>()
-  /** How many calls use it now. */
+  /** The reference count: how many calls are using the file now. */
   users = 0
   /**
-   * The milliseconds that the second copy has taken, divided among the calls that waited for it.
+   * How long the second copy took in milliseconds, divided by the number of calls that waited for
+   * it.
    */
   copyTime = 0
   readonly #parts: SharingParts
   readonly #content: Blob
-  /** Aborts when no call uses it any more. */
+  /** Aborts when the last call has released the file. */
   #unused = new AbortController()
   #storing: Promise<Upload> | null = null
   #copying: Promise<void> | null = null
   #publishing: Promise<void> = Promise.resolve()
-  /** How many holders its record has; 0: there is no record yet. */
+  /** The number of holders in the file's record. 0 until the record is written. */
   #published = 0
-  /** `reserved`: no task names it yet. `settled`: one has, and the reservation is deleted. */
+  /**
+   * `reserved`: no task refers to the file yet. `named`: a task does. `settled`: the reservation
+   * has been released, too.
+   */
   #state: 'reserved' | 'named' | 'settled' = 'reserved'
 
   private constructor(parts: SharingParts, content: Blob) {
@@ -42,7 +51,7 @@ export class SharedFile {
     this.#content = content
   }
 
-  /** Each call must be followed by one of `release`. */
+  /** Returns the SharedFile for a Blob. Each call must be paired with a call of `release`. */
   static use(parts: SharingParts, content: Blob): SharedFile {
     const files = known.get(parts.client) ?? new WeakMap()
     const file = files.get(content) ?? new SharedFile(parts, content)
@@ -51,13 +60,13 @@ export class SharedFile {
     return file
   }
 
-  /** Resolves when this browser has it. */
+  /** Resolves when the file is stored in this browser. */
   store(): Promise<Upload> {
     this.#storing ??= Upload.store(this.#parts, this.#content, this.#options)
     return this.#storing
   }
 
-  /** Resolves when a second browser has it, or none has answered. */
+  /** Resolves when a second browser has stored the file, or no other browser has answered. */
   copy(prefer: readonly string[]): Promise<void> {
     this.#copying ??= this.store().then(async (upload) => {
       const began = this.#parts.clock.now()
@@ -67,7 +76,7 @@ export class SharedFile {
     return this.#copying
   }
 
-  /** Creates its record, so that tasks can use it, or adds the holder of a new copy to that. */
+  /** Creates the file's record, so that tasks can use the file, or adds a new holder to it. */
   publish(): Promise<void> {
     const write = async (): Promise<void> => {
       const upload = await this.store()
@@ -79,12 +88,12 @@ export class SharedFile {
     return this.#publishing
   }
 
-  /** A task has become its user. */
+  /** Notes that a task now refers to the file. */
   named(): void {
     if (this.#state === 'reserved') this.#state = 'named'
   }
 
-  /** The next call stores the Blob again. To be called if the file has been deleted. */
+  /** Makes the next `use` store the Blob again. Call this if the file has been deleted. */
   forget(): void {
     const files = known.get(this.#parts.client)
     if (files?.get(this.#content) === this) files.delete(this.#content)
@@ -113,11 +122,14 @@ export class SharedFile {
   }
 }
 
-/** Idempotent. If the record is gone, the next task that uses the file finds that out. */
+/**
+ * Creates the file's record, or adds holders to it. Idempotent. A deleted record is ignored here;
+ * the next task that uses the file detects it.
+ */
 async function writeRecord(client: ZnodeClient, upload: Upload, isNew: boolean): Promise<void> {
   const path = recordPath(upload.ref.id)
   const create = (): Promise<unknown> => client.create(path, upload.record(path))
-  // The maintenance may have added a holder, too.
+  // Merge the lists, because the periodic file maintenance may have added a holder, too.
   const update = async (): Promise<void> => {
     const node = await dataOrNull(client, path)
     const record = decodeRecord(node?.data ?? null)

@@ -2,10 +2,10 @@ import { parse, stringify } from 'devalue'
 import { Copier, type ErrorParts, NEGATIVE_ZERO, type TakeBinary } from './copier.ts'
 import { REDUCERS } from './page-text.ts'
 
-/** A value as text. */
+/** A serialized value. */
 export interface SentText {
   readonly text: string
-  /** True: the text is JSON, which every build reads. False: `fromText` reads it. */
+  /** True if the text is JSON, which every version reads. Otherwise it needs `fromText`. */
   readonly isJson: boolean
 }
 
@@ -24,11 +24,13 @@ function errorFrom({ name, message, stack, more }: ErrorParts): Error {
 const REVIVERS = { Error: errorFrom }
 
 /**
- * Writes a value as `structuredClone` would copy it, except that an object with `toJSON`, such as a
- * Date, becomes what that returns, and that properties that are undefined are left out. Throws
- * BadArguments, which says what cannot be sent, and where: "input.frames[3] is a function". `use`
- * is `part` if the text becomes a part of other JSON: that is parsed and written again, which loses
- * the sign of -0. `take`: see TakeBinary.
+ * Serializes a value: as JSON if possible, and otherwise with the library devalue. It preserves
+ * what `structuredClone` would, except that an object with `toJSON`, such as a Date, becomes the
+ * result of that method, and that undefined properties are left out.
+ *
+ * Throws BadArguments with the path to what cannot be sent: "input.frames[3] is a function". `use`
+ * is `part` if the text will be embedded in other JSON, which is parsed and written again, and so
+ * loses the sign of -0. `take` extracts binary content: see TakeBinary.
  */
 export function toText(argument: string, value: unknown, use: 'whole' | 'part' = 'whole', take?: TakeBinary): SentText {
   if (isPlainJson(value)) return { text: JSON.stringify(value), isJson: true }
@@ -41,8 +43,8 @@ export function toText(argument: string, value: unknown, use: 'whole' | 'part' =
 }
 
 /**
- * Reads what `toPageText` has written, or `toText` if that was not JSON. `files` replace the
- * SentFiles. Throws if the text is anything else.
+ * Parses the output of `toPageText`, or the non-JSON output of `toText`. `files` replace the
+ * SentFile placeholders. Throws if the text is malformed.
  */
 export function fromText(text: string, files: readonly unknown[] = []): unknown {
   const fileOf = (number: number): unknown => {
@@ -54,16 +56,15 @@ export function fromText(text: string, files: readonly unknown[] = []): unknown 
 }
 
 /**
- * Beyond these limits the value may contain itself, or is so large that the closer look of a Copier
- * costs little in comparison.
+ * Beyond these limits `isPlainJson` gives up: the value may be cyclic, or is so large that a full
+ * pass of the Copier costs little in comparison.
  */
 const DEPTH_MAX = 50
 const VALUES_MAX = 20_000
 
 /**
- * Does JSON keep all of the value? A quick check, because that is true of most inputs and results.
- * It also returns false if only a closer look could tell. Properties that are undefined do not
- * count.
+ * Fast check: true if JSON preserves the whole value, as it does for most inputs and results. It
+ * may return false for a value that JSON could represent. Undefined properties are ignored.
  */
 export function isPlainJson(value: unknown): boolean {
   let left = VALUES_MAX

@@ -1,10 +1,10 @@
 /*
- * How inputs, results, checkpoints and progress are written into records, and read again.
+ * The stored form of inputs, results, checkpoints and progress in a task's record.
  *
- * Begin here. A value is written as JSON where JSON can express it, and otherwise by value-text.ts.
- * copier.ts makes the copy that is written, and refuses what cannot be sent. Blobs, large bytes
- * and long texts travel as files: outgoing.ts takes them out of the value, and files.ts stores and
- * fetches them.
+ * A value is written as JSON if JSON can represent it, and otherwise with the library devalue
+ * (value-text.ts). copier.ts makes the copy that is written, and rejects what cannot be sent.
+ * Blobs, large binary data and oversized values are sent as files: outgoing.ts extracts them from
+ * the value, and files.ts transfers them.
  */
 
 import { EMPTY, fromUtf8, utf8 } from '../../base/bytes.ts'
@@ -14,8 +14,8 @@ import { CopiedInput } from './copier.ts'
 import { fromText, type SentText, toText } from './value-text.ts'
 
 /**
- * A task's input or output as it is stored: nothing, bytes, or text. The text is JSON, or `#` and
- * what devalue writes of a value that JSON cannot express.
+ * A task's input or output in its stored form: nothing, raw bytes, or text (`json`). The text is
+ * either JSON, or `#` followed by devalue's output for a value that JSON cannot represent.
  */
 export interface Value {
   readonly kind: 'none' | 'json' | 'bytes'
@@ -26,14 +26,14 @@ export const NO_VALUE: Value = { kind: 'none', bytes: EMPTY }
 
 const MARK = '#'
 const MARK_BYTE = 0x23
-/** Follows the mark if the value has files. What devalue writes never begins so. */
+/** Follows the mark if the value has files. The output of devalue never starts with this letter. */
 const FILES = 'F'
 const FILES_BYTE = 0x46
 
 /**
- * A Uint8Array is stored as it is, undefined as nothing, and anything else as text. Throws
- * BadArguments, with the reason, if the value cannot be sent, and TooLarge if it takes more than
- * `limit` bytes.
+ * Encodes a value without files. A Uint8Array is stored as it is, undefined as nothing, and
+ * anything else as text. Throws BadArguments if the value cannot be sent, and TooLarge if it takes
+ * more than `limit` bytes. `argument` names the value in error messages.
  */
 export function toValue(argument: string, value: unknown, limit: number): Value {
   if (value instanceof CopiedInput) return toValue(argument, value.copy, limit)
@@ -43,10 +43,10 @@ export function toValue(argument: string, value: unknown, limit: number): Value 
   return textValue(argument, toText(argument, value), limit)
 }
 
-/** The text as a record or a file has it. */
+/** Returns the text in its stored form, which starts with the mark `#` unless it is JSON. */
 export const markedText = ({ text, isJson }: SentText): string => (isJson ? text : MARK + text)
 
-/** Reads what `markedText` has returned. `files` replace the SentFiles. */
+/** Parses the output of `markedText`. `files` replace the SentFile placeholders. */
 export const fromMarkedText = (text: string, files: readonly unknown[] = []): unknown =>
   parseStored(() => (text.startsWith(MARK) ? fromText(text.slice(MARK.length), files) : JSON.parse(text)))
 
@@ -60,7 +60,7 @@ function checkedBytes(argument: string, bytes: Uint8Array, limit: number): Uint8
   return bytes
 }
 
-/** Checkpoints and progress cannot have files. They can only be made shorter. */
+/** False for checkpoints and progress. If these are too large, they can only be shortened. */
 const canHaveFiles = (argument: string): boolean => argument !== 'checkpoint' && argument !== 'progress'
 
 /** Throws TooLarge with the remedy if `size` is over `limit`, both in bytes. */
@@ -74,11 +74,11 @@ export function tooLarge(argument: string, size: number, limit: number): KeeperE
   return new KeeperError('TooLarge', message, { path: argument })
 }
 
-/** Returns true if the value is text that JSON cannot express. */
+/** True if the value is stored as text that is not JSON. */
 export const isBeyondJson = ({ kind, bytes }: Value): boolean => kind === 'json' && bytes[0] === MARK_BYTE
 
 /**
- * A value with files. `parts` has what the receiver must know of each file; `text` comes from
+ * Encodes a value with files. `parts` has the metadata of each file, and `text` comes from
  * `toText`.
  */
 export const valueWithFiles = (parts: readonly unknown[], text: string): Value => ({
@@ -88,9 +88,7 @@ export const valueWithFiles = (parts: readonly unknown[], text: string): Value =
 
 export const hasFiles = (value: Value): boolean => isBeyondJson(value) && value.bytes[1] === FILES_BYTE
 
-/**
- * What `valueWithFiles` was given. Throws MarshallingError if another page wrote something else.
- */
+/** The inverse of `valueWithFiles`. Throws MarshallingError if the value is malformed. */
 export function splitFiles(value: Value): { readonly parts: readonly unknown[]; readonly text: string } {
   return parseStored(() => {
     const text = fromUtf8(value.bytes)
@@ -102,8 +100,8 @@ export function splitFiles(value: Value): { readonly parts: readonly unknown[]; 
 }
 
 /**
- * The value, or an UnfetchedValue if it has files. Throws MarshallingError if another page wrote
- * something else.
+ * Decodes a value, or returns an UnfetchedValue if it has files. Throws MarshallingError if it is
+ * malformed.
  */
 export function fromValue(value: Value): unknown {
   if (value.kind === 'none') return undefined
@@ -127,11 +125,13 @@ function parseStored<T>(parse: () => T): T {
 }
 
 /**
- * The only key of an object that has, within JSON, the text of a value that JSON cannot express.
+ * A non-JSON value is embedded in JSON as an object with only this key, and its text as the value.
  */
 const TEXT_KEY = 'tabkeeper:value'
 
-/** A checkpoint or progress, as a part of the record's JSON. Throws as `toValue` does. */
+/**
+ * Encodes a checkpoint or progress for embedding in the record's JSON. Throws as `toValue` does.
+ */
 export function toJsonPart(argument: string, value: unknown, limit: number): unknown {
   if (value === undefined) return undefined
   const { text, isJson } = toText(argument, value, 'part')
@@ -142,13 +142,15 @@ export function toJsonPart(argument: string, value: unknown, limit: number): unk
   throw refuse(argument, `has a reserved key: ${TEXT_KEY}`)
 }
 
-/** What `toJsonPart` was given. Throws MarshallingError if another page wrote something else. */
+/** The inverse of `toJsonPart`. Throws MarshallingError if the part is malformed. */
 export function fromJsonPart(part: unknown): unknown {
   const text = storedText(part)
   return text === null ? part : parseStored(() => fromText(text))
 }
 
-/** For progress, which is only displayed: a part that cannot be read is returned as it is. */
+/**
+ * Like `fromJsonPart`, but returns a malformed part as it is. For progress, which is only shown.
+ */
 export function displayPart(part: unknown): unknown {
   try {
     return fromJsonPart(part)
@@ -157,7 +159,7 @@ export function displayPart(part: unknown): unknown {
   }
 }
 
-/** The text of the value that this part replaces. Null: the part is itself the value. */
+/** Returns the text of the non-JSON value that this part wraps, or null if it is plain JSON. */
 export function storedText(part: unknown): string | null {
   if (typeof part !== 'object' || part === null) return null
   const [entry, other] = Object.entries(part)
