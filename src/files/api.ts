@@ -1,19 +1,21 @@
-/** Names one file in the value of a task. Plain data: it is stored in the task's record. */
+/** A reference to one file in a task's input or result. It is stored in the task's record. */
 export interface FileRef {
-  /** Random. The file's record in the tree is `/tk/files/<id>`. */
+  /** A random id. The file's metadata is in the znode `/tk/files/<id>`. */
   readonly id: string
   /** The SHA-256 digest of the list of the SHA-256 digests of its pieces, in base64url. */
   readonly digest: string
-  /** Bytes. */
+  /** The size in bytes. */
   readonly size: number
   readonly type: string
   /** The name of a File; null for a Blob. */
   readonly name: string | null
 }
 
-/** How many bytes of a transfer are done, and of how many. */
+/** The progress of storing or fetching the files of a task. */
 export interface FileProgress {
+  /** The number of bytes that have been transferred so far. */
   readonly done: number
+  /** The total number of bytes. */
   readonly total: number
 }
 
@@ -23,59 +25,67 @@ export interface KeepOptions {
 }
 
 export interface OpenOptions extends KeepOptions {
-  /** Called when no browser that holds the file can be reached at the moment. */
+  /** Called when no browser that stores the file is currently reachable. */
   readonly onWaiting?: () => void
 }
 
 export interface StoreOptions extends KeepOptions {
-  /** This is the ensemble's first file, so other browsers have not announced themselves yet. */
+  /**
+   * True for the ensemble's first file, when other browsers have not yet announced their stores.
+   */
   readonly isFirst?: boolean
 }
 
 export interface CopyOptions extends KeepOptions {
-  /** Browsers that will probably need the file. One of them gets the copy if no gateway does. */
+  /** Browsers that will probably need the file. They are preferred for the copy, after gateways. */
   readonly prefer?: readonly string[]
 }
 
-/** A file that `store` has stored, and that no record names yet. */
+/** A file that `store` has stored, and that no task refers to yet. */
 export interface StoredRef {
   readonly ref: FileRef
-  /** The browsers that have it, first the one that has stored it. */
+  /** The browsers that have the file, starting with the one that stored it. */
   readonly holders: readonly string[]
 }
 
 /** Where `copy` has put a file. */
 export interface Copy {
   readonly browser: string
-  /** True for a gateway. */
+  /** True if the copy is on a gateway, a replica in Node that is always on. */
   readonly lasting: boolean
 }
 
-/** What a page, or a task worker, can do with files. upload.ts calls the steps in their order. */
+/**
+ * The file operations of a page or a task worker. File content is stored outside the replicated
+ * log, in the browsers that are its *holders*. To add a file, upload.ts reserves an id with an
+ * ephemeral znode, calls `store`, and then `copy`.
+ */
 export interface FileKeeper {
-  /** The id of the browser that has the store. Missing if it is not this page's browser. */
+  /** The id of the browser that has the store. Missing if that is not this page's browser. */
   readonly browser?: string
   /**
-   * Stores the content in this browser. The caller has reserved `id`. A member of the previous
-   * release that serves a thin client reserves an id of its own instead, and also makes the copy.
-   * Rejects with TooLarge, QuotaExceeded (says how many bytes are missing), StorageFailed,
-   * BadArguments for a file that cannot be read, and Aborted.
+   * Stores the content in this browser. The caller must have reserved `id`. If a thin client (a
+   * page without a replica) is served by a member of the previous release, that member reserves its
+   * own id instead, and also makes the copy.
+   *
+   * Rejects with TooLarge, QuotaExceeded (which reports the missing bytes), StorageFailed, Aborted,
+   * or BadArguments if the content cannot be read.
    */
   store(content: Blob, id: string, options?: StoreOptions): Promise<StoredRef>
   /**
-   * Copies a stored file to another browser. Null: none has answered. Rejects with QuotaExceeded,
-   * with NoNode if this browser does not have the file, and with Aborted.
+   * Copies a stored file to another browser. Resolves with null if no other browser answers.
+   * Rejects with QuotaExceeded, Aborted, or NoNode if this browser does not have the file.
    */
   copy(ref: FileRef, options?: CopyOptions): Promise<Copy | null>
-  /** Ends the reservation, and frees the space unless a task names the file. Idempotent. */
+  /** Deletes the reservation, and frees the space unless a task refers to the file. Idempotent. */
   drop(id: string): Promise<void>
   /** Resolves with true if this browser has the whole file. */
   has(ref: FileRef): Promise<boolean>
   /**
-   * Returns the file. One of more than 64 MiB is read from this browser's disk as it is used, and
-   * a smaller one is a copy. If the file is not on
-   * this disk, it is fetched from another browser first; while no browser that has it can be
-   * reached, the call waits. Rejects with QuotaExceeded, StorageFailed and Aborted.
+   * Returns the file, after fetching it from another browser if necessary. It waits while no
+   * browser that has the file is reachable. A file of up to 64 MiB is returned as a copy; a larger
+   * one is read lazily from this browser's disk. Rejects with QuotaExceeded, StorageFailed or
+   * Aborted.
    */
   open(ref: FileRef, options?: OpenOptions): Promise<File>
 }

@@ -8,7 +8,8 @@ import type { FileStore } from './store.ts'
 const NAME = 'tabkeeper-files'
 
 /**
- * The store of one ensemble. All pages of this browser share it; only dedicated workers can write.
+ * Opens the file store of one ensemble: in the origin private file system, or else in IndexedDB.
+ * All pages of this browser share it. Only dedicated workers can write to it.
  */
 async function storeOf(ensemble: EnsembleId): Promise<FileStore> {
   const folder = await privateFolder([NAME, ensemble])
@@ -16,12 +17,13 @@ async function storeOf(ensemble: EnsembleId): Promise<FileStore> {
 }
 
 /**
- * The store of an ensemble with those of its ancestors, whose files its tasks also name: the one
- * that `recover` has made it from, and those that it was before its secret changed.
+ * Opens the ensemble's store, combined with the stores of the ensembles that it was forked from by
+ * `recover` or `changeSecret`, because its tasks may still refer to their files. New files go into
+ * the ensemble's own store.
  */
 async function withAncestors(ensemble: EnsembleId, former = ensemble): Promise<FileStore> {
   const families = [ensemble, former].map(familyOf)
-  // The name of a replica's database has its ensemble's id in the third place.
+  // The third segment of a replica's database name is the id of its ensemble.
   const held = (await indexedDB.databases()).map(({ name = '' }) => name.split('/')[2]).filter(isEnsembleId)
   const ids = new Set([ensemble, former, ...held.filter((id) => families.includes(familyOf(id)))])
   const stores = await Promise.all([...ids].map(storeOf))
@@ -37,8 +39,8 @@ async function withAncestors(ensemble: EnsembleId, former = ensemble): Promise<F
 }
 
 /**
- * The platform of a `FileHost` in a browser's worker. `former`: the ensemble that `recover` made
- * this one from.
+ * The platform-specific parts of a `FileHost` in a browser's worker. `former` is the ensemble from
+ * which `recover` made this one, if any.
  */
 export const browserFiles = (
   ensemble: EnsembleId,

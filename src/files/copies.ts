@@ -1,3 +1,5 @@
+// Replicates a file to another browser: chooses the browser, and asks it to fetch and store the
+// file. A *holder* is a browser or gateway that stores files for the ensemble.
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { abortError, unlessAborted } from '../client/abort.ts'
 import type { ZnodeClient } from '../client/api.ts'
@@ -7,13 +9,13 @@ import type { FileKey } from './messages.ts'
 import { noRoom } from './store.ts'
 
 /**
- * Maintenance copies a file again if fewer browsers than this store it. `FileHost.copy` does not
- * use this number: it makes one copy in another browser, if there is one.
+ * The replication factor: maintenance copies a file again if fewer browsers than this store it.
+ * `FileHost.copy` does not use this number; it makes one copy in another browser, if there is one.
  */
 export const COPIES = 2
 /**
- * While a page waits until its file is kept, another browser has this number of milliseconds to
- * become connected, and then to begin the copy. One that runs answers sooner.
+ * The timeout in milliseconds while a page is waiting for the copy: first for the other browser to
+ * connect, and then for it to start copying. A browser that is running answers sooner.
  */
 const SOON = 1200
 
@@ -23,37 +25,40 @@ export interface CopyParts {
   readonly signal: AbortSignal
   readonly onProgress?: (bytes: number) => void
   /**
-   * A page waits for the copy, so other browsers have only `SOON` to answer. If none does, the
-   * maintenance copies the file once another browser is here.
+   * True if a page is waiting for the copy, so other browsers have only `SOON` to answer. If none
+   * does, maintenance copies the file once another browser is online.
    */
   readonly soon?: boolean
-  /** See CopyOptions. */
+  /** Browsers that will probably need the file. */
   readonly prefer?: readonly string[]
 }
 
 /**
- * Returns the other browsers that could keep a file. Those that have gone are left out, although
- * the ensemble may still name them. `has`: the browsers that have the file.
+ * Returns the browsers that could store a copy, other than those in `has`. Browsers that have
+ * recently stopped answering are left out, even if their holder node still exists.
  */
 export async function otherHolders(
   { client, links, signal }: Pick<CopyParts, 'client' | 'links' | 'signal'>,
   has: readonly string[],
 ): Promise<readonly Holder[]> {
   const holders = new Map((await listHolders(client, signal)).map((holder) => [holder.browser, holder]))
-  // Browsers announce that they keep files only once the ensemble has some. So for its first file,
-  // linked browsers count as well. How much room they have is not known yet.
+  // Browsers announce themselves as holders only once the ensemble has files. So that the first
+  // file can be copied, connected browsers count as well. Their free space is not known yet.
   for (const { peer } of links.all())
     if (!holders.has(peer.browser))
       holders.set(peer.browser, { ...peer, room: Number.POSITIVE_INFINITY, lasting: false })
   return [...holders.values()].filter(({ browser }) => !has.includes(browser) && !links.isGone(browser))
 }
 
-/** A browser counts as having room if the file takes at most this share of it. */
+/**
+ * A browser counts as having enough space if the file takes at most this share of its free space.
+ */
 const ROOM_SHARE = 0.1
 
 /**
- * The best holder of a copy: a gateway; then one that has room, that will need the file, and that
- * is linked. Equal ones take turns, so that no single uplink has to pass all files on.
+ * Chooses the holder for a copy. In order of importance, it prefers a gateway, enough free space, a
+ * browser that will need the file, and an open link. Ties are broken round-robin, so that no single
+ * uplink has to serve all files.
  */
 function chooseHolder(holders: readonly Holder[], size: number, { links, prefer }: CopyParts): Holder | undefined {
   const linked = new Set(links.all().map(({ peer }) => peer.browser))
@@ -69,8 +74,8 @@ function chooseHolder(holders: readonly Holder[], size: number, { links, prefer 
 }
 
 /**
- * Throws QuotaExceeded if none of these browsers has room for a file of that size. An empty list is
- * no error: the file is kept in this browser only.
+ * Throws QuotaExceeded if none of these browsers has space for a file of this size. An empty list
+ * is not an error: the file is then stored in this browser only.
  */
 export function checkRoom(holders: readonly Holder[], size: number): void {
   const [first] = [...holders].sort((a, b) => b.room - a.room)
@@ -80,9 +85,9 @@ export function checkRoom(holders: readonly Holder[], size: number): void {
 const browserOf = ({ replica }: Holder): string => `The browser of replica ${replica}`
 
 /**
- * Copies the file to one more browser, and returns that browser. `has`: the browsers that have the
- * file. Null: no other browser could be reached, or could store it. Rejects with QuotaExceeded if
- * one of them had no room and no other one took the file.
+ * Copies the file to one browser that is not in `has`, and returns that browser. Returns null if no
+ * other browser could be reached or could store it. Rejects with QuotaExceeded instead if one of
+ * them was out of space.
  */
 export async function copyElsewhere(file: FileKey, has: readonly string[], parts: CopyParts): Promise<Holder | null> {
   const { links, signal, onProgress, soon = false } = parts

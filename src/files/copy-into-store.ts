@@ -5,13 +5,15 @@ import type { FileStore } from './store.ts'
 
 type Bytes = Uint8Array<ArrayBuffer>
 
-/** So many pieces are read from the content together, because each read has a high fixed cost. */
+/**
+ * How many pieces are read from the content in one call, because each read has a high fixed cost.
+ */
 const READ_TOGETHER = 4
 
 /**
- * Copies content into the store. If it is a file that the user has chosen, the user may change or
- * remove that a moment later. Waits for `pause` between two reads, so that writes of the
- * ensemble can go first. Returns the digests of the pieces.
+ * Copies a Blob into the store, piece by piece, and returns the digests of the pieces. A copy is
+ * needed because a file that the user has picked may be changed or deleted a moment later. It
+ * awaits `pause` between reads, so that the ensemble's writes take priority.
  */
 export async function copyIntoStore(
   id: string,
@@ -35,7 +37,7 @@ export async function copyIntoStore(
     let next = count > 0 ? read(0) : null
     for (let first = 0; next !== null; first += READ_TOGETHER) {
       const bytes = await next
-      // Browsers take longest to read, so the next pieces are read while these are stored.
+      // Reading is the slowest step in browsers, so read ahead while these pieces are stored.
       next = first + READ_TOGETHER < count ? read(first + READ_TOGETHER) : null
       for (let i = first; i < Math.min(count, first + READ_TOGETHER); i++) {
         if (signal.aborted) throw abortError(signal)
@@ -54,7 +56,7 @@ export async function copyIntoStore(
   }
 }
 
-/** Null: the content has no name. */
+/** Returns the name of a File, or null for a plain Blob. */
 export const nameOf = (content: Blob): string | null => (content instanceof File ? content.name : null)
 
 async function readSlice(content: Blob, from: number, to: number): Promise<Bytes> {

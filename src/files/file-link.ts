@@ -22,7 +22,7 @@ type Bytes = Uint8Array<ArrayBuffer>
 /** The member at the other end. */
 export interface FilePeer {
   readonly replica: ReplicaId
-  /** Members of one browser share their files. */
+  /** The id of the member's browser. All members in one browser share one file store. */
   readonly browser: string
 }
 
@@ -30,33 +30,35 @@ export interface LinkParts {
   readonly peer: FilePeer
   readonly uplink: Uplink
   /**
-   * Answers a request of the other side. Rejects if the file is not here, or cannot be kept.
-   * `onProgress`: call it with the number of bytes that are stored.
+   * Answers a request from the peer. Rejects if the file is not here, or cannot be stored. For a
+   * `keep`, it calls `onProgress` with the number of bytes stored so far.
    */
   answer(ask: Request, from: FileLink, onProgress: (bytes: number) => void): Promise<Bytes>
-  /** Resolves when `answer` need not wait: the file may still be on its way to this browser. */
+  /**
+   * Resolves when `answer` can run without waiting. This browser may still be fetching the file.
+   */
   ready(ask: Request): Promise<void> | undefined
-  /** The other side has broken the protocol. */
+  /** Called when the peer has violated the protocol. */
   blame(reason: string): void
-  /** One of the two sides has sent a request. */
+  /** Called when either side has sent a request. */
   used(): void
-  /** The other side has sent something. */
+  /** Called when anything arrives from the peer. */
   heard(): void
-  /** The other side has left a request unanswered. */
+  /** Called when a request to the peer has timed out. */
   silent(): void
   closed(): void
 }
 
 interface PendingRequest {
-  /** When it was sent, or its latest progress came. */
+  /** When the request was sent, or its latest progress message arrived. */
   progressAt: number
   /**
-   * A `keep` reports its progress at least once a second, but that may wait behind pieces, so any
-   * sign of the other side counts. Other requests are answered one after the other, so for them
-   * each answer counts as progress.
+   * True for a `keep`, which reports its progress at least once a second. Those reports may be
+   * queued behind pieces, so anything from the peer resets its timeout. Other requests are answered
+   * in sequence, so for them any answer resets the timeout.
    */
   readonly reports: boolean
-  /** It fails after this time without progress, in milliseconds. */
+  /** The request's timeout: milliseconds without progress. */
   patience: number
   readonly onProgress: ((bytes: number) => void) | undefined
   settle(bytes: Bytes | null, error?: KeeperError): void
@@ -64,19 +66,21 @@ interface PendingRequest {
 
 /** The largest message is a piece with its header. */
 const MESSAGE_BYTES_MAX = LIMITS.filePieceBytes + 1024
-/** By default a request fails after this time without progress, in milliseconds. */
+/** The default timeout of a request: milliseconds without progress. */
 const PATIENCE = 5000
-/** How often the link looks for such requests, in milliseconds. */
+/** How often the link checks for requests that have timed out, in milliseconds. */
 const LOOK_EVERY = 250
 /**
- * So many pieces and lists are requested over one link at the same time, and as many copies. Both
- * together stay below `LIMITS.fileRequestsMax`.
+ * The limit of concurrent `piece` and `list` requests on one link, and separately of `keep`
+ * requests. Both together stay below `LIMITS.fileRequestsMax`.
  */
 const REQUESTS_MAX = 12
 
 /**
- * The channel for files to one member of another browser. Both sides send requests and answers.
- * Pieces are read as the channel takes them, so that a link has few of them in memory.
+ * Request-response messaging for files, over a channel to one member in another browser. Either
+ * side can request the `list` of a file's piece digests or one `piece`, or ask the peer to `keep` a
+ * copy of a file. Pieces are read from disk only as fast as the channel sends them, so few are in
+ * memory.
  */
 export class FileLink {
   readonly peer: FilePeer
@@ -85,18 +89,18 @@ export class FileLink {
   readonly #out: FrameSender
   readonly #in = new Assembler(MESSAGE_BYTES_MAX, true)
   readonly #pending = new Map<number, PendingRequest>()
-  /** Requests that have failed for lack of progress. Their answers may still arrive. */
+  /** The tags of requests that have timed out. Their answers may still arrive. */
   readonly #late = new Set<number>()
   readonly #limitedReads = limitConcurrency(REQUESTS_MAX)
   readonly #limitedCopies = limitConcurrency(REQUESTS_MAX)
   readonly #over = new AbortController()
   #lastTag = 0
-  /** Requests of the other side that are not answered yet. */
+  /** The number of the peer's requests that have not been answered yet. */
   #unanswered = 0
   #answering: Promise<unknown> = Promise.resolve()
-  /** When the latest answer came, or a part of one. */
+  /** When the latest answer, or a part of one, arrived. */
   #answeredAt = Number.NEGATIVE_INFINITY
-  /** When the latest frame or acknowledgement came. */
+  /** When the latest frame or acknowledgement arrived. */
   #heardAt = Number.NEGATIVE_INFINITY
   #hasTimer = false
   #open = true
@@ -120,9 +124,9 @@ export class FileLink {
   }
 
   /**
-   * Sends a request as soon as there are few enough of its kind. Rejects with NoNode if the other
-   * side does not have the file, with QuotaExceeded, StorageFailed, and with ConnectionLoss when
-   * the link has closed, or the request gets no sign of progress within `patience` milliseconds.
+   * Sends a request as soon as the concurrency limit allows. Rejects with NoNode if the peer does
+   * not have the file, with QuotaExceeded or StorageFailed from its store, and with ConnectionLoss
+   * if the link closes or the request makes no progress for `patience` milliseconds.
    */
   ask(ask: Request, onProgress?: (bytes: number) => void, patience: number = PATIENCE): Promise<Bytes> {
     const limited = ask.kind === 'keep' ? this.#limitedCopies : this.#limitedReads
@@ -136,7 +140,8 @@ export class FileLink {
   #askNow(ask: Request, patience: number, onProgress?: (bytes: number) => void): Promise<Bytes> {
     return new Promise((resolve, reject) => {
       if (!this.#open) return reject(gone('is gone'))
-      // A frozen page finds all requests at once when it wakes, and would take them for a flood.
+      // Timed-out requests count too: a frozen page receives them all together when it resumes, and
+      // would treat them as a flood.
       if (this.#pending.size + this.#late.size >= LIMITS.fileRequestsMax) return reject(gone('sends nothing'))
       const tag = ++this.#lastTag
       const settle = (bytes: Bytes | null, error?: KeeperError): void => {
@@ -152,7 +157,7 @@ export class FileLink {
     })
   }
 
-  /** Closes the link because the other side has broken the protocol. */
+  /** Closes the link because the peer has violated the protocol. */
   blame(reason: string): void {
     if (!this.#open) return
     this.#parts.blame(reason)
@@ -183,9 +188,9 @@ export class FileLink {
     this.#parts.heard()
     try {
       const messages = this.#in.take(frame).map(decodeMessage)
-      // Requests and progress do not count: they come although an answer may never come. A frame
-      // that completes no message is a part of an answer, because only answers are longer than a
-      // frame.
+      // Only answers count here, because requests and progress messages keep arriving even if an
+      // answer never does. A frame that completes no message is part of an answer, because only
+      // answers are longer than a frame.
       if (messages.length === 0 || messages.some(({ kind }) => kind === 'answer')) this.#answeredAt = this.#now()
       for (const message of messages) this.#receive(message)
     } catch (error) {
@@ -220,13 +225,15 @@ export class FileLink {
         .catch((error: unknown): Message => ({ kind: 'refusal', tag, why: refusalOf(error) as FileRefusal }))
       this.#unanswered--
       this.#send(message)
-      // The message has a copy of the piece. Lists are kept by the store, and used again.
+      // The encoded message has its own copy of the piece, so free the original. A list is not
+      // freed, because the store reuses it.
       if (ask.kind === 'piece' && message.kind === 'answer') release(message.bytes)
     }
-    // A `keep` must not hold up other requests: the pieces of its file come over this very link.
+    // A `keep` must not block other requests, because its file is fetched over this same link.
     if (ask.kind === 'keep') return void work()
     const enqueue = (): void => {
-      // A list or a first piece may be all of a small file, which must not wait for large ones.
+      // A list or a first piece may be all that a small file needs, so these skip the queue and do
+      // not wait behind large files.
       if (ask.kind === 'list' || ask.index === 0) void work()
       else this.#answering = this.#answering.then(work).then(() => this.#out.drained())
     }
@@ -235,7 +242,7 @@ export class FileLink {
     else void ready.then(enqueue)
   }
 
-  /** Fails requests without progress. Has a timer only while there are requests. */
+  /** Fails the requests that have timed out. The timer runs only while requests are pending. */
   #watch(): void {
     if (this.#hasTimer) return
     this.#hasTimer = true

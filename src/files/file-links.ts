@@ -9,40 +9,45 @@ export interface FileLinksParts {
   readonly clock: Clock
   readonly answer: LinkParts['answer']
   readonly ready: LinkParts['ready']
-  /** Returns true while the ensemble writes. */
+  /** Returns true while the ensemble is applying writes, so that transfers can yield to them. */
   readonly isWriting: () => boolean
-  /** A member has broken the protocol, and its link was closed. */
+  /** Called when a member has violated the protocol, and its link was closed. */
   readonly blame: (peer: ReplicaId, reason: string) => void
   /**
-   * Called with all members that links are needed to: when one is added, and then every 15 seconds
-   * until there are none.
+   * Tells the page which members it must stay connected to. Called with the whole list when a
+   * member is added, and then every 15 seconds until the list is empty.
    */
   readonly need: (peers: readonly ReplicaId[]) => void
 }
 
 /**
- * A link is needed for at least this time after its last request, in milliseconds. Also how often
- * links that are not needed any more are looked for.
+ * How long a link stays needed after its last request, at least, in milliseconds. Also the interval
+ * at which expired needs are removed.
  */
 const NEEDED_FOR = 15_000
-/** How long a connection may take, in milliseconds: hidden pages negotiate at one step a second. */
+/** The connect timeout in milliseconds. Hidden pages negotiate at only one step a second. */
 const REACH_WITHIN = 20_000
-/** How often `reach` looks whether there is a link, in milliseconds. */
+/** How often `reach` polls for a link, in milliseconds. */
 const LOOK_EVERY = 200
 /**
- * A browser that did not answer counts as gone for this time, in milliseconds, unless it sends
- * something before. The ensemble takes some ten seconds to notice that it has crashed.
+ * How long a browser that did not answer counts as gone, in milliseconds, unless it sends something
+ * earlier. The ensemble needs about ten seconds to detect a crash.
  */
 const GONE_FOR = 15_000
 
-/** The links over which this browser exchanges files with members of other browsers. */
+/**
+ * The pool of links over which this browser exchanges files with members in other browsers. It
+ * requests connections on demand, and tracks which browsers have stopped answering.
+ */
 export class FileLinks {
-  /** For each browser, the number of the latest copy that it was chosen for. */
+  /**
+   * For each browser, the sequence number of the last copy that it was chosen for (round-robin).
+   */
   readonly turns = new Map<string, number>()
   readonly #parts: FileLinksParts
   readonly #uplink: Uplink
   readonly #links = new Set<FileLink>()
-  /** The members that links are needed to, and until when. */
+  /** The members to which a link is needed, each with the time when that need expires. */
   readonly #needed = new Map<ReplicaId, number>()
   /** The browsers that count as gone, and until when. */
   readonly #gone = new Map<string, number>()
@@ -71,8 +76,9 @@ export class FileLinks {
   }
 
   /**
-   * The links to the browsers in `first` come first, in that order, and among these the link to
-   * that very replica. Those to browsers that count as gone come last.
+   * Returns all links, sorted by preference. Links to the browsers in `first` come first, in that
+   * order; within one browser, the link to the named replica wins. Links to browsers that count as
+   * gone come last.
    */
   all(first: readonly FilePeer[] = []): readonly FileLink[] {
     const rank = ({ peer }: FileLink): number => {
@@ -83,20 +89,20 @@ export class FileLinks {
     return [...this.#links].sort((a, b) => rank(a) - rank(b))
   }
 
-  /** That browser did not answer, or could not be reached. */
+  /** Marks a browser as gone, because it did not answer or could not be reached. */
   unanswered(browser: string): void {
     this.#gone.set(browser, this.#parts.clock.now() + GONE_FOR)
   }
 
-  /** Did that browser leave a request unanswered lately, and has it sent nothing since? */
+  /** True if the browser has recently failed to answer, and has sent nothing since. */
   isGone(browser: string): boolean {
     const until = this.#gone.get(browser)
     return until !== undefined && this.#parts.clock.now() < until
   }
 
   /**
-   * Returns a link to any member of that browser. If there is none, the page connects to the
-   * replica. Null: the browser cannot be reached `within` this number of milliseconds.
+   * Returns a link to any member in the peer's browser. If there is none, it asks the page to
+   * connect to the peer's replica. Returns null if no link opens in `within` milliseconds.
    */
   async reach(peer: FilePeer, signal: AbortSignal, within: number = REACH_WITHIN): Promise<FileLink | null> {
     const { clock } = this.#parts

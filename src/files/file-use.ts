@@ -1,3 +1,5 @@
+// Garbage collection of files: decides whether a task still refers to a stored file. A file has an
+// ephemeral *reservation* node while a page is adding it, and a *record* node once a task uses it.
 import { hasCode } from '../base/errors.ts'
 import type { ReadOpResult, ZnodeClient } from '../client/api.ts'
 import { childrenOf, dataOrNull, deleteNode, type NodeData, readNodes } from '../recipes/nodes.ts'
@@ -6,20 +8,20 @@ import { decodeRecord, type FileRecord, recordPath, reservationPath, userOf } fr
 
 /** Whether a file that this browser stores is needed. */
 export type FileUse =
-  /** A page is adding it, or a later build wrote its record: it must not be touched. */
+  /** A page is adding the file, or a newer version wrote its record. It must not be touched. */
   | { readonly kind: 'pending' }
-  /** A task names it. */
+  /** A task refers to the file. */
   | { readonly kind: 'used'; readonly record: FileRecord; readonly version: number }
-  /** No task names it any more, or none ever did: it can be removed. */
+  /** No task refers to the file, so it can be removed. */
   | { readonly kind: 'unused' }
 
-/** Files that one read asks about. */
+/** How many files one `multiRead` covers. */
 const BATCH = 500
 
 /**
- * Finds out which of these files are still needed, and removes the records of those that no task
- * names any more. It begins with a `sync`: a tree that lags behind may lack the
- * reservation of a file that a page is adding, and the file would be taken for unused.
+ * Determines which of these files are still needed, and deletes the records of those that no task
+ * refers to. It starts with a `sync`, because a stale tree may lack the reservation of a file that
+ * a page is adding, and the file would then seem unused.
  */
 export async function findUses(
   client: ZnodeClient,
@@ -33,7 +35,7 @@ export async function findUses(
     const some = ids.slice(at, at + BATCH)
     const paths = some.flatMap((id) => [reservationPath(id), recordPath(id)])
     const reads = paths.map((path) => ({ op: 'getData', path }) as const)
-    // One read of one state of the tree, because one transaction replaces a reservation by a
+    // Both nodes are read atomically, because one transaction may replace the reservation with the
     // record.
     const nodes = await untilAnswered(client, (options) => client.multiRead(reads, options), signal)
     const find = async (id: string, i: number): Promise<void> => {
@@ -62,17 +64,20 @@ async function useOf(
       : await isNamed(client, id, record.owner, node.stat.czxid, signal)
   if (isUsed) return { kind: 'used', record, version: node.stat.version }
   try {
-    // The record goes before the content: no task can become a user of the file after this.
+    // Delete the record before the content, so that no task can start to use the file after this.
     await deleteNode(client, path, signal)
     return { kind: 'unused' }
   } catch (error) {
-    // Another task has just become one.
+    // Another task has just started to use the file.
     if (hasCode(error, 'NotEmpty')) return { kind: 'pending' }
     throw error
   }
 }
 
-/** Deletes the children of a shared file whose tasks do not name it. True: some are left. */
+/**
+ * A shared file's record has one child for each task that uses it. This deletes the children whose
+ * tasks no longer refer to the file, and returns true if any are left.
+ */
 async function hasUsers(client: ZnodeClient, id: string, signal?: AbortSignal): Promise<boolean> {
   const path = recordPath(id)
   const children = await childrenOf(client, path, signal)
@@ -86,9 +91,9 @@ async function hasUsers(client: ZnodeClient, id: string, signal?: AbortSignal): 
 }
 
 /**
- * Does the task's record still name the file? It names the files of the input until the task is
- * done, and those of the result from then on. `since`: the zxid of the transaction that wrote both
- * records. The task's record is read only if it has changed since then.
+ * True if the task at `owner` still refers to the file. A task refers to its input's files until it
+ * is done, and to its result's files from then on. `since` is the zxid of the transaction that
+ * wrote the records of both. The task's record is read only if it has changed since then.
  */
 async function isNamed(
   client: ZnodeClient,
@@ -104,7 +109,7 @@ async function isNamed(
 
 const names = (node: NodeData | null, id: string): boolean => LATIN.decode(node?.data ?? undefined).includes(id)
 
-/** Decodes any bytes. The ids that are looked for are ASCII. */
+/** Latin-1 can decode any bytes, and the file ids that are searched for are ASCII. */
 const LATIN = new TextDecoder('latin1')
 
 const isMissing = (node: ReadOpResult | undefined): boolean => node?.op === 'error' && node.error === 'NoNode'

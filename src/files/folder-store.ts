@@ -10,22 +10,22 @@ type Soon<T> = T | Promise<T>
 /** A file of a folder, complete or not. */
 export interface ReadableFile {
   readonly size: number
-  /** Its first `to` bytes. */
+  /** Returns the file's first `to` bytes. */
   content(to: number): Promise<Blob>
-  /** Its bytes from `from` up to, but not including, `to`. */
+  /** Returns the bytes from `from` up to, but not including, `to`. */
   read(from: number, to: number): Promise<Bytes>
 }
 
-/** A folder of the browser's private file system, or of a server's. */
+/** A folder in the browser's origin private file system, or on a gateway's disk. */
 export interface Folder {
-  /** Null: there is no such file. */
+  /** Resolves with null if there is no such file. */
   find(name: string): Promise<ReadableFile | null>
-  /** Opens a file for its only writer, and creates it if it is missing. */
+  /** Opens a file for exclusive writing, and creates it if it is missing. */
   open(name: string): Promise<OpenFile>
   /** Idempotent. */
   remove(name: string): Promise<void>
   files(): Promise<readonly { readonly name: string; readonly bytes: number }[]>
-  /** Free bytes. */
+  /** Returns the free space in bytes. */
   room(): Promise<number>
 }
 
@@ -40,24 +40,24 @@ export interface OpenFile {
 }
 
 /**
- * The content is followed by the digests of its pieces, its size, and this mark. A file without the
- * mark is not complete.
+ * The end marker. On disk, the content is followed by the digests of its pieces, its size, and this
+ * marker. A file without the marker is incomplete.
  */
 const END = utf8('tkfile01')
 const TAIL_BYTES = 8 + END.length
 /**
- * The file is flushed each time that this many pieces are written. A flush blocks the worker's
- * thread, and with it heartbeats and writes, for some milliseconds for each MiB.
+ * The file is fsynced after this many pieces. An fsync blocks the worker's thread, and with it
+ * heartbeats and writes, for some milliseconds per MiB, so each one is kept small.
  */
 const FLUSH_EVERY = 8
 
 /** The length of the content and its digests, without the tail. */
 const lengthOf = (size: number): number => size + pieceCount(size) * DIGEST_BYTES
 
-/** Files in a folder, each under its id. */
+/** A FileStore that stores each file in a folder, under its id. */
 export class FolderStore implements FileStore {
   readonly #folder: Folder
-  /** The free bytes at the latest look, less the files since. */
+  /** The estimated free bytes: the latest measurement, minus the files stored since. */
   #room = 0
 
   constructor(folder: Folder) {
@@ -80,12 +80,13 @@ export class FolderStore implements FileStore {
   }
 
   async draft(id: string, size: number): Promise<Draft> {
-    // To ask takes longer than to store a small file. A write that finds no room fails anyway.
+    // Measuring the free space takes longer than storing a small file, so small files use the
+    // estimate. If it is wrong, the write fails anyway.
     const room = size < this.#room / 100 ? this.#room : await this.#folder.room()
     this.#room = room - size
     const file = await this.#folder.open(id)
     const length = lengthOf(size)
-    // A draft of this file that was left unfinished has exactly `length`.
+    // An unfinished draft of this file from an earlier attempt has exactly `length` bytes.
     const had = await file.getSize()
     const missing = length + TAIL_BYTES - had - room
     try {
@@ -146,7 +147,8 @@ class FolderDraft implements Draft {
   async finish(digests: Bytes): Promise<void> {
     await this.#put(digests, this.#size)
     await stored(() => this.#file.flush())
-    // Written after the flush: a file with the mark must be complete, also after a power cut.
+    // The tail is written after the fsync, so that a file with the marker is complete even after a
+    // power failure.
     const tail = new Uint8Array(TAIL_BYTES)
     new DataView(tail.buffer).setBigUint64(0, BigInt(this.#size))
     tail.set(END, 8)
@@ -166,7 +168,10 @@ class FolderDraft implements Draft {
   }
 }
 
-/** `missing`: the number of bytes to name if there is no room; 0 if it is unknown. */
+/**
+ * Runs a disk operation, and converts its error to QuotaExceeded or StorageFailed. `missing` is the
+ * number of bytes to report for QuotaExceeded, or 0 if unknown.
+ */
 async function stored<T>(act: () => Soon<T>, missing = 0): Promise<T> {
   try {
     return await act()

@@ -1,3 +1,5 @@
+// The registry of *holders*: the browsers and gateways that are online and store files for the
+// ensemble. Each has an ephemeral znode with its free space.
 import { fromUtf8, utf8 } from '../base/bytes.ts'
 import { hasCode } from '../base/errors.ts'
 import { isReplicaId, type ReplicaId } from '../base/ids.ts'
@@ -5,20 +7,20 @@ import type { ZnodeClient } from '../client/api.ts'
 import { childrenOf, deleteNode, ensureNode } from '../recipes/nodes.ts'
 import { untilAnswered } from '../recipes/retry.ts'
 
-/** The parent of one ephemeral node for each browser that keeps files for others. */
+/** The parent of the holders' ephemeral nodes. */
 const HOLDERS = '/tk/holders'
 
 export interface Holder {
   readonly browser: string
   /** A member that runs in that browser. */
   readonly replica: ReplicaId
-  /** Free bytes of its store. */
+  /** The free space of its store, in bytes. */
   readonly room: number
-  /** Runs on a server, not in a page. */
+  /** True for a gateway, which runs in Node and not in a page. */
   readonly lasting: boolean
 }
 
-/** Writes how much room there is now. False: this browser has no node. */
+/** Updates the free space in the holder's node. Returns false if the node does not exist. */
 export async function updateHolder(client: ZnodeClient, holder: Holder, signal: AbortSignal): Promise<boolean> {
   try {
     await untilAnswered(client, (options) => client.setData(pathOf(holder), dataOf(holder), options), signal)
@@ -30,8 +32,8 @@ export async function updateHolder(client: ZnodeClient, holder: Holder, signal: 
 }
 
 /**
- * Makes the node that says that this browser keeps files. It lasts until the session ends. It
- * replaces the node of an earlier worker of this browser, whose session may live on for a while.
+ * Creates this browser's holder node, which lasts until the session ends. It replaces the node of
+ * an earlier worker of this browser, whose session may not have expired yet.
  */
 export async function announceHolder(client: ZnodeClient, holder: Holder, signal: AbortSignal): Promise<void> {
   const [path, data] = [pathOf(holder), dataOf(holder)]
@@ -40,7 +42,7 @@ export async function announceHolder(client: ZnodeClient, holder: Holder, signal
   try {
     await untilAnswered(client, (options) => client.create(path, data, { ...options, mode: 'ephemeral' }), signal)
   } catch (error) {
-    // This call made it, and its answer was lost.
+    // NodeExists means that this call created the node, and the reply was lost.
     if (!hasCode(error, 'NodeExists')) throw error
   }
 }

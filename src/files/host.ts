@@ -35,26 +35,23 @@ import { WritePauses } from './write-pauses.ts'
 
 type Bytes = Uint8Array<ArrayBuffer>
 
-/** Runs `act` while no other thread of this browser runs anything under the same name. */
+/** Runs `act` under a named lock that all threads of this browser share. */
 export type Exclusive = <T>(name: string, signal: AbortSignal, act: () => Promise<T>) => Promise<T>
 
 export interface HostParts extends Pick<FileLinksParts, 'blame' | 'need'> {
   readonly store: () => Promise<FileStore>
   /**
-   * The id of this browser. Copies are counted by browser, because all tabs of one may fail at
-   * once.
+   * The id of this browser. Copies are counted per browser, because all its tabs may fail together.
    */
   readonly browser: string
   readonly replica: ReplicaId
-  /** This is a gateway, and not a page. */
+  /** True on a gateway, false in a page. */
   readonly lasting: boolean
   /** Opens a new session with the ensemble. */
   readonly session: () => ZnodeClient
   /** The zxid of the last transaction that the replica has applied. */
   readonly applied: () => number
-  /**
-   * Returns true if the replica has never had a link, so that no other browser is to be expected.
-   */
+  /** Returns true if the replica has never had a link, so no other browser is expected. */
   readonly isAlone?: () => boolean
   readonly exclusive: Exclusive
   readonly hash: Hash
@@ -62,19 +59,19 @@ export interface HostParts extends Pick<FileLinksParts, 'blame' | 'need'> {
   readonly random: Random
 }
 
-/** The answer to `keep`. */
+/** The result of `FileHost.keep`. */
 export interface KeptFile {
   readonly ref: FileRef
   readonly ops: readonly Op[]
 }
 
-/** A worker stores two large files at the same time, or more small ones. */
+/** The total weight of concurrent stores: two large files, or more small ones. */
 const STORE_CONCURRENCY: number = 2 * LARGE_FILE
-/** How many files that other browsers fetch are remembered, so that each piece needs no search. */
+/** The size of the LRU cache of files being served, which saves a lookup for each piece. */
 const SERVED_MAX = 4
 /**
- * How long the ensemble's first file waits, in milliseconds, for other browsers to announce that
- * they keep files. They do so only once there are files.
+ * How long the copy of the ensemble's first file waits for other browsers to announce themselves as
+ * holders, in milliseconds. They do so only once the ensemble has files.
  */
 const FIRST_WAIT = 1500
 /** How often a browser that copies a file for another one reports progress, in milliseconds. */
@@ -87,9 +84,12 @@ const SEEK_EVERY = 5000
 const BEST_SOURCE_WITHIN = 1500
 
 /**
- * Serves the files of one browser in the worker of one of its replicas. All workers of a browser
- * share the store. Each has a session of its own, which begins when it is first needed: to add,
- * fetch or maintain files.
+ * The file service of one browser, which runs in the worker of each of its replicas. It stores the
+ * files of tasks, copies them to other browsers, fetches missing ones in pieces, and answers other
+ * browsers' requests. A *holder* is a browser that stores files.
+ *
+ * All workers of a browser share one store. Each has its own session, which is opened when it is
+ * first needed to add, fetch or maintain files.
  */
 export class FileHost implements FileKeeper {
   readonly browser: string
@@ -98,10 +98,10 @@ export class FileHost implements FileKeeper {
   readonly #links: FileLinks
   readonly #over = new AbortController()
   readonly #limited = limitConcurrency(STORE_CONCURRENCY)
-  /** The files that other browsers have fetched pieces of last. */
+  /** The files from which other browsers have most recently fetched pieces. */
   readonly #served = new Map<string, StoredFile>()
   readonly #transfers = new Map<string, Transfer>()
-  /** When other browsers have had time to announce themselves after the ensemble's first file. */
+  /** The time by which other browsers should have announced themselves, after the first file. */
   #announcedAt = Number.NEGATIVE_INFINITY
   #client: ZnodeClient | null = null
   #store: Promise<FileStore> | null = null
@@ -119,7 +119,7 @@ export class FileHost implements FileKeeper {
     })
   }
 
-  /** A channel has opened to a member of another browser that keeps files, too. */
+  /** Called when a file channel to a member in another browser has opened. */
   linkOpened(link: ByteChannel, peer: FilePeer): void {
     this.#links.opened(link, peer)
     for (const transfer of this.#transfers.values()) transfer.wake()
@@ -134,7 +134,7 @@ export class FileHost implements FileKeeper {
     const write = async (): Promise<StoredRef> => {
       const others = await this.#otherHolders(signal)
       checkRoom(others, size)
-      // With another browser, half of the work is done when the file is stored in this one.
+      // If a copy to another browser will follow, storing the file here is half of the progress.
       const share = others.length > 0 || clock.now() < this.#announcedAt ? 0.5 : 1
       const onProgress = (bytes: number): void => options.onProgress?.({ done: Math.floor(bytes * share), total: size })
       const store = await this.#files()
@@ -144,7 +144,7 @@ export class FileHost implements FileKeeper {
         const digest = base64Url(await hash(digests))
         return { ref: { id, digest, size, type, name: nameOf(content) }, holders: [browser] }
       } catch (error) {
-        // No record names the file yet. If this fails too, the maintenance removes it.
+        // No task refers to the file yet. If this removal fails too, maintenance removes it later.
         await store.remove(id).catch(() => undefined)
         throw error
       }
@@ -159,7 +159,7 @@ export class FileHost implements FileKeeper {
       await sleep(clock, Math.max(0, this.#announcedAt - clock.now()), signal)
     }
     if ((await this.#otherHolders(signal)).length === 0) return null
-    // A thin client may have stored the file with another member.
+    // A thin client (a page without a replica) may have stored the file through another member.
     if (!(await this.has({ id, size, digest }))) throw notHere()
     const onProgress = (bytes: number): void => options.onProgress?.({ done: (size + bytes) >>> 1, total: size })
     const parts = { links: this.#links, signal, onProgress, soon: true, prefer: options.prefer ?? [] }
@@ -170,8 +170,8 @@ export class FileHost implements FileKeeper {
   }
 
   /**
-   * Stores and copies a file for a thin client of the previous release, which reserves nothing
-   * itself. It commits `ops` with the task at `owner`.
+   * Stores and copies a file for a thin client of the previous release, which does not reserve file
+   * ids itself. The client commits the returned `ops` together with the task at `owner`.
    */
   async keep(content: Blob, owner: string, options: KeepOptions = {}): Promise<KeptFile> {
     const upload = await Upload.store(
@@ -210,15 +210,15 @@ export class FileHost implements FileKeeper {
     await removeUnused(client, await this.#files(), [id])
   }
 
-  /** How many files this browser stores for all its pages, and their bytes. */
+  /** Returns the number and total size of the files that this browser stores, for all its pages. */
   async held(): Promise<{ readonly files: number; readonly bytes: number }> {
     const files = await (await this.#files()).list()
     return { files: files.length, bytes: files.reduce((sum, { bytes }) => sum + bytes, 0) }
   }
 
   /**
-   * To be called when the ensemble has files. One worker of this browser then announces that it
-   * keeps files, removes those that no task names, and replaces lost copies.
+   * Starts the maintenance loop; call it once the ensemble has files. One worker of this browser
+   * then announces the browser as a holder, removes unused files, and replaces lost copies.
    */
   startMaintenance(): void {
     if (this.#maintains) return
@@ -255,8 +255,8 @@ export class FileHost implements FileKeeper {
   }
 
   /**
-   * Repeats `act` in a new session if this one expires. That happens in outages which the page's
-   * own session survives, and must not make the page's call fail.
+   * Runs `act`, and repeats it in a new session if the host's session expires. That can happen in
+   * an outage that the page's own session survives, and must not fail the page's call.
    */
   async #inSession<T>(act: (client: ZnodeClient) => Promise<T>): Promise<T> {
     for (;;) {
@@ -305,7 +305,8 @@ export class FileHost implements FileKeeper {
           best = peers
           transfer.wake()
         }
-        // Without a connection the holders cannot be looked up, but a linked browser may be one.
+        // While the replica is disconnected, the holders cannot be looked up. So fall back on the
+        // linked browsers, which may have the file.
         const stop = clock.after(BEST_SOURCE_WITHIN, () => choose(best ?? []))
         // This only rejects when the transfer is over.
         if (from === undefined) this.#seek(file, transfer, choose, done.signal).catch(() => undefined)
@@ -338,11 +339,12 @@ export class FileHost implements FileKeeper {
       const holders = await this.#inSession((client) => holdersOf(client, id, linked, signal))
       return holders.filter(({ browser }) => browser !== this.browser)
     }
-    // The transfer uses a link as soon as it opens.
+    // No need to wait: the transfer uses a link as soon as it opens.
     const reach = (peer: FilePeer): void => void links.reach(peer, signal).catch(() => undefined)
     let holders = await findHolders()
     const isPassedOn = size > PASSED_ON_ABOVE && holders.length > 0
-    // If the write fails, the holders serve the file.
+    // Fetchers of a large file form a distribution tree. If joining it fails, fetch from the
+    // holders directly.
     const parent = isPassedOn && (await joinTree(this.#session(), id, this.#parts, holders).catch(() => undefined))
     const first = parent ? [parent] : []
     const best = [...first, ...holders].find(({ browser }) => !links.isGone(browser))
@@ -373,13 +375,13 @@ export class FileHost implements FileKeeper {
     try {
       return await file.read(ask.index)
     } catch (error) {
-      // Most probably the file was removed: the next request looks it up again.
+      // The file was most probably removed. Evict it, so that the next request looks it up again.
       this.#served.delete(ask.id)
       throw error
     }
   }
 
-  /** Another browser asks this one to keep a copy of a file. */
+  /** Handles another browser's `keep` request: fetches the file from it, and stores a copy. */
   async #keepFor(from: FileLink, { id, size, digest }: FileKey, onProgress: (bytes: number) => void): Promise<void> {
     if (size > LIMITS.fileBytesMax) throw new KeeperError('TooLarge', tooLarge(size))
     this.startMaintenance()
@@ -403,7 +405,7 @@ export class FileHost implements FileKeeper {
             stored = bytes
             onProgress(bytes)
           },
-          // The browser that asked for the copy does not serve the file any more.
+          // Give up if the browser that asked for the copy stops serving the file.
           onWaiting: () => lost.abort(),
         },
       )
@@ -417,7 +419,7 @@ export class FileHost implements FileKeeper {
 }
 
 interface Fetching {
-  /** The only source. Default: whichever browser has the file. */
+  /** The only source to fetch from. By default, any browser that has the file is used. */
   readonly from?: FileLink
   readonly signal: AbortSignal
   readonly onProgress: (bytes: number) => void

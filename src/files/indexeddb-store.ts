@@ -4,21 +4,21 @@ import { LIMITS } from '../base/limits.ts'
 import { pieceCount } from './pieces.ts'
 import { type Draft, type FileStore, type HeldFile, noRoom, type StoredFile } from './store.ts'
 
-/** The record of one file. The pieces are in a store of their own, by id and number. */
+/** The metadata of one file. Its pieces are in a separate object store, keyed by id and index. */
 interface FileEntry {
   readonly size: number
-  /** Null: the file is not complete. */
+  /** The digests of the pieces. Null while the file is incomplete. */
   readonly digests: ArrayBuffer | null
 }
 
 /**
- * Stores files in a database, for browsers that give a page no private file system. Pieces are
- * stored as ArrayBuffers, because some of these browsers refuse Blobs, or lose them.
+ * A FileStore in IndexedDB, for browsers without an origin private file system. Pieces are stored
+ * as ArrayBuffers, because some of these browsers reject Blobs, or lose them.
  */
 export function databaseStore(name: string, room: () => Promise<number>): FileStore {
   let opened: Promise<IDBPDatabase> | null = null
   /**
-   * After a failure, or after the browser has closed the database, the next call opens it again.
+   * Makes the next call reopen the database, after a failure or after the browser has closed it.
    */
   const openAgain = (): void => {
     opened = null
@@ -37,7 +37,7 @@ export function databaseStore(name: string, room: () => Promise<number>): FileSt
     return opened
   }
   const ofPiece = (id: string, index: number): IDBValidKey => [id, index]
-  /** Keys sort arrays after all numbers. */
+  /** The key range of all pieces of a file. In IndexedDB keys, arrays sort after all numbers. */
   const allOf = (id: string): IDBKeyRange => IDBKeyRange.bound([id], [id, []])
   const entryOf = async (id: string): Promise<FileEntry | undefined> => (await open()).get('files', id)
   const pieceOf = async (id: string, index: number): Promise<Uint8Array<ArrayBuffer>> =>
@@ -63,7 +63,8 @@ export function databaseStore(name: string, room: () => Promise<number>): FileSt
         digests: new Uint8Array(digests),
         read,
         async blob() {
-          // The browser takes each piece out of this thread's memory before the next one is read.
+          // Wrapping each piece in a Blob moves it out of this thread's memory before the next one
+          // is read.
           const parts: Blob[] = []
           for (let i = 0; i < pieceCount(size); i++) parts.push(new Blob([await read(i)]))
           return new Blob(parts)
@@ -92,7 +93,7 @@ export function databaseStore(name: string, room: () => Promise<number>): FileSt
       ])
     },
     async list(): Promise<readonly HeldFile[]> {
-      // In one transaction, so that no file is removed between its key and its size.
+      // One transaction, so that no file is removed between reading the keys and the sizes.
       const files = (await open()).transaction('files').store
       const [ids, entries] = await Promise.all([files.getAllKeys(), files.getAll() as Promise<FileEntry[]>])
       return ids.map((id, i) => ({ id: String(id), bytes: entries[i]?.size ?? 0 }))

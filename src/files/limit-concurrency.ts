@@ -1,12 +1,15 @@
-/** The weight of a file of 512 KiB or more. */
+/** The maximum weight, which a file of 448 KiB or more has. */
 export const LARGE_FILE = 8
 
-/** From 1 to LARGE_FILE. Small files weigh less, because most of their time is latency. */
+/**
+ * The cost of a file for concurrency limits, from 1 to LARGE_FILE. Small files weigh less, because
+ * most of their transfer time is latency.
+ */
 export const weightOf = (bytes: number): number => Math.min(LARGE_FILE, Math.floor(bytes / 65_536) + 1)
 
 /**
- * Returns a function that runs what it is given, while the weights of the running calls add up to
- * less than `most`. The others wait in the order of their calls.
+ * A weighted semaphore. The returned function starts `act` once the weights of the running calls
+ * add up to less than `most`. Waiting calls start in FIFO order.
  */
 export function limitConcurrency(most: number): <T>(act: () => Promise<T>, weight?: number) => Promise<T> {
   let used = 0

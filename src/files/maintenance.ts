@@ -13,11 +13,14 @@ import type { FileStore } from './store.ts'
 
 /** How often the stored files are compared with the tree, in milliseconds. */
 const EVERY = 10_000
-/** With many files, the pause is so many times as long as it takes to list them, up to REST_MAX. */
+/**
+ * With many files, the pause between rounds is REST_SHARE times as long as listing them took, up to
+ * REST_MAX milliseconds.
+ */
 const REST_SHARE = 10
 const REST_MAX = 60_000
 /**
- * If a browser that holds a file has been away for this long, in milliseconds, the file is copied
+ * If a browser that stores a file has been offline for this many milliseconds, the file is copied
  * to another one. A page that is reloaded is back by then. A voter loses its vote after the same
  * time.
  */
@@ -34,9 +37,10 @@ export interface MaintenanceParts {
 }
 
 /**
- * Maintains the files of this browser: announces that it keeps files, removes those that no task
- * names any more, and copies those that are in too few browsers to others. Runs until `signal`
- * aborts. The caller makes sure that only one worker of the browser runs this.
+ * The background loop for this browser's files. Each round announces the browser as a *holder* (one
+ * that stores files), removes the files that no task refers to, and re-replicates those with too
+ * few copies. Runs until `signal` aborts. The caller ensures that only one worker per browser runs
+ * it.
  */
 export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
   const { about, store, clock, signal } = parts
@@ -61,14 +65,14 @@ export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
       await forgetFetchers(client, (id) => uses.get(id)?.kind === 'unused')
       await repairs.look(client, uses)
     } catch (error) {
-      // The session has ended, or the disk has failed, for example: the next round tries again.
+      // The session may have ended, or the disk may have failed. The next round tries again.
       if (signal.aborted) throw error
     }
     await sleep(clock, Math.min(REST_MAX, Math.max(EVERY, REST_SHARE * took)), signal)
   }
 }
 
-/** Removes those of these files that no task names and no page is adding. */
+/** Removes those of these files that no task refers to and no page is adding. */
 export async function removeUnused(
   client: ZnodeClient,
   store: FileStore,
@@ -82,10 +86,10 @@ export async function removeUnused(
   return uses
 }
 
-/** Copies files to another browser when they have been in too few for a while. */
+/** Copies a file to another browser once it has had too few copies for a while. */
 class Repairs {
   readonly #parts: MaintenanceParts
-  /** For each file that is in too few browsers: since when. */
+  /** For each under-replicated file, the time when that was first noticed. */
   readonly #tooFewCopiesSince = new Map<string, number>()
   #running = false
 
@@ -103,17 +107,17 @@ class Repairs {
       if (use.kind !== 'used') continue
       const { record, version } = use
       const living = record.holders.filter((browser) => present.has(browser))
-      // Enough browsers have it, or all that are here.
+      // Enough browsers have the file, or there is no other browser to copy it to.
       if (living.length >= COPIES || present.size <= living.length) {
         this.#tooFewCopiesSince.delete(id)
         continue
       }
       const since = this.#tooFewCopiesSince.get(id) ?? now
       this.#tooFewCopiesSince.set(id, since)
-      // A file that never had a second copy gets one now. Otherwise a browser that has one may
-      // still come back.
+      // A file that never had a second copy gets one now. Otherwise wait, because the missing
+      // holder may come back.
       const isDue = record.holders.length < COPIES || now - since >= AWAY_MAX
-      // The first of the browsers that have the file copies it.
+      // Only the first online holder makes the copy.
       if (isDue && living[0] === about.browser) due.push({ id, record: { ...record, holders: living }, version })
     }
     if (due.length === 0 || this.#running) return

@@ -1,3 +1,5 @@
+// The wire format of the file protocol between two browsers. A file is sent in pieces, and each
+// piece is verified against its SHA-256 digest. A reply carries the `tag` of its request.
 import { type ErrorCode, KeeperError } from '../base/errors.ts'
 import { DecodeError, decode } from '../jute/reader.ts'
 import { Writer } from '../jute/writer.ts'
@@ -12,25 +14,26 @@ export interface FileKey {
 }
 
 /**
- * What one browser asks of another. The browser that is to store a file asks for its pieces, so
- * that it never gets more than it can store.
+ * A request from one browser to another. Transfers are pull-based: the receiver asks for each
+ * piece, so that it never gets more than it can store.
  */
 export type Request =
-  /** The digests of the file's pieces. */
+  /** Asks for the digests of the file's pieces. */
   | { readonly kind: 'list'; readonly id: string }
   | { readonly kind: 'piece'; readonly id: string; readonly index: number }
-  /** Fetch this file, and keep it. The answer comes when the file is on the disk. */
+  /** Asks the peer to fetch this file and store it. The answer comes when the file is on disk. */
   | ({ readonly kind: 'keep' } & FileKey)
 
 export type Message =
   | { readonly kind: 'ask'; readonly tag: number; readonly ask: Request }
   | { readonly kind: 'answer'; readonly tag: number; readonly bytes: Uint8Array<ArrayBuffer> }
   | { readonly kind: 'refusal'; readonly tag: number; readonly why: FileRefusal }
-  /** Follows a `keep` after each piece and every second. `bytes`: how many are stored. */
+  /** Sent during a `keep`, after each piece and every second. `bytes` are stored so far. */
   | { readonly kind: 'progress'; readonly tag: number; readonly bytes: number }
 
 /**
- * `missing`: with QuotaExceeded, how many bytes have no room, as far as that is known; otherwise 0.
+ * An error reply. With QuotaExceeded, `missing` is how many more bytes of space are needed, if
+ * known. Otherwise it is 0.
  */
 export interface FileRefusal {
   readonly code: ErrorCode
@@ -38,7 +41,7 @@ export interface FileRefusal {
   readonly missing: number
 }
 
-/** Each is sent as its position in these lists. */
+/** A kind is encoded as its index in these lists. */
 const REQUESTS = ['list', 'piece', 'keep'] as const
 const MESSAGES = ['ask', 'answer', 'refusal', 'progress'] as const
 /** The codes of a refusal. All others are sent as StorageFailed. */
@@ -98,6 +101,6 @@ export function refusalOf(error: unknown): FileRefusal {
   return { code: error.code, message: error.message, missing }
 }
 
-/** The error for a caller whose request was refused. `who`: the subject of its message. */
+/** Converts a peer's error reply to a KeeperError. `who` names the peer in the message. */
 export const errorOf = (who: string, { code, message, missing }: FileRefusal): KeeperError =>
   code === 'QuotaExceeded' ? noRoom(missing, who) : new KeeperError(code, `${who}: ${message}`)

@@ -1,9 +1,9 @@
 /**
- * The pieces of a file that are not stored yet. Each is asked of one source at a time. Pure: no
- * clock, no randomness, no I/O.
+ * Tracks the pieces of a file that a transfer has not stored yet, by index. Each piece is requested
+ * from one source at a time. Pure: no clock, no randomness, no I/O.
  */
 export class MissingPieces {
-  /** No source is asked for these at the moment. The last one comes next. */
+  /** The pieces that are not currently requested, as a stack: the last one comes next. */
   readonly #waiting: number[]
   readonly #asked = new Set<number>()
 
@@ -11,12 +11,12 @@ export class MissingPieces {
     this.#waiting = [...missing].reverse()
   }
 
-  /** All pieces are stored. */
+  /** True once all pieces are stored. */
   get isEmpty(): boolean {
     return this.#waiting.length === 0 && this.#asked.size === 0
   }
 
-  /** The next piece to ask for. Null: all others are asked for, or stored. */
+  /** Takes the next piece to request. Returns null if all pieces are requested or stored. */
   next(): number | null {
     const piece = this.#waiting.pop()
     if (piece === undefined) return null
@@ -24,12 +24,12 @@ export class MissingPieces {
     return piece
   }
 
-  /** The piece is checked, and on the disk. */
+  /** Marks a piece as verified and written to disk. */
   stored(piece: number): void {
     this.#asked.delete(piece)
   }
 
-  /** The piece did not come or was not stored. It is asked for again, of any source. */
+  /** Returns a piece that did not arrive or was not stored, so that any source can be asked. */
   failed(piece: number): void {
     this.#asked.delete(piece)
     this.#waiting.push(piece)

@@ -18,10 +18,10 @@ async function ifExists<T>(otherwise: T, act: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Chromium knows this mode. Other browsers ignore it, and open a file for one reader at a time. */
+/** Allows concurrent readers in Chromium. Other browsers ignore it, and allow one at a time. */
 const READ_ONLY = { mode: 'read-only' }
 
-/** Null: another worker is writing or reading the file. */
+/** Calls `read` with a sync access handle. Returns null if another worker has the file locked. */
 async function reading<T>(
   file: FileSystemFileHandle,
   read: (opened: FileSystemSyncAccessHandle) => T,
@@ -41,9 +41,7 @@ function bytesOf(opened: FileSystemSyncAccessHandle, from: number, to: number): 
   return bytes
 }
 
-/**
- * A file of up to so many bytes is read as a whole, because each access costs more than its bytes.
- */
+/** A file up to this size in bytes is read whole, because each access has a high fixed cost. */
 const READ_WHOLE_MAX: number = 4 * 1024 * 1024
 
 async function readable(file: FileSystemFileHandle): Promise<ReadableFile> {
@@ -59,19 +57,19 @@ async function readable(file: FileSystemFileHandle): Promise<ReadableFile> {
     }
   }
   const content = await file.getFile()
-  // The second way takes some fifty times as long.
+  // The fallback through a Blob is about fifty times slower than the sync access handle.
   const read = async (from: number, to: number): Promise<Uint8Array<ArrayBuffer>> =>
     (await reading(file, (opened) => bytesOf(opened, from, to))) ??
     new Uint8Array(await content.slice(from, to).arrayBuffer())
   return { size: content.size, read, content: (to) => durableCopy(content.slice(0, to), read) }
 }
 
-/** In bytes. A larger file is read from the store as it is used. */
+/** The largest file that `durableCopy` copies, in bytes. A larger one is read lazily from disk. */
 const COPIED_MAX: number = 64 * 1024 * 1024
 
 /**
- * A file is deleted with its task, and its Blob can no longer be read then. The page may want the
- * content for longer, so it gets a copy, which the browser keeps like any Blob.
+ * Returns a Blob that outlives the stored file. A file is deleted with its task, which makes a Blob
+ * that is backed by it unreadable. The page may need the content for longer, so it gets a copy.
  */
 async function durableCopy(content: Blob, read: ReadableFile['read']): Promise<Blob> {
   if (content.size > COPIED_MAX) return content
@@ -85,14 +83,14 @@ async function durableCopy(content: Blob, read: ReadableFile['read']): Promise<B
 const root = async (): Promise<FileSystemDirectoryHandle> => navigator.storage.getDirectory()
 
 /**
- * How often a root is asked for that the browser refuses, and the pause between two attempts in
- * milliseconds. A wrong `false` would divide the files of this browser between two stores.
+ * How many times `hasRoot` asks for the root directory, and the pause between attempts in
+ * milliseconds. A wrong `false` would split this browser's files between this store and IndexedDB.
  */
 const ATTEMPTS = 3
 const PAUSE_MS = 200
 
 async function hasRoot(attempts = ATTEMPTS): Promise<boolean> {
-  // As in WebKitGTK.
+  // WebKitGTK lacks this API.
   if (navigator.storage?.getDirectory === undefined) return false
   try {
     return (await root()) !== null
@@ -104,16 +102,16 @@ async function hasRoot(attempts = ATTEMPTS): Promise<boolean> {
 }
 
 /**
- * A folder of the origin's private file system. `path`: the names of the folders that lead to it.
- * Null: this page has no such file system, as in the private windows of some browsers. Only
+ * Opens a folder in the origin private file system (OPFS). `path` lists the folder names from the
+ * root. Returns null if there is no OPFS, as in the private windows of some browsers. Only
  * dedicated workers can write to it.
  */
 export async function privateFolder(path: readonly string[]): Promise<Folder | null> {
   if (!(await hasRoot()) || !('createSyncAccessHandle' in FileSystemFileHandle.prototype)) return null
   let known: FileSystemDirectoryHandle | null = null
   const inFolder = async <T>(create: boolean, act: (here: FileSystemDirectoryHandle) => Promise<T>): Promise<T> => {
-    // After an error the handle is requested again: in Safari it ends with the process that serves
-    // the files, and the system may end that while the page is in the background.
+    // After an error, get a new handle. In Safari a handle dies with the process that serves the
+    // files, and the system may kill that process while the page is in the background.
     if (known !== null) return act(known).catch(() => reopen(create).then(act))
     return act(await reopen(create))
   }
@@ -135,7 +133,7 @@ export async function privateFolder(path: readonly string[]): Promise<Folder | n
         const found: { name: string; bytes: number }[] = []
         for await (const one of here.values()) {
           if (one.kind !== 'file') continue
-          // null: another worker has removed it since the folder was read.
+          // The file is null if another worker has removed it since the folder was listed.
           const file = await ifExists(null, () => (one as FileSystemFileHandle).getFile())
           if (file !== null) found.push({ name: one.name, bytes: file.size })
         }

@@ -1,3 +1,4 @@
+// Files are stored, verified and transferred in pieces of `LIMITS.filePieceBytes`.
 import { LIMITS } from '../base/limits.ts'
 
 /** SHA-256. */
@@ -8,27 +9,28 @@ export const DIGEST_BYTES = 32
 /** An empty file has no pieces. */
 export const pieceCount = (size: number): number => Math.ceil(size / LIMITS.filePieceBytes)
 
-/** The position of a piece in its file: its first byte, and the one after its last. */
+/** Returns the byte range of a piece in its file. The end is exclusive. */
 export function pieceSpan(size: number, index: number): readonly [number, number] {
   const from = index * LIMITS.filePieceBytes
   return [from, Math.min(size, from + LIMITS.filePieceBytes)]
 }
 
-/** RFC 4648, without padding. */
+/** Encodes bytes as base64url (RFC 4648), without padding. */
 export function base64Url(bytes: Uint8Array): string {
   const text = btoa(String.fromCharCode(...bytes))
   return text.replaceAll('+', '-').replaceAll('/', '_').replace(/=+$/, '')
 }
 
-/** Its other end is closed, so that the browser drops what is posted to it. */
+/** A port whose other end is closed, so that the browser discards whatever is posted to it. */
 let closedPort: MessagePort | null = null
 
 /**
- * In a browser's worker, gives the memory of these buffers back at once; elsewhere does nothing.
- * The garbage collector would let up to 64 MiB gather first, and fresh memory from the system costs
- * more time than all other work on a piece. The arrays are empty afterwards.
- * (`ArrayBuffer.transfer` would free nothing of what a Blob gave: the browser holds on to it, and
- * no longer counts it.)
+ * Frees the memory of these arrays immediately, by transferring their buffers to a closed port. The
+ * arrays are empty afterwards. Outside a browser's worker it does nothing.
+ *
+ * The garbage collector would let up to 64 MiB accumulate first, and getting fresh memory from the
+ * system takes longer than all other work on a piece. `ArrayBuffer.transfer` does not help for
+ * buffers that were read from a Blob: the browser keeps that memory, and no longer accounts for it.
  */
 export function release(...arrays: readonly Uint8Array[]): void {
   if (!('WorkerGlobalScope' in globalThis)) return

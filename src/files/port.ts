@@ -5,13 +5,14 @@ import type { FileHost, KeptFile } from './host.ts'
 import { decodeRecord, isFileId } from './records.ts'
 
 /*
- * Lets a page call the `FileHost` of its worker over a port. Content is sent as a Blob, which
- * copies no bytes.
+ * RPC over a MessagePort, by which a page calls the `FileHost` in its worker. Content is sent as a
+ * Blob, which copies no bytes.
  */
 
 /**
- * Thin clients send these calls to members of other releases. The previous one knows `keep` without
- * `id`, `open` and `drop`, and answers any other call with StorageFailed.
+ * The calls. A thin client (a page without a replica) may send them to a member of another release.
+ * The previous release knows only `open`, `drop`, and `keep` without `id`, and answers any other
+ * call with StorageFailed.
  */
 type Call =
   | {
@@ -28,7 +29,7 @@ type Call =
 /** From the page to the worker. */
 interface CallMessage {
   readonly tag: number
-  /** Null: the caller has given up. */
+  /** Null aborts the call with this tag. */
   readonly call: Call | null
 }
 
@@ -51,12 +52,12 @@ interface PendingCall {
 }
 
 /**
- * Returns the files of the worker at the other end of `port`. Call `end` when that worker is gone.
+ * Returns a proxy for the FileHost at the other end of `port`. Call `end` when its worker is gone.
  */
 export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperError): void } {
   const waiting = new Map<number, PendingCall>()
   /**
-   * The tags of `keep` calls that were given up. The worker may have kept the file all the same.
+   * The tags of aborted `keep` calls. If the worker stores the file anyway, it is dropped again.
    */
   const abandoned = new Set<number>()
   let tags = 0

@@ -1,15 +1,17 @@
 import { fromUtf8, utf8 } from '../base/bytes.ts'
 import type { Op } from '../client/api.ts'
 
-/** The parent of one node for each file. It stays when there are no files any more. */
+/** The parent of the files' znodes. It remains after the last file is deleted. */
 export const FILES = '/tk/files'
 
-/** What the tree stores about a file. Its content is stored by its holders. */
+/** The metadata of a file, in its znode. The content is stored outside the tree, by `holders`. */
 export interface FileRecord {
   /**
-   * The path of the task's record. The file is deleted when that does not name it any more: an
-   * input when the task is done, a result with the task. A shared file names its own record here,
-   * so the previous release never deletes it, and has one child for each task: see `useOp`.
+   * The path of the task that owns the file. The file is deleted when the task no longer refers to
+   * it: an input when the task is done, and a result together with the task.
+   *
+   * A file that tasks can share has its own path here, so that the previous release never deletes
+   * it. Its znode has one child for each task that uses it: see `useOp`.
    */
   readonly owner: string
   readonly size: number
@@ -22,23 +24,24 @@ export const isFileId = (id: string): boolean => /^[0-9a-f]{1,64}$/.test(id)
 
 export const recordPath = (id: string): string => `${FILES}/${id}`
 
-/** An ephemeral node: a page is storing the file, and no task names it yet. */
+/** The path of the ephemeral node that protects a new file from cleanup until a task uses it. */
 export const reservationPath = (id: string): string => `${FILES}/${id}.new`
 
-/** Makes the task at `owner` a user of a shared file. Refused with NoNode if the file is gone. */
+/** Registers the task at `owner` as a user of a shared file. Fails with NoNode if it is deleted. */
 export const useOp = (id: string, owner: string): Op => ({
   op: 'create',
   path: `${recordPath(id)}/${encodeURIComponent(owner)}~`,
-  // A task can be added again under the same id before its earlier child is deleted.
+  // Sequential, because a task can be added again with the same id before its earlier child is
+  // deleted.
   mode: 'persistentSequential',
 })
 
-/** The path of the task for which `useOp` has created this child. */
+/** Returns the path of the task for which `useOp` created this child. */
 export const userOf = (child: string): string => decodeURIComponent(child.slice(0, child.lastIndexOf('~')))
 
 export const encodeRecord = (record: FileRecord): Uint8Array => utf8(JSON.stringify(record))
 
-/** Null: this is no record, or a later build wrote it. */
+/** Returns null if the data is malformed, or in the format of a newer version. */
 export function decodeRecord(data: Uint8Array | null): FileRecord | null {
   try {
     const { owner, size, digest, holders } = JSON.parse(fromUtf8(data ?? new Uint8Array(0)))

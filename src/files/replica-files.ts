@@ -47,8 +47,8 @@ interface FilesPlatform extends Pick<HostParts, 'store' | 'exclusive' | 'lasting
 const LOOK_EVERY = 1000
 
 /**
- * Serves the files of one browser, or one gateway, in the process of its replica: to the page of
- * this worker, and to the members that are linked to the replica.
+ * Connects a FileHost to the replica in the same process, in a browser or a gateway. The host then
+ * serves files to this worker's page, and to the members that are linked to the replica.
  */
 export class ReplicaFiles {
   readonly #host: FileHost
@@ -98,7 +98,8 @@ export class ReplicaFiles {
   }
 
   /**
-   * Starts the maintenance with the first file. An ensemble without files needs no session for it.
+   * Polls until the ensemble has its first file, and then starts maintenance. So an ensemble
+   * without files needs no session for it.
    */
   async #await(clock: Clock, replica: Replica): Promise<void> {
     const { signal } = this.#over
@@ -112,8 +113,9 @@ export class ReplicaFiles {
 const EXISTS = encodeRequest(0, { kind: 'exists', path: FILES, watch: false })
 
 /**
- * `err` is 0 if the ensemble has files, or had some; `zxid` is the last transaction that the
- * replica has applied. Null: the replica cannot answer.
+ * Asks the replica, without a session, whether the files' parent node exists. `err` is 0 if the
+ * ensemble has ever had files, and `zxid` is the last transaction that the replica has applied.
+ * Returns null if the replica cannot answer.
  */
 function answerTo(replica: Replica): Pick<ReplyHeader, 'err' | 'zxid'> | null {
   const answer = replica.answerOffline(EXISTS)

@@ -1,3 +1,5 @@
+// Chooses the browsers from which a file is fetched. The *holders* of a file store it permanently.
+// Browsers that fetch a large file also relay it to each other, to spare the holders' uplinks.
 import { isReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
 import type { ZnodeClient } from '../client/api.ts'
@@ -9,14 +11,14 @@ import { decodeRecord, recordPath } from './records.ts'
 
 /** The parent of one ephemeral node for each browser that fetches a large file, or has done so. */
 const FETCHERS = '/tk/fetchers'
-/** A browser passes a file on to so many others. */
+/** How many other browsers each browser relays a file to. */
 const FAN_OUT = 2
-/** Browsers pass on files of more than so many bytes. Smaller ones are not worth the write. */
+/** Only files of more than this many bytes are relayed. Smaller ones are not worth the znode. */
 export const PASSED_ON_ABOVE: number = 2 * LIMITS.filePieceBytes
 
 /**
- * The holders of a file that are present. The browser that has added it comes last, because it
- * needs its uplink for further files.
+ * Returns the holders of a file that are online. The browser that added the file comes last,
+ * because it needs its uplink for further files.
  */
 export async function holdersOf(
   client: ZnodeClient,
@@ -34,9 +36,9 @@ export async function holdersOf(
 }
 
 /**
- * Takes a place among the browsers that fetch the file, and returns the one to fetch it from. They
- * form a binary tree below `holders` in the order of their arrival, so the parent always came
- * first.
+ * Registers this browser as a fetcher of the file, and returns the peer to fetch from. The fetchers
+ * form binary trees below `holders` in the order of their arrival, so a parent has always started
+ * earlier than its children.
  */
 export async function joinTree(
   client: ZnodeClient,

@@ -5,19 +5,19 @@ import { KeeperError } from '../base/errors.ts'
  * `LIMITS.filePieceBytes`. Ids are hexadecimal digits.
  */
 export interface FileStore {
-  /** Null: the file is not here, or not complete. */
+  /** Resolves with null if the file is missing or incomplete. */
   find(id: string): Promise<StoredFile | null>
   /**
-   * Begins a file, or continues one that was left unfinished. Rejects with QuotaExceeded if there
-   * is no room for the whole file. Where the platform allows it, that room is reserved at once. The
-   * caller makes sure that there is only one draft of a file at a time.
+   * Starts writing a file, or resumes an unfinished one. Rejects with QuotaExceeded if there is no
+   * space for the whole file. Where the platform allows it, the space is reserved immediately. The
+   * caller ensures that a file has only one draft at a time.
    */
   draft(id: string, size: number): Promise<Draft>
   /** Idempotent. May reject while the file is being written or read. */
   remove(id: string): Promise<void>
-  /** All files, complete or not, and how much space they take. */
+  /** Lists all files, complete or not, with their sizes. */
   list(): Promise<readonly HeldFile[]>
-  /** Free bytes, as far as the platform knows. */
+  /** Returns the free space in bytes, as far as the platform knows it. */
   room(): Promise<number>
 }
 
@@ -29,25 +29,27 @@ export interface HeldFile {
 /** A complete file. It never changes. */
 export interface StoredFile {
   readonly size: number
-  /** The SHA-256 digests of its pieces, one after the other. */
+  /** The SHA-256 digests of the file's pieces, concatenated. */
   readonly digests: Uint8Array<ArrayBuffer>
   /**
-   * One piece as it is on the disk, unchecked: the receiver checks it. The bytes are the caller's.
+   * Reads one piece from disk, without verifying it: the receiver does that. The caller owns the
+   * returned bytes.
    */
   read(index: number): Promise<Uint8Array<ArrayBuffer>>
-  /** The content. Up to 64 MiB it can still be read after the file is removed from a browser. */
+  /** Returns the content. In a browser, a Blob of up to 64 MiB outlives the file's removal. */
   blob(): Promise<Blob>
 }
 
+/** A file that is being written, piece by piece, in any order. */
 export interface Draft {
-  /** True: there is nothing of an earlier draft to `read`. */
+  /** False if an earlier, unfinished draft may have left pieces to `read`. */
   readonly isNew: boolean
-  /** The bytes at the place of the piece. Compare their digest: it may not be there yet. */
+  /** Reads the bytes at a piece's position. Check their digest: the piece may not be there yet. */
   read(index: number): Promise<Uint8Array<ArrayBuffer>>
   write(index: number, bytes: Uint8Array<ArrayBuffer>): Promise<void>
   /**
-   * To be called when all pieces are written. Resolves when they and `digests` are on the disk.
-   * From then on `find` returns the file.
+   * Completes the file after all pieces are written. Resolves when they and `digests` are on disk.
+   * From then on, `find` returns the file.
    */
   finish(digests: Uint8Array<ArrayBuffer>): Promise<void>
   /** Idempotent. The pieces that were written stay for the next draft. */
@@ -56,15 +58,15 @@ export interface Draft {
 
 const UNITS = ['bytes', 'kB', 'MB', 'GB'] as const
 
-/** For example `1.2 GB`, as operating systems show sizes. */
+/** Formats a size in decimal units, such as `1.2 GB`. */
 function showBytes(bytes: number): string {
   const power = Math.min(UNITS.length - 1, Math.floor(Math.log10(Math.max(bytes, 1)) / 3))
   return `${Number((bytes / 1000 ** power).toFixed(power === 0 ? 0 : 1))} ${UNITS[power]}`
 }
 
 /**
- * `missing`: how many bytes have no room; 0 or less if that is unknown. `where`: the subject of the
- * message, such as `This browser`.
+ * Creates the QuotaExceeded error for a file. `missing` is how many more bytes of space are needed,
+ * or at most 0 if unknown. `where` is the subject of the message.
  */
 export const noRoom = (missing: number, where = 'This browser'): KeeperError => {
   const size = missing === 1 ? '1 byte is' : `${showBytes(missing)} are`

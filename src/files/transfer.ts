@@ -20,58 +20,60 @@ export interface TransferParts {
   readonly signal: AbortSignal
   /** Called with the number of bytes that are stored. */
   readonly onProgress: (bytes: number) => void
-  /** For two seconds no browser that has the file could be reached. */
+  /** Called when no browser that has the file has been reachable for two seconds. */
   readonly onWaiting: () => void
 }
 
 /**
- * A transfer asks only the best source, so that the others keep their uplinks for other files. For
- * each SLOW_AFTER milliseconds without a piece it asks one more, up to SOURCES_MAX.
+ * A transfer starts with only the best source, so that the others keep their uplinks for other
+ * files. For every SLOW_AFTER milliseconds without a piece it adds a source, up to SOURCES_MAX.
  */
 const SOURCES_MAX = 3
 const SLOW_AFTER = 5000
 /**
- * Another browser's request for a piece that is not here yet waits until this transfer has got
- * nothing for so many milliseconds. That is less than the other browser's patience.
+ * If another browser requests a piece that has not arrived yet, the request waits until this
+ * transfer has been stalled for this many milliseconds. That is less than the request's timeout.
  */
 const PASSES_ON_WITHIN = 4000
 /**
- * Pieces that are requested from one source at the same time. While one is stored, the next is on
- * its way.
+ * How many pieces are requested from one source concurrently, so that the next piece is in flight
+ * while one is being stored.
  */
 const PIECES_MAX = 3
 /**
- * For how long a source is not asked again after a failure, or when no piece was left for it, in
- * milliseconds. Also how often new sources are looked for.
+ * The backoff for a source after a failure, or when no piece was left for it, in milliseconds. Also
+ * the interval at which the transfer checks for new sources.
  */
 const REST = 1000
-/** The same for a source that does not have the file. */
+/** The backoff for a source that does not have the file, in milliseconds. */
 const REST_WITHOUT_FILE = 3000
 /** `onWaiting` is called after this many milliseconds without a source. */
 const WAITS_AFTER = 2000
 
 /**
- * Fetches a file into the store, and lets other browsers read what has arrived. Each piece is
- * checked before it is stored. Only PIECES_MAX are requested from a source at a time, and the next
- * when one is stored, so that no source can send more than this browser can store. Sources may come
- * and go.
+ * Downloads one file from other browsers (its *sources*) into the store, and relays the pieces that
+ * have arrived to browsers that ask for them. It first gets the *list* of the pieces' digests, and
+ * verifies each piece before storing it.
+ *
+ * A new piece is requested only when an earlier one is stored, so no source can send faster than
+ * this browser can store. Sources may come and go.
  */
 export class Transfer {
-  /** When the transfer began, or last got the list or a piece. */
+  /** When the transfer started, or last received the list or a piece. */
   progressAt: number
   readonly #file: FileKey
   readonly #parts: TransferParts
   readonly #changed = new WakeSignal()
   /** The pieces that are stored. */
   readonly #here = new Set<number>()
-  /** Called with each new piece, for the requests of other browsers that wait. */
+  /** Wakes the waiting requests of other browsers. Each is called when a piece arrives. */
   readonly #waiters = new Set<() => void>()
   readonly #asked = new Set<FileLink>()
   /** The sources that have sent the right list of digests. */
   readonly #haveFile = new WeakSet<FileLink>()
-  /** The sources whose last request has failed. To ask them again is no sign of hope. */
+  /** The sources whose last request failed. Retrying them does not count as having a source. */
   readonly #failed = new WeakSet<FileLink>()
-  /** Until when each source is left alone. */
+  /** For each source, the time when its backoff ends. */
   readonly #rests = new WeakMap<FileLink, number>()
   #begun: Promise<{ readonly draft: Draft; readonly missing: MissingPieces }> | null = null
   #digests: Bytes = new Uint8Array(0)
@@ -90,7 +92,7 @@ export class Transfer {
     this.progressAt = parts.clock.now()
   }
 
-  /** To be called when there may be a better source. */
+  /** Makes the transfer reconsider its sources. Call it when there may be a better one. */
   readonly wake = (): void => this.#changed.wake()
 
   /**
@@ -126,7 +128,7 @@ export class Transfer {
     }
   }
 
-  /** Resolves when what another browser asks for is here, or will not come soon. */
+  /** Resolves when the data that another browser requests has arrived, or will not arrive soon. */
   async ready(ask: Request): Promise<void> {
     const { clock } = this.#parts
     for (;;) {
@@ -144,7 +146,7 @@ export class Transfer {
     }
   }
 
-  /** The answer to another browser. Null: only the store can have it. */
+  /** Answers another browser's request from the partial file. Null means: look in the store. */
   async answer(ask: Request): Promise<Bytes | null> {
     if (!this.#has(ask)) return null
     if (ask.kind !== 'piece') return this.#digests
@@ -190,7 +192,7 @@ export class Transfer {
     }
   }
 
-  /** True if enough better sources send pieces now. */
+  /** True if enough better sources are sending pieces, so that this one is not needed. */
   #isOutranked(link: FileLink): boolean {
     if (this.#asked.size <= this.#sourcesMax) return false
     const isSending = (one: FileLink): boolean => this.#asked.has(one) && !this.#failed.has(one)
@@ -199,13 +201,13 @@ export class Transfer {
   }
 
   /**
-   * Gets as many pieces as this source sends. Returns for how many milliseconds the source is to be
-   * left alone then.
+   * Fetches pieces from this source for as long as it sends them. Returns the backoff in
+   * milliseconds before the source may be asked again.
    */
   async #pull(link: FileLink): Promise<number> {
     const { id, size, digest } = this.#file
     try {
-      // A single piece is checked without the list, which saves a round trip.
+      // A file with a single piece is verified without the list, which saves a round trip.
       if (!this.#haveFile.has(link) && pieceCount(size) !== 1) {
         const list = await link.ask({ kind: 'list', id })
         if (base64Url(await this.#parts.hash(list)) !== digest) {
@@ -259,7 +261,9 @@ export class Transfer {
     }
   }
 
-  /** Reserves the space, and finds out which pieces an earlier transfer has left there. */
+  /**
+   * Opens the draft, which reserves the space, and finds the pieces left by an earlier transfer.
+   */
   #begin(): Promise<{ readonly draft: Draft; readonly missing: MissingPieces }> {
     this.#begun ??= this.#onDisk(async () => {
       const { id, size } = this.#file

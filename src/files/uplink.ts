@@ -5,21 +5,28 @@ import { FrameQueue } from '../transport/framing.ts'
 import { release } from './pieces.ts'
 import { SendWindow } from './send-window.ts'
 
-/** A receiver does not acknowledge fewer bytes than this, so they do not count as in flight. */
+/**
+ * A receiver does not acknowledge fewer bytes than this, so such a remainder is not counted as in
+ * flight.
+ */
 const UNACKNOWLEDGED = 32 * 1024
-/** A link does not count either if it has acknowledged nothing for so many milliseconds. */
+/**
+ * A link is stalled if its last frame has been unacknowledged for this many milliseconds. Its bytes
+ * then do not count as in flight.
+ */
 const STALLED_AFTER = 1000
 /**
- * While the shared window is full, the uplink looks for stalled links so often, in milliseconds.
+ * How often the uplink checks for stalled links while the shared window is full, in milliseconds.
  */
 const LOOK_EVERY = 100
-/** Frames may leave so many milliseconds ahead of their pace, because timers are not exact. */
+/** Frames may be sent this many milliseconds ahead of the pacing, because timers are inexact. */
 const BURST = 5
-/** Fewer bytes than this are requests and progress, which do not wait for the shared window. */
+/** Messages up to this size in bytes, such as requests and progress, bypass the shared window. */
 const SMALL = 1024
 /**
- * On a link with a shorter round trip, in milliseconds, the processor limits a transfer. There it
- * pauses while the ensemble writes: for so many times a frame's round trip, up to PAUSE_MAX.
+ * A link with a round trip below LOCAL milliseconds is local, and a transfer on it is CPU-bound.
+ * While the ensemble is applying writes, such a link pauses for PAUSE_SHARE times a frame's round
+ * trip, up to PAUSE_MAX milliseconds.
  */
 const LOCAL = 10
 const PAUSE_SHARE = 3
@@ -28,33 +35,34 @@ const PAUSE_MAX = 50
 const RELEASED_TOGETHER = 32
 
 /**
- * Sends the frames of all file links of a replica in turns, within one congestion window and paced
- * over the round trip, because all links share the device's uplink. Each link also has a window of
- * its own, so that a slow receiver does not use up the shared one.
+ * Congestion control for file transfers. All file links of a replica share the device's uplink, so
+ * this sends their frames round-robin, within one shared congestion window, and paced over the
+ * round trip. Each link also has its own window, so that a slow receiver cannot use up the shared
+ * one.
  */
 export class Uplink {
   readonly window = new SendWindow()
   readonly clock: Clock
   readonly isWriting: () => boolean
-  /** The one whose turn comes next is the first. */
+  /** The senders in round-robin order: the first one is next. */
   readonly senders = new Set<FrameSender>()
   readonly #usedFrames: Uint8Array[] = []
-  /** When the next frame is due by the pace. */
+  /** When the pacing allows the next frame. */
   #nextAt = Number.NEGATIVE_INFINITY
   #timer: { readonly at: number; readonly cancel: () => void } | null = null
 
-  /** `isWriting` returns true while the ensemble writes. */
+  /** `isWriting` returns true while the ensemble is applying writes. */
   constructor(clock: Clock, isWriting: () => boolean) {
     this.clock = clock
     this.isWriting = isWriting
   }
 
-  /** Sends as many frames as the windows and the pace allow. */
+  /** Sends as many frames as the windows and the pacing allow. */
   pump(): void {
     const now = this.clock.now()
     let inFlight = 0
     for (const sender of this.senders) inFlight += sender.inFlight(now)
-    // A sender that has had its turn moves to the end of the set, where this loop meets it again.
+    // A sender that has sent a frame moves to the end of the set, so this loop visits it again.
     for (const sender of this.senders) {
       if (!sender.canSend) continue
       let at = sender.pausedUntil
@@ -90,20 +98,22 @@ export class Uplink {
 }
 
 interface SentFrame {
-  /** Where it ends among all bytes of its link. */
+  /** The offset of the frame's end in the byte stream of its link. */
   readonly end: number
   readonly at: number
-  /** The bytes that were in flight with it: on its link, and on all links. */
+  /** The bytes in flight when the frame was sent: on its link, and on all links. */
   readonly onLink: number
   readonly onAll: number
 }
 
 /** The sending side of one link. */
 export class FrameSender {
-  /** The shortest round trip of a frame, in milliseconds. Null: none was acknowledged yet. */
+  /** The minimum round-trip time, in milliseconds. Null until a frame has been acknowledged. */
   base: number | null = null
   pausedUntil = Number.NEGATIVE_INFINITY
-  /** A channel that still connects keeps a frame itself, and not a copy. */
+  /**
+   * While false, sent frames must not be freed: a connecting channel buffers them without a copy.
+   */
   isConnected = false
   readonly #channel: ByteChannel
   readonly #uplink: Uplink
@@ -111,8 +121,8 @@ export class FrameSender {
   readonly #window = new SendWindow()
   readonly #unacknowledged: SentFrame[] = []
   /**
-   * The answers that wait until `#out` is empty, the shortest first. A message cannot interrupt
-   * another one, so requests and small files would otherwise wait behind several pieces.
+   * Large messages that wait until `#out` is empty, the shortest first. A message cannot interrupt
+   * another, so requests and small files would otherwise wait behind several pieces.
    */
   readonly #answers: Uint8Array[] = []
   /** The answer that is being cut into frames. */
@@ -132,7 +142,7 @@ export class FrameSender {
     return this.#answers.reduce((sum, { length }) => sum + length, this.#out.bytes)
   }
 
-  /** Only requests and progress are next. */
+  /** True if only small messages, such as requests and progress, are next. */
   get isUrgent(): boolean {
     return this.#out.bytes > 0 && this.#out.bytes <= SMALL
   }
@@ -148,14 +158,14 @@ export class FrameSender {
     return bytes < UNACKNOWLEDGED || isStalled ? 0 : bytes
   }
 
-  /** Sends the message, and frees its memory then. */
+  /** Queues a message. The caller gives up the buffer, which may be freed after sending. */
   push(message: Uint8Array): void {
     if (message.length <= SMALL) this.#out.push(message)
     else this.#answers.splice(this.#answers.findLastIndex(({ length }) => length <= message.length) + 1, 0, message)
     this.#uplink.pump()
   }
 
-  /** Resolves when less than a piece waits. */
+  /** Resolves when less than one piece is waiting to be sent. */
   async drained(): Promise<void> {
     while (this.waiting >= LIMITS.filePieceBytes) {
       await new Promise<void>((resolve) => {
@@ -164,7 +174,7 @@ export class FrameSender {
     }
   }
 
-  /** Returns the length of the frame. `onAll`: the bytes that are in flight on all links. */
+  /** Sends one frame, and returns its length. `onAll` is the bytes in flight on all links. */
   sendFrame(onAll: number, now: number): number {
     if (this.#out.bytes === 0) {
       this.#current = this.#answers.shift() as Uint8Array
@@ -184,7 +194,10 @@ export class FrameSender {
     return length
   }
 
-  /** The receiver has acknowledged frames. The last of them has caused that, so it is timed. */
+  /**
+   * Handles an acknowledgement. The last frame that it covers triggered it, so only that frame's
+   * round trip is sampled.
+   */
   acknowledged(): void {
     const taken = this.#sent - this.#channel.bufferedBytes
     const count = this.#unacknowledged.findLastIndex(({ end }) => end <= taken) + 1
@@ -197,7 +210,8 @@ export class FrameSender {
     const { clock, window, isWriting } = this.#uplink
     const now = clock.now()
     const took = now - at
-    // The least window hardly forms a queue, so then the path itself may have become slower.
+    // The minimum window causes almost no queueing, so a longer round trip then suggests that the
+    // path itself has become slower. Let the base rise slowly in that case.
     const base = Math.min(took, (this.base ?? took) * (this.#window.isLeast && window.isLeast ? 1.02 : 1))
     const isFirst = this.base === null
     this.base = base

@@ -13,15 +13,18 @@ export interface UploadParts {
   readonly random: Random
 }
 
-/** A file that is stored in this browser, and is reserved until a record names it. */
+/**
+ * A new file that is stored in this browser. Until a task refers to it, an ephemeral znode, its
+ * *reservation*, protects it from cleanup.
+ */
 export class Upload {
   readonly ref: FileRef
-  /** The browsers that have the file, first the one that has stored it. */
+  /** The browsers that have the file, starting with the one that stored it. */
   readonly holders: string[]
-  /** A gateway has a copy. */
+  /** True if a gateway has a copy. */
   isLasting = false
   readonly #files: FileKeeper
-  /** A member of the previous release has stored the file, and has tried to copy it. */
+  /** True if a member of the previous release stored the file, and has already tried to copy it. */
   readonly #isCopied: boolean
 
   private constructor(files: FileKeeper, ref: FileRef, holders: readonly string[], isCopied: boolean) {
@@ -54,13 +57,16 @@ export class Upload {
     this.isLasting = copy.lasting
   }
 
-  /** The data of the file's record. */
+  /** Encodes the data of the file's znode. */
   record(owner: string): Uint8Array {
     const { size, digest } = this.ref
     return encodeRecord({ owner, size, digest, holders: this.holders })
   }
 
-  /** The operations that replace the reservation by the record, for the task at `owner` alone. */
+  /**
+   * Returns the operations that replace the reservation with the file's znode, owned only by the
+   * task at `owner`.
+   */
   ownedBy(owner: string): readonly Op[] {
     return [
       { op: 'delete', path: reservationPath(this.ref.id) },
@@ -68,13 +74,16 @@ export class Upload {
     ]
   }
 
-  /** Frees the space unless a task names the file. Never rejects: maintenance does the same. */
+  /**
+   * Frees the space unless a task refers to the file. Never rejects: if it fails, maintenance frees
+   * the space later.
+   */
   drop(): Promise<void> {
     return this.#files.drop(this.ref.id).catch(() => undefined)
   }
 }
 
-/** Reserves the id. True: this is the ensemble's first file. */
+/** Creates the reservation for the id. Returns true if this is the ensemble's first file. */
 async function reserve(client: ZnodeClient, id: string, signal: AbortSignal | undefined): Promise<boolean> {
   const path = reservationPath(id)
   for (let isFirst = false; ; isFirst = true) {
@@ -82,7 +91,7 @@ async function reserve(client: ZnodeClient, id: string, signal: AbortSignal | un
       await untilAnswered(client, (options) => client.create(path, null, { ...options, mode: 'ephemeral' }), signal)
       return isFirst
     } catch (error) {
-      // The name is random, so this call made the node, and its answer was lost.
+      // The name is random, so this call must have created the node, and the reply was lost.
       if (hasCode(error, 'NodeExists')) return isFirst
       if (!hasCode(error, 'NoNode')) throw error
       await ensureNode(client, FILES, 'persistent', signal)

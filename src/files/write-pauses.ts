@@ -3,20 +3,19 @@ import { sleep } from '../recipes/deadline.ts'
 
 /** The ensemble counts as writing until it has applied nothing for this many milliseconds. */
 const WRITING_FOR = 500
-/** The replica is asked at most once in this many milliseconds. */
+/** The replica's zxid is polled at most once in this many milliseconds. */
 const ASK_EVERY = 50
 /**
- * After it has copied a piece into the store, a worker pauses for this many times as long as that
- * took.
+ * After copying pieces into the store, a worker pauses for this many times as long as that took.
  */
 const PAUSE_SHARE = 3
 /** The longest of these pauses, in milliseconds. */
 const PAUSE_MAX = 500
 
 /**
- * Makes transfers of files leave time for writes. A transfer uses all the time that the processors
- * of a small device have, and a write that needs them too would take several times as long. So a
- * transfer pauses again and again, but only while the ensemble writes.
+ * Throttles file transfers while the ensemble is applying writes. On a small device a transfer
+ * saturates the CPU, and concurrent writes would take several times as long. So a transfer pauses
+ * repeatedly, but only while there are writes.
  */
 export class WritePauses {
   readonly #applied: () => number
@@ -25,13 +24,13 @@ export class WritePauses {
   #askedAt = Number.NEGATIVE_INFINITY
   #writtenAt = Number.NEGATIVE_INFINITY
 
-  /** `applied`: the zxid of the last transaction that the replica has applied. */
+  /** `applied` returns the zxid of the last transaction that the replica has applied. */
   constructor(applied: () => number, clock: Clock) {
     this.#applied = applied
     this.#clock = clock
   }
 
-  /** Does the ensemble write at the moment? */
+  /** True if the replica has applied a transaction recently. */
   isWriting(): boolean {
     const now = this.#clock.now()
     if (now - this.#askedAt >= ASK_EVERY) {

@@ -1,8 +1,9 @@
 type Attributes = Readonly<Record<string, string | number | boolean | null | ((event: never) => void)>>
 
 /**
- * Makes an element. Its text is always text, never markup. An attribute that is a function listens
- * to the event of its name. There is no attribute `style`, which strict policies refuse.
+ * Creates an element. String children become text nodes, never markup. An attribute whose value is
+ * a function becomes a listener for the event of that name. Do not pass `style`, which a strict
+ * Content Security Policy blocks.
  */
 export function h<K extends keyof HTMLElementTagNameMap>(
   tag: K,
@@ -29,8 +30,8 @@ interface Row<T> {
 }
 
 /**
- * The elements of a list, one for each key. They stay the same while the list changes, and with
- * them the focus and what is unfolded.
+ * A keyed list: renders one element for each key, and reuses it when the list changes, so that
+ * focus and expanded state survive.
  */
 export class Rows<T> {
   readonly #list: HTMLElement
@@ -64,7 +65,7 @@ export class Rows<T> {
 
 type Fact = readonly [term: string, words: string]
 
-/** Terms and what they mean. */
+/** A description list (`dl`) of labels and their values. */
 export class Facts {
   readonly element = h('dl', { class: 'facts' })
   readonly #rows = new Rows<Fact>(

@@ -1,24 +1,34 @@
-// `tabkeeper/inspector`. What draws is loaded when an inspector is shown.
+// The entry point `tabkeeper/inspector`. The user interface is a lazy chunk, which is loaded when
+// an inspector is first shown.
 import { type Keeper, KeeperError, type ReplicaId } from '../index.ts'
 
-/** The parts of the inspector. */
+/** The tabs of the inspector. */
 export type InspectorView = 'members' | 'queues' | 'nodes' | 'notices'
 
+/** The options of {@link showInspector}. */
 export interface InspectorOptions {
-  /** What is shown first. Default `members`. */
+  /**
+   * The tab that is shown first.
+   *
+   * @defaultValue `'members'`
+   */
   readonly view?: InspectorView
-  /** Without buttons and fields that change anything. Default `false`. */
+  /**
+   * Hides the buttons and fields that change anything.
+   *
+   * @defaultValue false
+   */
   readonly readOnly?: boolean
   /**
-   * What people call a member, by the id of its replica. Undefined: by its device's name or, where
-   * that has none, by its id.
+   * Returns the display name of a member, given the id of its replica. If this is omitted or
+   * returns undefined, the inspector shows the name of the member's device, or else the id.
    */
   readonly nameOf?: (replica: ReplicaId) => string | undefined
 }
 
-/** An inspector that is shown. */
+/** A handle for an inspector in the page, as {@link showInspector} returns it. */
 export interface Inspector {
-  /** Removes it from the page. The keeper stays open. Idempotent. */
+  /** Removes the inspector from the page. The keeper stays open. Idempotent. */
   close(): void
 }
 
@@ -33,7 +43,7 @@ function refuse(path: string, why: string): KeeperError {
 }
 
 function check(element: Element, keeper: Keeper, options: InspectorOptions): void {
-  // An element of another window is no instance of this window's Element.
+  // `instanceof Element` would fail for an element of another window.
   if (element?.nodeType !== 1) throw refuse('element', 'must be an element of a page')
   if (typeof keeper?.inspect !== 'function') throw refuse('keeper', 'must be a keeper, as `Keeper.open` gives it')
   for (const [name, value] of Object.entries(options)) {
@@ -44,11 +54,14 @@ function check(element: Element, keeper: Keeper, options: InspectorOptions): voi
 }
 
 /**
- * Draws into an element what happens in the keeper's ensemble: its members, its queues with their
- * tasks, its nodes, and what this page was told. What is in the element already stays.
+ * Shows a live view of the keeper's ensemble: its members, its queues with their tasks, its nodes,
+ * and the notices that this page has received.
  *
- * It has a shadow root, so that neither its styles nor those of the page reach the other one. It
- * reads only what it shows, and nothing while it cannot be seen. Throws BadArguments.
+ * The inspector uses a shadow root, so its styles and those of the page do not affect each other.
+ * It reads only the data that it shows, and nothing while it is not visible.
+ *
+ * @param element - The element to which the inspector is appended. Its existing content remains.
+ * @throws {@link KeeperError} `BadArguments` for an invalid argument or an unknown option.
  */
 export function showInspector(element: Element, keeper: Keeper, options: InspectorOptions = {}): Inspector {
   check(element, keeper, options)

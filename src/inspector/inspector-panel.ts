@@ -17,12 +17,13 @@ const TITLES: Readonly<Record<InspectorView, string>> = {
 }
 const NAMES = Object.keys(TITLES) as InspectorView[]
 
-/** Draws the inspector into its element, which has a shadow root then. Returns what ends it. */
+/** Renders the inspector into a new shadow root of `host`. Returns a function that stops it. */
 export function drawPanel(host: HTMLElement, keeper: Keeper, options: InspectorOptions): () => void {
   const panel = new Panel(host, keeper, options)
   return () => panel.close()
 }
 
+/** The inspector's frame: a header with the connection state, the tabs, and the selected view. */
 class Panel {
   readonly #host: HTMLElement
   readonly #keeper: Keeper
@@ -90,7 +91,8 @@ class Panel {
 
   #draw(): void {
     const root = this.#host.attachShadow({ mode: 'open' })
-    // A policy without 'unsafe-inline' refuses an element `style`, but not this.
+    // A Content Security Policy without 'unsafe-inline' blocks a `style` element, but not a
+    // constructed style sheet.
     const Sheet = this.#host.ownerDocument.defaultView?.CSSStyleSheet ?? CSSStyleSheet
     const sheet = new Sheet()
     sheet.replaceSync(STYLE)
@@ -145,7 +147,10 @@ class Panel {
     return name === 'queues' ? new QueuesView(this.#scene) : new NodesView(this.#scene)
   }
 
-  /** Lets the selected part read while it can be seen and there is a session. Notices need none. */
+  /**
+   * Lets the selected view poll only while it is visible and there is a session. The notices view
+   * needs no session.
+   */
   #turn(): void {
     const hasSession = ['connected', 'suspended'].includes(this.#keeper.state) || this.#view === 'notices'
     const isOn = hasSession && this.#isSeen && !this.#host.ownerDocument.hidden

@@ -9,13 +9,13 @@ export interface JobState {
 
 const INPUTS = { adding: ', and more are being added', stored: '', incomplete: '; further inputs are missing' }
 
-/** One job: how far it is, and a button that cancels it. */
+/** The row for one job in the queue panel: its progress, and a button that cancels it. */
 export class JobRow {
   readonly element: HTMLElement
   readonly #reason = h('span', { class: 'reason' })
   readonly #cancel: HTMLButtonElement
 
-  /** `act` carries out what a button does. */
+  /** `act` runs the button's action, and shows its error if it fails. */
   constructor(job: Job<unknown>, readOnly: boolean, act: (action: () => Promise<void>) => void) {
     const click = (): void => act(() => job.cancel('cancelled by hand'))
     this.#cancel = h('button', { type: 'button', class: 'act', 'aria-label': `Cancel job ${job.id}`, click }, 'Cancel')

@@ -4,7 +4,7 @@ import { Repeat } from './repeat.ts'
 import { Complaint, type Scene, type View } from './scene.ts'
 import { plural } from './words.ts'
 
-/** How many members are shown at first, and how many more each time. */
+/** How many members are shown at first, and how many each "Show more" adds. */
 const PAGE = 50
 
 interface Member {
@@ -13,17 +13,19 @@ interface Member {
   readonly isOwn: boolean
   readonly leads: boolean
   readonly votes: boolean
-  /** Empty: there is nothing to say. */
+  /** A short status, such as `this page` or `away`. Empty if there is nothing to report. */
   readonly where: string
   readonly isAway: boolean
 }
 
-/** The members that this page knows: the voters, and all that it is connected to. */
+/**
+ * Returns the members that this page knows: itself, the leader, the voters and its linked peers.
+ */
 function membersOf(now: Inspection, nameOf: Scene['nameOf']): readonly Member[] {
   const links = new Map(now.links.map((link) => [link.peer, link.state]))
   const own = now.replica === 0 ? [] : [now.replica]
   const ids = new Set([...own, ...(now.leader === null ? [] : [now.leader]), ...now.voters, ...links.keys()])
-  // Only voters have a connection to each voter.
+  // Only a voter is linked to every other voter, so only a voter can tell that one is away.
   const knowsVoters = now.voters.includes(now.replica)
   return [...ids]
     .map((replica) => {
@@ -39,7 +41,7 @@ function membersOf(now: Inspection, nameOf: Scene['nameOf']): readonly Member[] 
 
 const rank = ({ leads, votes }: Member): number => (leads ? 0 : votes ? 1 : 2)
 
-/** What the members mean for those that use the ensemble. */
+/** Describes in a sentence or two whether the ensemble can write, and how many voters it needs. */
 export function summary(now: Inspection): string {
   if (now.replica === 0) {
     const by = now.server === undefined ? 'No member serves it now.' : `It is served by ${now.server}.`
@@ -56,7 +58,7 @@ export function summary(now: Inspection): string {
   return now.joint ? `${rule} The voters are being changed: a majority of the former ones counts, too.` : rule
 }
 
-/** The members, which one leads, and which ones vote. */
+/** The Members tab: lists the members, and shows which one leads and which ones vote. */
 export class MembersView implements View {
   readonly element: HTMLElement
   readonly #scene: Scene

@@ -12,7 +12,7 @@ const MODES: readonly (readonly [CreateMode, string])[] = [
   ['ephemeralSequential', 'ephemeral, sequential'],
 ]
 
-/** The tree of nodes, and one node with its data, which can be edited. */
+/** The Nodes tab: the tree of znodes, and an editor for the data of the selected node. */
 export class NodesView implements View {
   readonly element: HTMLElement
   readonly #scene: Scene
@@ -109,7 +109,7 @@ export class NodesView implements View {
     this.#act(() => this.#load())
   }
 
-  /** Looks whether the node has changed. What is being edited is not overwritten. */
+  /** Polls the selected node, and reloads it if it has changed, unless there are unsaved edits. */
   async #look(): Promise<void> {
     const at = this.#at
     const now = await this.#scene.keeper.exists(at)
@@ -132,7 +132,7 @@ export class NodesView implements View {
     const { text, isWhole } = showData(data)
     this.#stat = stat
     this.#data.value = text
-    // The field has its own idea of line ends.
+    // Read the value back, because a textarea normalizes line endings.
     this.#loaded = this.#data.value
     this.#lineEnd = text.includes('\r\n') ? '\r\n' : '\n'
     this.#data.disabled = false

@@ -5,20 +5,22 @@ import type { Scene, View } from './scene.ts'
 /** How many lines are kept. */
 const LINES_MAX = 200
 
-/** What this page was told: notices, the states of its session, and which member leads. */
+/** The Notices tab: a log of this page's notices, session states and leader changes. */
 export class NoticesView implements View {
   readonly element: HTMLElement
   readonly #list = h('ol', { class: 'notices', 'aria-label': 'Notices' })
   readonly #none = h('p', { class: 'lead' }, 'This page was told nothing so far.')
   readonly #unseen: (count: number) => void
-  /** The lines of notices that are not over. */
+  /** The lines of notices that no `Over` notice has ended yet. */
   readonly #lasting = new Map<HTMLElement, KeeperEvents['notice']>()
   readonly #unseenLines = new Set<HTMLElement>()
   #isOn = false
   #leader: number | null = null
 
-  /** `unseen`: called with the number of notices that came while this could not be seen,
-   * and are not over. */
+  /**
+   * `unseen` is called with the number of notices that arrived while this tab was not visible, and
+   * that still apply.
+   */
   constructor({ keeper, nameOf }: Scene, signal: AbortSignal, unseen: (count: number) => void) {
     this.#unseen = unseen
     this.element = h('div', { class: 'view' }, this.#none, this.#list)
@@ -47,7 +49,7 @@ export class NoticesView implements View {
 
   refresh(): void {}
 
-  /** `at`: when it came, in milliseconds since 1970. */
+  /** Adds a notice to the log. `at` is when it arrived, in milliseconds since 1970. */
   #notice(notice: KeeperEvents['notice'], at = Date.now()): void {
     if (notice.code === 'Over') {
       for (const [line, { code, peer }] of this.#lasting) {

@@ -7,14 +7,14 @@ import { Complaint, type Scene } from './scene.ts'
 import { TaskRow } from './task-row.ts'
 import { plural } from './words.ts'
 
-/** How many tasks are shown at first, and how many more each time. */
+/** How many tasks are shown at first. Each "Show more" adds twice as many. */
 const PAGE = 25
-/** Milliseconds after which tasks are read again although there are as many as before. */
+/** Milliseconds after which the tasks are read again, even if their count has not changed. */
 const READ_AGAIN = 5000
 /**
- * Milliseconds after the first read in which the panel still chooses what it shows. The statistics
- * are about a second old, so the first ones may lack the latest failure. Later the list must not
- * change under a person's eyes.
+ * For this many milliseconds after the first read, the panel may still switch to another state by
+ * itself. The statistics are about a second old, so the first ones may lack the latest failure.
+ * After that, the list must not switch while the user is reading it.
  */
 const SETTLED_AFTER = 2500
 
@@ -31,7 +31,7 @@ const NAMES = Object.keys(GROUPS) as Group[]
 
 const countOf = (stats: QueueStats, group: Group): number => GROUPS[group].reduce((sum, state) => sum + stats[state], 0)
 
-/** Why tasks wait that could run. Empty: nothing holds up the whole queue. */
+/** Explains why the whole queue is stalled, or returns `''` if it is not. */
 export function standstill(stats: QueueStats, isPaused: boolean): string {
   if (isPaused) return 'The queue is paused: no task starts.'
   if (stats.waiting === 0) return ''
@@ -39,7 +39,7 @@ export function standstill(stats: QueueStats, isPaused: boolean): string {
   return stats.slots === 0 ? 'Pages offer to run these tasks, but take none now.' : ''
 }
 
-/** One queue: how many tasks are in each state, and the tasks of one state. */
+/** Shows one queue: the number of tasks in each group of states, and the selected group's tasks. */
 export class QueuePanel {
   readonly name: string
   readonly element: HTMLElement
@@ -72,7 +72,7 @@ export class QueuePanel {
   readonly #complaint = new Complaint()
   readonly #rows: Rows<TaskReport>
   readonly #repeat: Repeat
-  /** The rows by their tasks' ids, in the order in which they came. */
+  /** The rows by task id, in the order in which they first appeared. */
   readonly #tasks = new Map<string, TaskRow>()
   #group: Group = 'failed'
   #isChosen = false
@@ -119,7 +119,7 @@ export class QueuePanel {
   }
 
   turn(on: boolean): void {
-    // What was being read when this was turned off last is missing.
+    // Force a read, because turning the panel off may have aborted the previous one.
     this.#read.at = 0
     this.#repeat.turn(on)
   }
@@ -190,17 +190,17 @@ export class QueuePanel {
     this.#chooseFor(stats)
     await this.#readJobs()
     const group = this.#group
-    // The list is searched for in the whole queue, so what happens to other groups does not count.
+    // Listing tasks scans the whole queue, so changes in other groups do not trigger it.
     const count = countOf(stats, group)
     const now = JSON.stringify([group, count, stats.workers, paused])
-    // Progress does not show in the statistics.
+    // Running tasks are always read again, because the statistics do not reflect progress.
     const isSame = now === this.#read.stats && group !== 'running' && performance.now() - this.#read.at < READ_AGAIN
     if (isSame && this.#read.at > 0) return this.#updateRowsInUse()
     this.#read = { stats: now, at: performance.now() }
     await this.#readTasks(group, count, signal)
   }
 
-  /** This reads the ids of all tasks, and all tasks of jobs, so it is done rarely. */
+  /** Reads the jobs. This lists all task ids and reads all tasks of jobs, so it runs rarely. */
   async #readJobs(): Promise<void> {
     if (this.#read.at > 0 && performance.now() - this.#jobsReadAt < READ_AGAIN) return
     const jobs = (await this.#queue.jobs()).slice(0, PAGE)
@@ -211,7 +211,7 @@ export class QueuePanel {
     this.#jobsReadAt = performance.now()
   }
 
-  /** Until a person has chosen or uses a task, what needs care comes first. */
+  /** Selects the most urgent non-empty group, until the user picks a group or uses a task's row. */
   #chooseFor(stats: QueueStats): void {
     this.#firstRead ||= performance.now()
     if (this.#isChosen || [...this.#tasks.values()].some((row) => row.isInUse)) return
@@ -221,7 +221,7 @@ export class QueuePanel {
     if (first !== this.#group) this.#show(first)
   }
 
-  /** What a person looks at is always as of now, which costs one read for each of these tasks. */
+  /** Refreshes the rows that the user has expanded or acted on, with one read for each. */
   async #updateRowsInUse(): Promise<void> {
     const rows = [...this.#tasks.values()].filter((row) => row.isInUse)
     await Promise.all(
@@ -233,13 +233,13 @@ export class QueuePanel {
   }
 
   async #readTasks(group: Group, count: number, signal: AbortSignal): Promise<void> {
-    // Where there are only a few, the search ends with the last one.
+    // Limiting the query to the known count stops the scan at the last match.
     const limit = Math.min(this.#shown, Math.max(count, 1))
     const found = new Map<string, TaskReport>()
     if (count > 0 || this.#tasks.size > 0)
       for await (const report of this.#queue.tasks({ state: GROUPS[group], limit, signal }))
         found.set(report.id, report)
-    // A task that a person looks at stays, with what has become of it.
+    // Keep the rows that the user has expanded or acted on, even if their task has left this group.
     const kept = [...this.#tasks].filter(([id, row]) => !found.has(id) && row.isInUse)
     await Promise.all(
       kept.map(async ([id, row]) => {

@@ -6,7 +6,7 @@ import { hasCode, plural } from './words.ts'
 
 /** The parent of all queues' nodes. */
 const QUEUES = '/tk/q'
-/** How many queues are shown at first, and how many more each time. */
+/** How many queues are shown at first, and how many each "Show more" adds. */
 const PAGE = 20
 
 interface Entry {
@@ -15,7 +15,7 @@ interface Entry {
   readonly failed: number
 }
 
-/** The queues of the ensemble, and the tasks of one of them. */
+/** The Queues tab: a list of the ensemble's queues, and a panel for the selected one. */
 export class QueuesView implements View {
   readonly element: HTMLElement
   readonly #scene: Scene

@@ -1,20 +1,20 @@
-/** Milliseconds between two reads, at least. */
+/** The shortest pause between two reads, in milliseconds. */
 const PAUSE_MIN = 1000
 /**
- * After a read that took long, the pause is so many times as long: looking at a large queue must
+ * The pause is this many times as long as the last read took, so that inspecting a large queue does
  * not slow it down.
  */
 const PAUSE_FACTOR = 20
-/** In milliseconds. A read may have taken long only because there was no connection. */
+/** The longest pause, in milliseconds. A read may have been slow only for lack of a connection. */
 const PAUSE_MAX = 15_000
 
-/** Reads again and again while it is on, one read after the other. */
+/** A polling loop that `turn` switches on and off. Its reads never overlap. */
 export class Repeat {
   readonly #read: (signal: AbortSignal) => Promise<void>
   #on: AbortController | null = null
   #wake = (): void => undefined
   #isHurried = false
-  /** Ends with the last read that has begun. */
+  /** Resolves when the latest read has finished. */
   #reading: Promise<void> = Promise.resolve()
 
   /** `read` must not reject. */
@@ -30,7 +30,7 @@ export class Repeat {
     if (this.#on !== null) void this.#run(this.#on.signal)
   }
 
-  /** Reads at once or, if a read is under way, directly after it. Has no effect while it is off. */
+  /** Reads immediately, or right after the read in progress. Has no effect while polling is off. */
   hurry(): void {
     this.#isHurried = true
     this.#wake()

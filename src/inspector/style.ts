@@ -1,7 +1,7 @@
 /**
- * The inspector's styles, which end at its shadow root. All colours follow from a ground, an ink
- * and an accent, which a page can set. By default they are those of the browser for the page's
- * `color-scheme`, so they are right in the light and in the dark. Lengths do not depend on the
+ * The inspector's styles, scoped to its shadow root. All colours derive from three that a page can
+ * set: the background (ground), the text (ink) and an accent. They default to the browser's colours
+ * for the page's `color-scheme`, so they work in light and dark mode. Lengths do not depend on the
  * page's font.
  */
 export const STYLE = `

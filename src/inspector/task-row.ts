@@ -4,7 +4,7 @@ import { failureText, hasCode, inWords, shortId, valueText } from './words.ts'
 
 const CAN_RETRY: readonly TaskState[] = ['failed', 'cancelled']
 
-/** One task: its state and the reason for it, and its details when it is unfolded. */
+/** The row for one task: its state and the reason for it, and its details when expanded. */
 export class TaskRow {
   readonly element: HTMLElement
   readonly #task: TaskHandle<unknown>
@@ -27,7 +27,7 @@ export class TaskRow {
   #hasActed = false
   #isActing = false
 
-  /** `changed`: called when a button has changed the task. */
+  /** `changed` is called after the user has retried or cancelled the task. */
   constructor(task: TaskHandle<unknown>, readOnly: boolean, changed: () => void) {
     this.#task = task
     this.#changed = changed
@@ -52,12 +52,12 @@ export class TaskRow {
     this.element = h('li', {}, line, this.#news, this.#details)
   }
 
-  /** Whether a person looks at this task, or has changed it here. */
+  /** True if the user has expanded this row, or has retried or cancelled its task. */
   get isInUse(): boolean {
     return this.#hasActed || !this.#details.hidden
   }
 
-  /** The task's report as of now; null: the queue has deleted it. */
+  /** Reads the task's current report. Resolves with null if the queue has deleted the task. */
   async read(): Promise<TaskReport | null> {
     try {
       return await this.#task.report()
@@ -101,7 +101,7 @@ export class TaskRow {
     ])
     void this.#showValue(state === 'done' ? 'Result' : 'Input')
     const error = failure === null ? '' : failureText(failure)
-    // Without a cause, the reason says all of it.
+    // Hide the error if it only repeats the reason, as an error without a cause does.
     setText(this.#failure, error === reason ? '' : error)
     this.#failure.hidden = this.#failure.textContent === ''
     setText(this.#log, log.join('\n'))
@@ -109,7 +109,10 @@ export class TaskRow {
     setText(this.#logTitle, log.length === 0 ? 'It has logged nothing.' : 'Log')
   }
 
-  /** A task's value changes only when it is done, or runs again. */
+  /**
+   * Loads the input or result only when the title changes, because the value changes only when the
+   * task is done or runs again.
+   */
   async #showValue(title: string): Promise<void> {
     if (this.#valueTitle.textContent === title) return
     setText(this.#valueTitle, title)
@@ -118,7 +121,7 @@ export class TaskRow {
 
   async #act(): Promise<void> {
     const state = this.#report?.state ?? 'done'
-    // The button is not disabled, because it would lose the focus.
+    // Ignore repeated clicks instead of disabling the button, which would lose the focus.
     if (this.#isActing) return
     this.#isActing = true
     this.#hasActed = true

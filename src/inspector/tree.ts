@@ -4,12 +4,12 @@ import { Repeat } from './repeat.ts'
 import type { Complaint, Scene } from './scene.ts'
 import { childOf, hasCode, parentOf, shownName } from './words.ts'
 
-/** How many children of a node are shown at first, and how many more each time. */
+/** How many children of a node are shown at first, and how many each "more" row adds. */
 const PAGE = 100
 
 interface Known {
   readonly children: readonly string[]
-  /** The change of the list of children that `children` shows. */
+  /** The node's `pzxid` (its last change of children) when `children` was read. */
   readonly pzxid: number
   readonly stats: ReadonlyMap<string, Stat>
 }
@@ -22,13 +22,15 @@ interface Row {
   readonly isAt: boolean
   readonly count: number
   readonly isEphemeral: boolean
-  /** For the row that shows more children of `path`: how many are left. */
+  /** For a "more" row, the number of children of `path` that are not shown. 0 for a node's row. */
   readonly left: number
 }
 
 const keyOf = ({ path, left }: Row): string => (left > 0 ? `${path} more` : path)
 
-/** The tree of nodes. It reads those that are unfolded, and of long lists only what is shown. */
+/**
+ * The tree widget for znodes. It reads only expanded nodes, and only the visible children's Stats.
+ */
 export class Tree {
   readonly element = h('div', {
     class: 'tree',
@@ -39,17 +41,17 @@ export class Tree {
   })
   readonly #scene: Scene
   readonly #selected: (path: string) => void
-  /** How many children are shown of each node that is unfolded. */
+  /** The expanded nodes, each with the number of children that are shown. */
   readonly #open = new Map<string, number>([['/', PAGE]])
   readonly #known = new Map<string, Known>()
   readonly #repeat: Repeat
   readonly #elements = new Rows<Row>(this.element, keyOf, (row) => makeRow(row))
   #rows: readonly Row[] = []
   #at = '/'
-  /** A node that was selected before the tree knew it. */
+  /** A selected node that the tree has not read yet, and must not treat as deleted. */
   #awaited: string | null = null
 
-  /** `selected`: called with the node to show. */
+  /** `selected` is called with the path of the node that becomes selected. */
   constructor(scene: Scene, complaint: Complaint, selected: (path: string) => void) {
     this.#scene = scene
     this.#selected = selected
@@ -64,7 +66,7 @@ export class Tree {
     this.#repeat.hurry()
   }
 
-  /** Selects a node, and unfolds those above it. */
+  /** Selects a node, and expands its ancestors. */
   reveal(path: string): void {
     for (let up = path; up !== '/'; ) {
       up = parentOf(up)
@@ -84,7 +86,7 @@ export class Tree {
     this.#draw()
   }
 
-  /** Whether all nodes above this one are unfolded. */
+  /** True if all ancestors of the node are expanded. */
   #isShown(path: string): boolean {
     for (let up = path; up !== '/'; ) {
       up = parentOf(up)
@@ -103,7 +105,7 @@ export class Tree {
         if (path !== '/') this.#open.delete(path)
         return
       }
-      // A long list of names is read again only when it has changed.
+      // The list of children may be long, so it is read again only if it has changed.
       const isSame = known !== undefined && known.pzxid === now.pzxid && known.children.length === now.numChildren
       const children = isSame ? known.children : (await keeper.getChildren(path)).children
       const names = this.#shownOf(path, children)
@@ -116,7 +118,7 @@ export class Tree {
     }
   }
 
-  /** The first children, and those further down that are selected or unfolded. */
+  /** Returns the children to show: the first ones, and later ones that are selected or expanded. */
   #shownOf(path: string, children: readonly string[]): readonly string[] {
     const first = children.slice(0, this.#open.get(path) ?? PAGE)
     if (first.length === children.length) return first
@@ -130,7 +132,7 @@ export class Tree {
     const rows: Row[] = []
     this.#list('/', '/', 1, rows)
     this.#rows = rows
-    // The node was deleted.
+    // If the selected node was deleted, select its parent.
     if (this.#at !== this.#awaited && this.#at !== '/' && !rows.some(({ isAt }) => isAt))
       return this.#go(parentOf(this.#at), false)
     this.#elements.show(rows)

@@ -1,3 +1,4 @@
+// Formats errors, states, paths and node data as text for the inspector.
 import type { ClientState, ErrorCode, Stat, TaskFailure } from '../index.ts'
 
 export const plural = (count: number, word: string): string =>
@@ -15,7 +16,7 @@ const ERRORS: Readonly<Partial<Record<ErrorCode, string>>> = {
   Closed: 'This keeper is closed.',
 }
 
-/** By its code, because a page may have loaded the library twice, and its classes with it. */
+/** Checks the code without `instanceof`, because a page may have loaded the library twice. */
 export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): boolean =>
   codes.includes((Object(error) as { readonly code: ErrorCode }).code)
 
@@ -24,7 +25,7 @@ export function inWords(error: unknown): string {
   return (code === undefined ? undefined : ERRORS[code]) ?? message ?? String(error)
 }
 
-/** What the state of a session means for what the inspector shows. Empty: it is as it should be. */
+/** Returns the warning banner for a session state, or `''` while connected. */
 export function aboutState(state: ClientState, hasReplica: boolean, reason: string): string {
   const why = reason === '' ? '' : ` (${reason})`
   switch (state) {
@@ -46,7 +47,7 @@ export function aboutState(state: ClientState, hasReplica: boolean, reason: stri
 export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/')) || '/'
 export const childOf = (path: string, name: string): string => (path === '/' ? `/${name}` : `${path}/${name}`)
 
-/** Recipes and queues percent-encode the names of their nodes, which are below `/tk`. */
+/** Decodes a node's name for display. Recipes and queues percent-encode their names below `/tk`. */
 export function shownName(parent: string, name: string): string {
   try {
     return parent.startsWith('/tk/') ? decodeURIComponent(name) : name
@@ -55,26 +56,26 @@ export function shownName(parent: string, name: string): string {
   }
 }
 
-/** Longer values are written in several lines. */
+/** `valueText` breaks JSON that is longer than this into several lines. */
 const LINE_MAX = 80
 /** How many bytes of a node's data are shown at most. */
 export const SHOWN_MAX = 65_536
-/** How many bytes are shown of data that is no text. */
+/** How many bytes of binary data are shown. */
 const HEX_MAX = 256
 
 export interface ShownData {
   readonly text: string
-  /** Whether the text is all of the data, so that it can be edited. */
+  /** True if the text represents the data exactly, so that it can be edited and saved. */
   readonly isWhole: boolean
 }
 
-/** The data as text, if it is text; otherwise its first bytes in hexadecimal. */
+/** Returns the data as text if it is UTF-8 text, and otherwise its first bytes in hexadecimal. */
 export function showData(data: Uint8Array | null): ShownData {
   if (data === null) return { text: '', isWhole: true }
   const part = data.subarray(0, SHOWN_MAX)
   const isWhole = part.length === data.length
   try {
-    // With `stream`, a character that is cut in two at the end is left out, and is no error.
+    // With `stream`, a character that is cut off at the end is dropped instead of throwing.
     const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(part, { stream: !isWhole })
     if (!hasControls(text.replaceAll('\r\n', '\n'))) return { text, isWhole: isWhole && !hasMixedLineEnds(text) }
   } catch {}
@@ -82,10 +83,10 @@ export function showData(data: Uint8Array | null): ShownData {
   return { text: data.length > HEX_MAX ? `${bytes} …` : bytes, isWhole: false }
 }
 
-/** A text field could not save such a text as it was. */
+/** True if the text has both CRLF and LF line endings, which a textarea cannot preserve. */
 const hasMixedLineEnds = (text: string): boolean => text.includes('\r\n') && /(?<!\r)\n/.test(text)
 
-/** A text field would lose a lone `\r`. */
+/** True for control characters other than tab and LF. A textarea would lose a lone `\r`. */
 function hasControls(text: string): boolean {
   for (const char of text) if (char < ' ' && char !== '\t' && char !== '\n') return true
   return false
@@ -107,17 +108,17 @@ export const factsOf = (stat: Stat, zxid: (value: Stat['czxid']) => string): rea
   ],
 ]
 
-/** An id that fits into a line. Ids that a queue has made differ at their ends. */
+/** Shortens an id to fit into a line. It keeps the end, where generated ids differ. */
 export const shortId = (id: string): string => (id.length > 26 ? `${id.slice(0, 6)}…${id.slice(-12)}` : id)
 
-/** An error with its causes, as an indented list. */
+/** Formats an error and its causes as an indented list. */
 export function failureText({ name, message, code, cause, errors = [] }: TaskFailure, indent = ''): string {
   const first = `${indent}${name}${code === undefined ? '' : ` [${code}]`}: ${message}`
   const inner = [...(cause === undefined ? [] : [cause]), ...errors]
   return [first, ...inner.map((one) => failureText(one, `${indent}  `))].join('\n')
 }
 
-/** A value as a text to read: in one line if that is short. */
+/** Formats a value as JSON, on one line if it is short. A string is returned as it is. */
 export function valueText(value: unknown): string {
   if (typeof value === 'string') return value
   const write = (indent: number): string =>
