@@ -6,141 +6,177 @@ import type { Signaling } from '../signaling/signaling.ts'
 export type { IceServers } from '../mesh/ice-source.ts'
 
 /**
- * The state of this page's replica as plain data, for developers and their tools. Zxids are
- * `epoch:counter` in hexadecimal.
+ * The state of this page's replica as plain data, for debugging and tools. It is the result of
+ * {@link Keeper.inspect}. Zxids are formatted as `epoch:counter` in hexadecimal.
  */
 export interface Inspection {
+  /** The ensemble's name. */
   readonly ensemble: string
+  /** The ensemble's random id, which distinguishes ensembles of the same name. */
   readonly ensembleId: string
   /**
-   * What serves this page, where it is only a client: an address, or `replica` and its id; left out
-   * while no member serves it. Such a page has no replica of its own, and what a client cannot know
-   * is 0, empty or null.
+   * For a page without a replica, what serves it: an address, or `replica` followed by an id. It is
+   * absent while no member serves the page. On such a page, the fields that a client cannot know
+   * are 0, empty or null.
    */
   readonly server?: string
+  /** The id of this page's replica. */
   readonly replica: ReplicaId
   /**
-   * If this replica made the ensemble out of another one, by `recover`: that other ensemble, and
-   * its last zxid here. Else null.
+   * If this replica created the ensemble from another one through `recover`: the id of that
+   * ensemble, and its last zxid on this replica. Otherwise null.
    */
   readonly forkedFrom: { readonly ensemble: string; readonly zxid: string } | null
-  /** Higher than at every earlier start of this replica. */
+  /** A number that increases with every start of this replica. */
   readonly incarnation: number
-  /** The random id of this browser profile. Replicas with the same one may fail together. */
+  /** The random id of this browser profile. Replicas with the same id may fail together. */
   readonly browser: string
+  /** The replica's role in Zab. `looking` means that it has no leader. */
   readonly role: 'starting' | 'looking' | 'following' | 'leading' | 'observing' | 'stopped'
+  /** The leader's id, or null if no leader is known. */
   readonly leader: ReplicaId | null
   /**
-   * The replica that this one follows: the leader or, if this is an observer, perhaps a follower.
+   * The replica that this one receives writes from: the leader or, for an observer, possibly a
+   * replica that relays them.
    */
   readonly parent: ReplicaId | null
-  /** The last epoch that the replica has promised, and the last whose history it has. */
-  readonly epoch: { readonly accepted: number; readonly current: number }
   /**
-   * The log's last entry; the last one that is on this disk; the last one that the replica knows to
-   * be committed; and the last one that the tree shows.
+   * Zab's two epochs: `accepted` is the last one that the replica has promised to follow, and
+   * `current` is the one whose leader's history is in its log.
    */
+  readonly epoch: { readonly accepted: number; readonly current: number }
+  /** The replica's positions in the log. */
   readonly zxid: {
+    /** The last entry in the log. */
     readonly last: string
+    /** The last entry that is on this replica's disk. */
     readonly durable: string
+    /** The last entry that the replica knows to be committed. */
     readonly committed: string
+    /** The last entry that has been applied to the tree. */
     readonly applied: string
   }
-  /** The voters by the newest configuration in the log. */
+  /** The voters, according to the newest configuration in the log. */
   readonly voters: readonly ReplicaId[]
-  /** True while the voters are being changed: then a quorum of the former ones is needed, too. */
+  /**
+   * True while the voters are being changed. A commit then needs a majority of both the old and the
+   * new voters.
+   */
   readonly joint: boolean
   /**
-   * True after the replica's log has lost entries: it serves clients, and has no vote until a
-   * leader accepts it again.
+   * True after the replica's log has lost entries. The replica serves clients, but cannot vote
+   * until a leader readmits it.
    */
   readonly demoted: boolean
-  /** The log's format. It is raised when all voters and all connected members know a later one. */
+  /**
+   * The version of the log's format. It is raised once all voters and all connected members support
+   * a newer one.
+   */
   readonly format: number
   /**
-   * The names of devices, for those of the replicas above and below whose pages have given one (see
-   * the option `device`). Left out where there are none.
+   * The device names of the replicas that this object mentions, by replica id (see the option
+   * `device`). It is absent if none has a name.
    */
   readonly devices?: Readonly<Record<ReplicaId, string>>
   /** The links to other members. */
   readonly links: readonly {
+    /** The replica at the other end. */
     readonly peer: ReplicaId
+    /** Whether the link is still being established, or open. */
     readonly state: 'connecting' | 'open'
-    /** True if the worker has the link's channels; otherwise the page relays its messages. */
+    /**
+     * True if the link's channels were transferred to the worker. Otherwise the page relays them.
+     */
     readonly transferred: boolean
-    /** Bytes that wait to be sent. */
+    /** The number of bytes that are queued for sending. */
     readonly bufferedBytes: number
-    /** Messages since the link opened. */
+    /** The number of messages sent since the link opened. */
     readonly sent: number
+    /** The number of messages received since the link opened. */
     readonly received: number
   }[]
   /** All sessions of the ensemble. */
   readonly sessions: readonly {
+    /** The session id, as `0x` and 16 hexadecimal digits. */
     readonly id: string
-    /** Milliseconds. */
+    /** The session timeout in milliseconds. */
     readonly timeout: number
-    /** The number of its ephemeral nodes. */
+    /** The number of the session's ephemeral nodes. */
     readonly ephemerals: number
-    /** Is its client connected to this replica? */
+    /** True if the session's client is connected to this replica. */
     readonly here: boolean
   }[]
+  /** Statistics of this replica's tree. */
   readonly tree: {
+    /** The number of nodes. */
     readonly znodes: number
+    /** The total size of the nodes' data, in bytes. */
     readonly dataBytes: number
+    /** The number of watches that are set on this replica. */
     readonly watches: number
+    /** A hash of the tree, for comparing replicas at the same zxid. */
     readonly digest: string
   }
   /**
-   * The number of entries in the log, and the bytes that this site stores in this browser; null if
-   * the browser does not tell.
+   * The state of the storage. `entries` is the number of entries in the log. `bytes` is what this
+   * site stores in this browser, or null if the browser does not report it.
    */
   readonly storage: { readonly entries: number; readonly bytes: number | null; readonly state: 'open' | 'failed' }
-  /** The files of tasks that this browser holds, for all of its pages. */
+  /** The number and total size of the task files that this browser holds for all of its pages. */
   readonly files: { readonly count: number; readonly bytes: number }
-  /** How often rare things happened, such as refused links, by name. */
+  /** Counters of rare events, such as refused links, by name. */
   readonly marks: Readonly<Record<string, number>>
 }
 
-/** The events of a keeper, by name, and what each has in `detail`. */
+/** Maps the name of each event of a {@link Keeper} to the type of its `detail`. */
 export interface KeeperEvents {
-  /** The session's state has changed. See StateChange. */
+  /** The session's state has changed. See {@link StateChange}. */
   state: { readonly state: ClientState; readonly reason: string; readonly deadline: number | null }
-  /** The ensemble has changed. `inspect()` gives more. */
+  /**
+   * The replica's view of the ensemble has changed. {@link Keeper.inspect} returns more details.
+   */
   ensemble: {
+    /** The role of this page's replica. */
     readonly role: Inspection['role']
+    /** The leader's id, or null if no leader is known. */
     readonly leader: ReplicaId | null
+    /** The ids of the voters. */
     readonly voters: readonly ReplicaId[]
+    /** The replica's current epoch. */
     readonly epoch: number
   }
   /**
-   * Something waits, was refused or was repaired. `message` says more.
-   * - `NoQuorum`: the page waits for voters that are away.
-   * - `Starting`: the page waits for its own worker, for another tab that is being opened, or until
-   *   its data is read or has come.
-   * - `FounderNeeded`: no member answers, and this page may not found an ensemble.
-   * - `WrongSecret`, `EnsembleMismatch`: there are members with another secret, or of another
-   *   ensemble of this name. They stay apart from this page.
-   * - `NoPath`, `LinkFailed`: there is no connection to a member or a server, or the function
-   *   `iceServers` has failed.
-   * - `NotKept`: a signaling server that keeps data takes no more of this ensemble's, because its
-   *   disk or a limit is full. A device that is opened alone may lack what was written last.
-   * - `BadPeer`: another process has sent what no member sends, and was cut off or ignored.
+   * The page is waiting, or something was refused or repaired. `message` has the details.
+   *
+   * - `NoQuorum`: the page is waiting for voters that are unreachable.
+   * - `Starting`: the page is waiting for its own worker, for another tab that is opening, or for
+   *   its data to be read or received.
+   * - `FounderNeeded`: no member answers, and this page may not create the ensemble.
+   * - `WrongSecret`, `EnsembleMismatch`: some members have a different secret, or belong to a
+   *   different ensemble of the same name. This page does not link to them.
+   * - `NoPath`, `LinkFailed`: the page cannot connect to a member or a server, or the `iceServers`
+   *   function has failed.
+   * - `NotKept`: a signaling server that stores logs accepts no more of this ensemble's data,
+   *   because its disk is full or a quota is reached. A device that opens the ensemble alone may
+   *   lack the latest writes.
+   * - `BadPeer`: another process has violated the protocol, and was disconnected or ignored.
    * - `Incompatible`: a page or gateway of an older release was refused. Reload or update it.
-   * - `StorageFailed`, `WorkerFailed`, `UpdateNeeded`: this page's replica has ended. After
-   *   `UpdateNeeded` reload the page: the ensemble's log needs a later build.
-   * - `WentBackwards`, `Diverged`: this replica's data was older than it had been, or differed from
-   *   that of the others. It takes theirs.
-   * - `SetAside`: the ensemble has gone on without some of what this page holds, because it was
-   *   restored from a backup. This page takes the ensemble's data. What it had is kept as a copy,
-   *   and `onCopy` gives it.
-   * - `Over`: what earlier notices of the code `ends` have said is over; if this has a `peer`, only
-   *   those about that replica.
-   * - `Removed`: this browser has forgotten the ensemble (see `Keeper.forget`), and the keeper
-   *   ends.
-   * - `SecretChanged`: a member has called `changeSecret`, and the keeper ends. This page needs the
-   *   new secret or a new link.
+   * - `StorageFailed`, `WorkerFailed`, `UpdateNeeded`: this page's replica has stopped. After
+   *   `UpdateNeeded`, reload the page: the ensemble's log needs a newer version of the library.
+   * - `WentBackwards`, `Diverged`: this replica's data had reverted to an older state, or differed
+   *   from the other replicas' data. The replica replaces its data with theirs.
+   * - `SetAside`: the ensemble has continued without some of this page's data, because it was
+   *   restored from a backup. The page adopts the ensemble's data. Its previous data is kept as a
+   *   copy, which is passed to `onCopy`.
+   * - `Over`: the condition that earlier notices with the code `ends` reported has ended. If `peer`
+   *   is set, this applies only to the notices about that replica.
+   * - `Removed`: this browser has deleted its copy of the ensemble (see {@link Keeper.forget}), and
+   *   the keeper closes.
+   * - `SecretChanged`: a member has called `changeSecret`, and the keeper closes. This page needs
+   *   the new secret or a new invitation.
    */
   notice: {
+    /** The kind of notice. */
     readonly code:
       | 'NoQuorum'
       | 'Starting'
@@ -161,176 +197,213 @@ export interface KeeperEvents {
       | 'NoPath'
       | 'NotKept'
       | 'Over'
-    /** For people. Devices are called by their names, where they have one. */
+    /** A human-readable description. It refers to devices by name if they have one. */
     readonly message: string
-    /** The replica that the notice is about, or for which this page waits. */
+    /** The replica that the notice is about, or that this page is waiting for. */
     readonly peer?: ReplicaId
-    /** The name of that replica's device, where its page has given one. */
+    /** The device name of `peer`, if its page has set one. */
     readonly device?: string
-    /** Only for `Over`. */
+    /** Only for `Over`: the code of the notices that no longer apply. */
     readonly ends?: KeeperEvents['notice']['code']
   }
   /**
-   * The tree is on its way to this page's replica: first what this browser holds of it, then a
-   * snapshot from another member if the replica joins or was away for long. Every 100 ms at most,
-   * and at the end of each.
+   * This page's replica is loading the tree: first from this browser's storage, and then as a
+   * snapshot from another member if the replica is new or far behind. The event fires at most every
+   * 100 ms, and at the end of each phase.
    */
   progress: {
+    /** What is being loaded. */
     readonly what: 'snapshot'
+    /** The source: this browser's storage, or another member. */
     readonly from: 'disk' | 'member'
-    /** How many bytes have come so far. The total is unknown. */
+    /** The number of bytes loaded so far. The total is unknown. */
     readonly bytes: number
-    /** All bytes are here: the replica serves soon. */
+    /** True once all bytes have arrived. The replica will serve clients shortly. */
     readonly complete: boolean
   }
 }
 
 /**
- * Reads data that only this browser may hold. Only nodes that all may read can be read.
+ * Read-only access to data that may exist only in this browser. It is passed to the option
+ * `onCopy`, and covers only nodes that everyone may read. There are two kinds:
  *
- * - While there is no session yet, this is what the browser holds of the ensemble. Other reads wait
- *   for the session, and reject with `SessionExpired` if none comes within `sessionTimeout`.
- * - With `setAside`, it is a copy of what the browser held before the ensemble went on without it.
- *   It can be read until the keeper is closed. Other reads reject with `NoAuth`, and all with
- *   `Closed` once the copy was removed.
+ * - Without `setAside`, it reads this browser's stored data while `open` waits for a session. Reads
+ *   of protected nodes wait for the session, and reject with `SessionExpired` if there is none
+ *   within `sessionTimeout`.
+ * - With `setAside`, it reads a saved copy of the browser's data from before the ensemble continued
+ *   without that data. It is readable until the keeper closes. Reads of protected nodes reject with
+ *   `NoAuth`, and all reads reject with `Closed` once the copy has been removed.
  */
 export interface OwnCopy {
-  /** Only for a copy that was set aside. */
+  /** Present only for a copy that was set aside. */
   readonly setAside?: {
-    /** When, in milliseconds since 1970. */
+    /** When the copy was set aside, in milliseconds since 1970. */
     readonly at: number
     /**
-     * Deletes the copy for good. Until then, each page of this browser gets it when it opens a
-     * keeper.
+     * Deletes the copy permanently. Until then, every page of this browser that opens a keeper
+     * receives it.
      */
     remove(): Promise<void>
   }
-  /** The node's stat, or null where there is none. */
+  /** Resolves with the node's stat, or with null if the node does not exist. */
   exists(path: string): Promise<Stat | null>
-  /** The node's data, null where it has none. Rejects with NoNode. */
+  /**
+   * Resolves with the node's data and stat. `data` is null if the node has none.
+   *
+   * @throws {@link KeeperError} `NoNode`.
+   */
   getData(path: string): Promise<{ readonly data: Uint8Array | null; readonly stat: Stat }>
-  /** The names of the node's children, without its path. Rejects with NoNode. */
+  /**
+   * Resolves with the names (not the paths) of the node's children, and with its stat.
+   *
+   * @throws {@link KeeperError} `NoNode`.
+   */
   getChildren(path: string): Promise<{ readonly children: readonly string[]; readonly stat: Stat }>
 }
 
+/** The options of {@link Keeper.open}. Only `ensemble` is required. */
 export interface KeeperOpenOptions {
   /**
-   * The ensemble's name: 1 to 128 characters. Pages of one origin that give the same name share one
+   * The ensemble's name: 1 to 128 characters. Pages of one origin that pass the same name share one
    * tree.
    */
   readonly ensemble: string
   /**
-   * `ws:` or `wss:` address of a `tabkeeper proxy`. This page is then a client of the ZooKeeper
-   * servers that the proxy connects to. It starts no replica and ignores options about replicas and
-   * their links; `ensemble` is only a name.
+   * The `ws:` or `wss:` address of a `tabkeeper proxy`. The page then becomes a client of the
+   * ZooKeeper servers behind the proxy. It starts no replica, ignores the options for replicas and
+   * their links, and uses `ensemble` only as a label.
    */
   readonly server?: string
   /**
-   * `client`: this page runs no replica. A member serves it over a data channel; when that member
-   * is gone, another one does. Options about founding, voting and the worker are ignored. Default
-   * `member`.
+   * Whether this page runs a replica (`member`) or not (`client`). A client is served by a member
+   * over a WebRTC data channel, and fails over to another member when that one is gone. A client
+   * ignores the options for creating the ensemble, voting and the worker.
+   *
+   * @defaultValue `'member'`
    */
   readonly role?: 'member' | 'client'
   /**
-   * What its user calls this device, such as `Ann's laptop`: 1 to 64 characters. Notices and
-   * `inspect()` of all members use it in place of a replica's number. Default: it has no name. Has
-   * no effect on a page without a replica.
+   * The user's name for this device, such as `Ann's laptop`: 1 to 64 characters. On all members,
+   * notices use it instead of the replica's id, and `inspect()` lists it. It has no effect on a
+   * page without a replica. By default the device has no name.
    */
   readonly device?: string
   /**
-   * How long the session lives without a sign of this page, in milliseconds: 2 000 to 86 400 000,
-   * default 10 000.
+   * How long the session survives without contact from this page, in milliseconds: 2 000 to 86 400
+   * 000.
+   *
+   * @defaultValue 10000
    */
   readonly sessionTimeout?: number
   /**
-   * How many members vote: 1, 3 (default) or 5. Fewer do while there are too few members, or just
-   * two browsers. The leader's option counts.
+   * The number of members that vote. There are fewer voters while there are too few members, or
+   * only two browsers. The leader's value applies.
+   *
+   * @defaultValue 3
    */
   readonly voters?: 1 | 3 | 5
   /**
-   * After how many milliseconds a hidden page hands over the lead, if its replica has it: browsers
-   * throttle, freeze and discard hidden pages. It goes to a voter that has all entries of the log,
-   * and whose page is visible or that runs on a server. 0 to 86 400 000, default 10 000.
+   * How long the leader's page may be hidden before it transfers leadership, in milliseconds: 0 to
+   * 86 400 000. Browsers throttle, freeze and discard hidden pages. The new leader is a voter that
+   * has the whole log, and that runs in a visible page or on a server.
+   *
+   * @defaultValue 10000
    */
   readonly handoverAfterHidden?: number
   /**
-   * `true` keeps the vote on a home device, which can then always write, also offline. The vote
-   * goes neither to a signaling server nor, when its page is closed, to another browser; only a
-   * gateway may get it. Other browsers wait while the home device is away. Default `false`: a
-   * signaling server that stores logs gets the vote once a second device is expected, and without
-   * one a closing page hands it to a page that stays. Give the same value on all pages.
+   * Keeps the vote on a home device, which can then always write, even offline. The vote moves
+   * neither to a signaling server nor, when the page closes, to another browser; only a gateway may
+   * get it. Other browsers wait while the home device is unreachable.
+   *
+   * With `false`, a signaling server that stores logs gets the vote once a second device is
+   * expected. Without such a server, a closing page hands the vote to a page that stays open.
+   *
+   * Pass the same value on all pages.
+   *
+   * @defaultValue false
    */
   readonly keepVote?: boolean
   /**
-   * Whether this page may found an ensemble.
-   * - `auto` (default): it may if this browser knows none of this name and no member answers. With
-   *   `signaling`, a signaling server decides which page may.
-   * - `always`: it founds a new, empty one, even if this browser knows one of this name.
-   * - `never`: it only joins one. If there is none, `open` rejects with `NoNode`; with `signaling`,
-   *   `open` waits for a member instead.
+   * Whether this page may create the ensemble.
+   *
+   * - `auto`: it may if this browser knows no ensemble of this name and no member answers. With
+   *   `signaling`, a signaling server decides which page creates it.
+   * - `always`: it creates a new, empty ensemble, even if this browser knows one of this name.
+   * - `never`: it only joins. If the ensemble does not exist, `open` rejects with `NoNode`; with
+   *   `signaling`, `open` waits for a member instead.
+   *
+   * @defaultValue `'auto'`
    */
   readonly create?: 'auto' | 'always' | 'never'
   /**
-   * Whether to ask the browser to keep this site's data when the disk is full
-   * (`navigator.storage.persist()`). Default: only if the browser does not prompt the user for it;
-   * Firefox does. `true`: in Firefox, too, so open the keeper when the user can see the reason.
-   * `false`: never.
+   * Whether to ask the browser not to evict this site's data when the disk is full
+   * (`navigator.storage.persist()`).
+   *
+   * By default the library asks only if the browser shows no prompt for it; Firefox shows one. With
+   * `true` it also asks in Firefox, so open the keeper at a moment when the user can understand the
+   * prompt. With `false` it never asks.
    */
   readonly persist?: boolean
-  /** Ends the wait for a session: `open` rejects with `Aborted`. */
+  /** Aborts the wait for a session: `open` then rejects with `Aborted`. */
   readonly signal?: AbortSignal
   /**
-   * Called for every notice, also while `open` waits and there is no keeper to listen to. Without
-   * it, notices go to the console as warnings until `open` resolves.
+   * Called for every notice, including those emitted while `open` is pending and there is no keeper
+   * to listen to. Without this callback, notices are logged as console warnings until `open`
+   * resolves.
    */
   readonly onNotice?: (notice: KeeperEvents['notice']) => void
   /**
-   * Called for every `progress` event, also while `open` waits: a new member receives the tree
-   * before that resolves.
+   * Called for every `progress` event, including those emitted while `open` is pending. A new
+   * member receives the tree before `open` resolves.
    */
   readonly onProgress?: (progress: KeeperEvents['progress']) => void
   /**
-   * Called if `open` still waits for a session 3 s after this page's replica has started, for
-   * example because the voters are away, and this browser holds data of the ensemble. As long as
-   * `open` waits, `copy` reads that data, which may be old.
+   * Called with read-only access to this browser's own data, in two cases:
    *
-   * Also called, once for each, for copies of data without which the ensemble has gone on: after
-   * the notice `SetAside`, and whenever a keeper is opened while this browser still has one. Such a
-   * copy has `setAside`, and nothing merges it: take from it what the user wants to keep, and
-   * remove it.
+   * - `open` still has no session 3 s after the page's replica started, for example because the
+   *   voters are unreachable, and this browser holds data of the ensemble. While `open` is pending,
+   *   `copy` reads that data, which may be stale.
+   * - The ensemble has continued without some of this browser's data, which was set aside. The
+   *   callback runs once for each such copy: after the notice `SetAside`, and whenever a keeper
+   *   opens while the copy still exists. The copy has `setAside`, and is never merged
+   *   automatically: take what the user wants to keep, and then remove it.
    */
   readonly onCopy?: (copy: OwnCopy) => void
   /**
-   * How to find members in other browsers: `ws:` or `wss:` addresses of signaling servers
-   * (`tabkeeper signal`, or any that speaks the y-webrtc protocol), all of which are used, or a
-   * Signaling of the application's own. Default: only pages of this browser are found.
+   * How to find members in other browsers. Pass the `ws:` or `wss:` addresses of signaling servers
+   * (`tabkeeper signal`, or any server that speaks the y-webrtc protocol), all of which are used,
+   * or a custom {@link Signaling}. By default only pages of this browser are found.
    *
-   * For tokens that expire, give a function that returns the addresses. It is called before each
-   * connection, and again with backoff if it fails or takes more than 10 s. Invitations contain
-   * fixed addresses with their tokens, but none from a function.
+   * For tokens that expire, pass a function that returns the addresses. It is called before each
+   * connection, and retried with backoff if it fails or takes more than 10 s. Invitations include
+   * fixed addresses with their tokens, but no addresses from a function.
    */
   readonly signaling?: readonly string[] | (() => readonly string[] | Promise<readonly string[]>) | Signaling
   /**
-   * Only pages with this secret can be members: a password, or 16 to 64 random bytes (the keeper
-   * copies them). Needed with `signaling`. Null: every page that reaches the signaling may be a
-   * member. Within one browser no secret is needed, because only pages of the same origin are
-   * found.
+   * The secret that a page needs to become a member: a password, or 16 to 64 random bytes, which
+   * the keeper copies. It is required with `signaling`; pass null to admit every page that can
+   * reach the signaling. Within one browser no secret is needed, because only pages of the same
+   * origin are found.
    */
   readonly secret?: string | Uint8Array | null
   /**
-   * STUN and TURN servers, for members in other networks; default none. Give a function for
-   * credentials that expire. It is called before a connection when its last answer is a minute old,
-   * or 5 s after it failed. The connection waits for the answer, 5 s at most.
+   * STUN and TURN servers, for reaching members in other networks. By default there are none.
+   *
+   * For credentials that expire, pass a function. It is called before a connection if its last
+   * result is a minute old, or if it failed at least 5 s ago. The connection waits up to 5 s for
+   * the result.
    */
   readonly iceServers?: IceServers
   /**
-   * As in RTCConfiguration; default `all`. `relay`: connections to other browsers go only through
-   * the TURN servers among `iceServers`, which hides this page's addresses from their members.
+   * As in `RTCConfiguration`. With `relay`, connections to other browsers use only the TURN servers
+   * in `iceServers`, which hides this page's IP addresses from the members there.
+   *
+   * @defaultValue `'all'`
    */
   readonly iceTransportPolicy?: 'all' | 'relay'
   /**
-   * Makes the replica's worker. For bundlers and policies with which the library's own
-   * `new Worker(new URL(…))` fails.
+   * Creates the replica's Web Worker. Use it if the library's own `new Worker(new URL(…))` fails
+   * with your bundler or Content-Security-Policy.
    */
   readonly worker?: () => Worker
 }

@@ -2,13 +2,16 @@ import text from 'virtual:worker/timers'
 import type { Clock, TimerOrder } from '../client/clock.ts'
 import { pageClock } from './page/clock.ts'
 
-// One line, so that every bundler sees it.
+// Keep this on one line, so that every bundler detects the worker.
 const fromFile = (): Worker => new Worker(new URL('../../workers/timers.js', import.meta.url), { type: 'module' })
-/** For pages that cannot load the file: the bundler left it out, or it is of another origin. */
+/**
+ * The fallback if the worker's file cannot be loaded, because the bundler left it out or it is
+ * cross-origin.
+ */
 const fromText = (): Worker => new Worker(`data:text/javascript,${encodeURIComponent(text)}`, { type: 'module' })
 
 interface Pending {
-  /** When it fires, by `pageClock`. */
+  /** When the timer fires, in the time of `pageClock`. */
   readonly at: number
   readonly wake: () => void
 }
@@ -51,7 +54,7 @@ export class AwakeClock implements Clock {
     }
   }
 
-  /** Ends the worker. Timers go on in the page alone. */
+  /** Terminates the worker. Timers continue to run in the page alone. */
   close(): void {
     this.#closed = true
     this.#worker?.terminate()

@@ -10,77 +10,83 @@ import type { SetAsideCopies } from './admin/set-aside.ts'
 import type { Inspection } from './api.ts'
 import type { Invitation } from './joining/invitation-text.ts'
 
-/** A link to the replica that serves this page, for what pages say. */
+/** The connection for channel messages and RPC between this page and the replica that serves it. */
 export interface RelayPort {
   readonly port: Port
-  /** Aborts when the replica is gone, of which ports do not tell everywhere. */
+  /** Aborts when the replica is gone. Ports do not report that in every browser. */
   readonly signal: AbortSignal
 }
 
 /**
- * What serves a page's client: a replica of its own (`Tab`), that of another page (`ThinClient`),
- * or ZooKeeper servers (`ProxyClient`).
+ * Connects a keeper to whatever serves its session: the page's own replica (`Tab`), another page's
+ * replica (`ThinClient`), or ZooKeeper servers (`ProxyClient`).
  */
 export interface Backend {
-  /** How this page is named in elections by default. */
+  /** This page's default id in elections. */
   readonly id: string
-  /** Does what serves the client keep its session alive, without pings? */
+  /**
+   * True if the serving replica keeps the session alive, so that the client need not send pings.
+   */
   readonly keptByHost: boolean
   readonly connect: Connector
   /** Answers reads from this page's own tree while there is no connection. */
   readonly askOffline?: AskOffline
-  /** Left out where this page has no replica. */
+  /** Copies of data that the ensemble continued without. Absent if this page has no replica. */
   readonly copies?: SetAsideCopies
-  /** Did this browser hold data of the ensemble when the page opened it? */
+  /** True if this browser held data of the ensemble when the page opened it. */
   readonly holdsData?: boolean
   /**
-   * Called when the page's replica has begun anew, perhaps with newer data, which a signaling
-   * server has kept.
+   * Called when the page's replica has restarted, possibly with newer data from a signaling
+   * server's log.
    */
   onrenewed?: (() => void) | null
-  /** Times the pings of the session, and all that recipes wait for. */
+  /** The clock for the session's pings and for all timeouts of recipes. */
   readonly clock: Clock
-  /** The notice for a page that waits long for a session. */
+  /** The notice to emit if the page waits long for a session. */
   readonly lateNotice: { readonly code: 'NoQuorum' | 'Starting' | 'LinkFailed'; readonly message: string }
-  /** Why it has ended, or null. */
+  /** The error that ended this backend, or null while it runs. */
   readonly failure: KeeperError | null
-  /** Left out where this page cannot keep files. */
+  /** The store for the files of tasks. Absent if this page cannot store files. */
   readonly files?: FileKeeper
   /**
-   * Links the page to those with which it talks. `session`: its own. `ticked`: called several times
-   * a second, also while the page is hidden and its timers are slow. Left out where ZooKeeper
-   * servers serve the page.
+   * Opens the connection for channel messages and RPC. `session` is this page's session. `ticked`
+   * is called several times a second, even while the page is hidden and its timers are throttled.
+   * Absent for a client of ZooKeeper servers.
    */
   readonly connectRelay?: (session: SessionId, ticked: () => void) => Promise<RelayPort>
-  /** Replaces GONE_AFTER of channels where no message can be in flight. In milliseconds. */
+  /**
+   * Overrides `GONE_AFTER`, the milliseconds for which channels wait for a departed page's last
+   * messages. It is set where no message can be in flight.
+   */
   readonly goneAfter?: number
-  /** To be called once, before the client connects. */
+  /** Announces this page to the ensemble. Call it once, before the client connects. */
   join(): Promise<void>
   /**
-   * There is a session (16 hexadecimal digits): holds its lock, where there are others to see it.
-   * `timeout`: the session's, in milliseconds.
+   * Acquires the Web Lock of a new session, if other pages can use that lock to detect the
+   * session's end. `id` has 16 hexadecimal digits, and `timeout` is the session timeout in
+   * milliseconds.
    */
   holdSession(id: string, timeout: number): Promise<void>
   /**
-   * Calls `end`, which ends the session, when the page is closed. Left out where the page's replica
-   * does it.
+   * Registers `end`, which ends the session, to run when the page closes. Absent if the page's
+   * replica ends the session itself.
    */
   whenPageCloses?(end: () => void): void
   inspect(client: ZnodeClient): Promise<Inspection>
   reconfig(voters: readonly ReplicaId[]): Promise<unknown>
-  /** See `Keeper.stepDown`. */
+  /** Implements `Keeper.stepDown`. */
   stepDown(): Promise<void>
   /**
-   * For `Keeper.recover`: the id of this page's ensemble, if a new one may begin with its data.
-   * Looks for a quorum for 8 s. Rejects with `StillRunning` if there is one, or if other pages of
-   * this browser are in the ensemble, and with `Unsupported` where there is no replica.
+   * Checks that `Keeper.recover` may fork this page's ensemble, and resolves with the ensemble's
+   * id. It waits 8 s for a quorum. Rejects with `StillRunning` if there is one, or if other pages
+   * of this browser have the ensemble open, and with `Unsupported` if the page has no replica.
    */
   ensembleToFork(): Promise<EnsembleId>
   /**
-   * What another page needs to become a member or a client. Rejects with `Unsupported` where this
-   * page has no replica.
+   * Resolves with the data that another page needs to become a member or a client. Rejects with
+   * `Unsupported` if this page has no replica.
    */
   invitation(role: 'member' | 'client'): Promise<Invitation>
-  /** Idempotent. */
+  /** Shuts the backend down. Idempotent. */
   close(): Promise<void>
 }

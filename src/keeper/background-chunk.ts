@@ -14,5 +14,5 @@ export { invitationOf, invite, joining, revoke } from './joining/invitation.ts'
 export { changeSecret } from './secret/change-secret.ts'
 export { finishChange } from './secret/handover.ts'
 
-// What no page needs to open its keeper, and some need afterwards. Each page loads it as soon as
-// its keeper is open, because it may be offline when it needs it.
+// This lazy chunk holds the code that is not needed to open a keeper, but may be needed afterwards.
+// Every page loads it as soon as its keeper is open, because the page may be offline later.

@@ -52,58 +52,103 @@ import type { ChangeSecretOptions } from './secret/change-secret.ts'
 
 const ignore = (): void => undefined
 
-/** What a keeper does for a page, as an interface: a test can put another object in its place. */
+/**
+ * The part of {@link Keeper} that covers the znode tree and the ensemble's administration. It is an
+ * interface, so that a test can substitute its own object.
+ */
 export interface KeeperBase
   extends ZnodeClient,
     Pick<Keeper, 'ensemble' | 'inspect' | 'stepDown' | 'reconfig' | 'invitation'> {
-  /** See `Keeper.recover`. */
+  /** Creates a new ensemble from this browser's data. See {@link Keeper.recover}. */
   recover(options: { readonly force: true }): Promise<KeeperBase>
 }
 
 /**
- * A page's connection to its ensemble. The page is a client of a replica in its own worker, of
- * another page's replica, or of ZooKeeper servers. A keeper provides access to the tree of znodes,
- * to recipes and task queues that are built on it, and to the state of the page itself. Recipes and
- * queues are shared by name: all pages of the ensemble that give the same name use the same one.
+ * A page's connection to its ensemble, and the entry point of the library. Get one from
+ * {@link Keeper.open}. A keeper provides the tree of znodes, the recipes and task queues that are
+ * built on the tree, and the state of the page itself. Recipes and queues are shared by name: all
+ * pages of the ensemble that pass the same name use the same one. The name of a recipe or channel
+ * has 1 to 256 characters.
  *
- * Fires `state`, `ensemble`, `notice` and `progress`: see KeeperEvents.
+ * The page is a client of a replica in its own Web Worker, of another page's replica, or of
+ * ZooKeeper servers. When its session expires, the keeper opens a new one by itself.
+ *
+ * Writes are linearizable. Reads may be slightly stale, but never go back in time; see
+ * {@link Keeper.sync}. {@link ZnodeClient} describes what happens to calls while there is no
+ * connection, and lists the errors that every method of the tree can reject with.
+ *
+ * A keeper emits the events `state`, `ensemble`, `notice` and `progress`: see {@link KeeperEvents}.
  */
 export class Keeper extends KeeperEventSource implements KeeperBase {
-  /** The ensemble's name, as it was given. */
+  /** The ensemble's name, as passed to `open` or found in the invitation. */
   readonly ensemble: string
-  /** Locks, shared and exclusive. */
+  /**
+   * Exclusive and shared locks across all pages of the ensemble. A lock is released when its
+   * holder's session ends.
+   *
+   * @example
+   * ```ts
+   * await keeper.locks.request('report', async (hold) => {
+   *   // The guard makes the write fail if the lock was lost in the meantime.
+   *   await keeper.multi([hold.guard(), { op: 'create', path: '/report', data: 'done' }])
+   * })
+   * ```
+   */
   readonly locks: Locks
-  /** Services that pages offer, and others find. */
+  /**
+   * Service discovery and RPC: a page offers a value or functions under a name, and other pages
+   * find and call them.
+   *
+   * @example
+   * ```ts
+   * const offer = await keeper.services.offer('math', { add: (a = 0, b = 0) => a + b })
+   * const math = await keeper.services.get<{ add(a: number, b: number): number }>('math')
+   * console.log(await math.add(1, 2)) // 3
+   * await offer.close()
+   * ```
+   */
   readonly services: Services
-  /** Locks for a limited time, which outlive the page that holds them. */
+  /** Locks that last for a fixed time, even if the page that holds them closes. */
   readonly leases: Leases
   /**
-   * The latest 50 notices of this page, the oldest first, also those from before `open` resolved.
+   * The latest 50 notices of this page, oldest first, including those from before `open` resolved.
    */
   readonly notices: readonly TimedNotice[]
   readonly #parts: KeeperParts
   readonly #channels: LazyChannels
   /**
-   * Ends this page's task dispatcher. Pages have one only where ZooKeeper servers serve them
-   * (option `server`).
+   * Stops this page's task dispatcher. A page has one only as a client of ZooKeeper servers (option
+   * `server`).
    */
   #stopDispatching: (() => Promise<void>) | null = null
   #closing: Promise<void> | null = null
 
-  /** Resolves when `forget` knows how the latest keeper was opened. */
+  /** Resolves when the options of the latest keeper have been recorded, which `forget` needs. */
   static #attended: Promise<void> | null = null
 
   /**
-   * Opens this page's keeper, and resolves when it has a session. Without a quorum it waits, and a
-   * notice says so. Rejects with:
-   * - `BadArguments`, or `Unsupported` where the browser lacks something: the message names it;
-   * - `NoNode`: `create` is `never`, and there is no such ensemble (with `signaling` it waits for a
-   *   member instead);
-   * - `WrongSecret`: its members, or what this browser holds of it, have another secret (a page
-   *   without a replica waits instead, with the notice `LinkFailed`); or the secret was changed;
-   * - `TooManySessions`: the ensemble takes no more sessions; or this page has no replica, and no
-   *   member (with `server`: the proxy) has a place for another client;
-   * - `WorkerFailed`, `StorageFailed`, `UpdateNeeded`, or `Aborted` by `signal`.
+   * Opens a keeper for this page, and resolves when it has a session. By default it creates the
+   * ensemble if there is none of this name. Without a quorum it waits, and a notice reports why.
+   *
+   * @throws {@link KeeperError} with one of these codes:
+   * - `BadArguments` for an invalid option, or `Unsupported` if the browser lacks a feature. The
+   *   message names it.
+   * - `NoNode` if `create` is `never` and the ensemble does not exist. With `signaling`, the call
+   *   waits for a member instead.
+   * - `WrongSecret` if the members, or this browser's stored data, have a different secret, or if
+   *   the secret was changed. If the secret of a page without a replica differs, the page waits
+   *   instead, with the notice `LinkFailed`.
+   * - `TooManySessions` if the ensemble accepts no more sessions, or if this page has no replica
+   *   and no member (with `server`: the proxy) accepts another client.
+   * - `WorkerFailed`, `StorageFailed` or `UpdateNeeded` if the replica cannot start.
+   * - `Aborted` if `signal` aborts.
+   *
+   * @example
+   * ```ts
+   * const notes = await Keeper.open({ ensemble: 'notes' })
+   * await notes.create('/title', 'Shopping list', { ifMissing: true })
+   * await notes.close()
+   * ```
    */
   static async open(options: KeeperOpenOptions): Promise<Keeper> {
     const checked = checkOpenOptions(options)
@@ -112,35 +157,50 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   }
 
   /**
-   * As `open`, into the ensemble of an `invitation`: any text or address that contains what a
-   * member got from `keeper.invitation`. The page becomes a member or a client, as the invitation
-   * says, and never creates an ensemble. Where members find each other by an application's own
-   * Signaling, `options` must have it. Rejects with `BadArguments` also where the text is no
-   * invitation, and with `NoNode` where it is from a page without `signaling` in another browser.
+   * Opens a keeper in the ensemble that an invitation names. The page becomes a member or a client,
+   * depending on the invitation, and never creates an ensemble.
+   *
+   * @param invitation - Any text or URL that contains a result of {@link Keeper.invitation}.
+   * @param options - As for {@link Keeper.open}. If the members use a custom {@link Signaling},
+   * pass it here as `signaling`.
+   * @throws {@link KeeperError} as `open` does; also `BadArguments` if the text contains no
+   * invitation for a member or client, and `NoNode` if the invitation was made in another browser
+   * by a page without `signaling`.
    */
   static async join(
     invitation: string | URL,
     options: Omit<KeeperOpenOptions, 'ensemble' | 'role' | 'secret' | 'create' | 'server'> = {},
   ): Promise<Keeper> {
-    // Most invitations are for other browsers, so this code is needed next.
+    // Preload the network code, because most invitations lead to other browsers.
     networkChunk().catch(ignore)
     return Keeper.#open(await (await backgroundChunk()).joining(invitation, options))
   }
 
   /**
-   * Opens the visitor's own group of devices: the one of the invitation in the page's address, else
-   * the one that this browser remembers in localStorage, else a new one with a random name and
-   * secret. It also follows a link that is pasted into the open tab. `onInvitation` decides whether
-   * a link replaces the remembered group. Rejects as `open` and `join` do.
+   * Opens the visitor's own group of devices, which is an ensemble whose name and secret the
+   * library manages. It uses the first of these that exists:
+   *
+   * 1. the group of an invitation in the page's URL;
+   * 2. the group that this browser remembers in localStorage;
+   * 3. a new group with a random name and secret.
+   *
+   * It also follows an invitation link that is pasted into the open tab. `onInvitation` decides
+   * whether a link replaces the remembered group.
+   *
+   * @throws {@link KeeperError} as `open` and `join` do; also `StorageFailed` if the page may not
+   * use localStorage.
    */
   static async openGroup(options: GroupOptions): Promise<Keeper> {
     return (await backgroundChunk()).openGroup(options, Keeper)
   }
 
   /**
-   * As `keeper.recover`, for a page that cannot have a keeper, because `open` waits for a quorum.
-   * End that `open` by its `signal` first and await its rejection, else this rejects with
-   * `StillRunning`. Rejects with `NoNode` where this browser holds no replica of the ensemble.
+   * Recovers from the permanent loss of a quorum, like the instance method `recover`, for a page
+   * that has no keeper because `open` is still waiting. First abort that `open` through its
+   * `signal`, and await its rejection.
+   *
+   * @throws {@link KeeperError} as the instance method does; also `StillRunning` if that `open` is
+   * still pending, and `NoNode` if this browser holds no replica of the ensemble.
    */
   static async recover(options: KeeperOpenOptions & { readonly force: true }): Promise<Keeper> {
     const checked = checkOpenOptions(options)
@@ -150,14 +210,21 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   }
 
   /**
-   * For a user who signs out: deletes what this browser holds of the ensemble, with the files of
-   * its tasks, and ends all keepers that have it open here, with the notice `Removed`. Where this
-   * page has had it open, the name is enough; else give the options of `open`. First the votes of
-   * this browser, and what the others lack, go to a page of another browser, to a gateway, or to a
-   * signaling server that has the vote. If none is there within 10 s, this rejects with
-   * `BadArguments`, whose message names the devices that could not continue, and nothing is
-   * deleted. `force`: delete it all the same. What `openGroup` has remembered is deleted too.
-   * Servers keep what they have, and the application its own secret.
+   * Deletes this browser's copy of an ensemble, for a user who signs out. This includes the files
+   * of tasks, and what `openGroup` has remembered. All keepers of the ensemble in this browser
+   * close with the notice `Removed`. Servers keep their data, and the application must delete its
+   * own copy of the secret.
+   *
+   * Before it deletes anything, the call transfers this browser's votes, and any log entries that
+   * the others lack, to a page in another browser, to a gateway, or to a signaling server that has
+   * the vote. `force: true` skips that step.
+   *
+   * If this page has had the ensemble open, `ensemble` is the only option needed. Otherwise pass
+   * the options of `open`.
+   *
+   * @throws {@link KeeperError} `BadArguments` if nobody can take over within 10 s. Nothing is
+   * deleted then, and the message names the devices that could not continue. `Unsupported` for a
+   * page without a replica.
    */
   static async forget(options: KeeperOpenOptions & { readonly force?: boolean }): Promise<void> {
     checkOpenOptions(options)
@@ -196,79 +263,256 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     sessions.onState((change) => this.dispatchEvent(keeperEvent('state', change)))
   }
 
-  /** The client of the present session. When a session is over, the keeper asks for another one. */
+  /**
+   * The client to which tree calls are delegated. It uses the current session, which is replaced
+   * when it expires.
+   */
   get #client(): ZnodeClient {
     return this.#parts.sessions.calls
   }
 
-  // The znode tree. ZnodeClient documents these members; editors show its text here, too.
+  // The znode tree. Keep these docstrings consistent with those of ZnodeClient.
 
+  /** The state of the session. After `lost`, the keeper normally opens a new session by itself. */
   get state(): ClientState {
     return this.#parts.sessions.state
   }
+  /** The id of the current session, or `0n` until there is one. */
   get sessionId(): SessionId {
     return this.#client.sessionId
   }
+  /**
+   * The session timeout in milliseconds: as granted by the ensemble or, before that, as requested.
+   */
   get sessionTimeout(): number {
     return this.#client.sessionTimeout
   }
+  /** The zxid of the last reply. Reads include all changes up to it. */
   get lastZxid(): Zxid {
     return this.#client.lastZxid
   }
+  /** Calls `listener` on every change of `state`, until `signal` aborts. */
   onState(listener: (change: StateChange) => void, options?: { readonly signal?: AbortSignal }): void {
     this.#parts.sessions.onState(listener, options)
   }
+  /**
+   * Creates a node, and resolves when a quorum has it on disk. For a sequential node, `path` in the
+   * result includes the sequence number.
+   *
+   * @throws {@link KeeperError} `NoNode` if the parent is missing (see the option `parents`),
+   * `NodeExists` (see `ifMissing`), `NoChildrenForEphemerals`, `NoAuth`, `InvalidACL` or
+   * `QuotaExceeded`.
+   *
+   * @example
+   * ```ts
+   * await keeper.create('/app/config', 'dark', { parents: true })
+   * // An ephemeral node is deleted when this page's session ends.
+   * const { path } = await keeper.create('/app/tab-', null, { mode: 'ephemeralSequential' })
+   * console.log(path)
+   * ```
+   */
   create(path: string, data?: Data, options?: CreateOptions): Promise<{ readonly path: string; readonly stat: Stat }> {
     return this.#client.create(path, data, options)
   }
+  /**
+   * Deletes a node. With `version`, it does so only if the node has that version.
+   *
+   * @throws {@link KeeperError} `NoNode`, `BadVersion`, `NotEmpty` if the node has children, or
+   * `NoAuth`.
+   *
+   * @example
+   * ```ts
+   * const { stat } = await keeper.create('/draft', 'text')
+   * await keeper.delete('/draft', { version: stat.version })
+   * ```
+   */
   delete(path: string, options?: VersionOptions): Promise<void> {
     return this.#client.delete(path, options)
   }
+  /**
+   * Resolves with the node's stat, or with null if the node does not exist. The option `watch` sets
+   * a one-shot watch, also on a missing node.
+   *
+   * @example
+   * ```ts
+   * const stat = await keeper.exists('/ready', { watch: (event) => console.log(event.type) })
+   * console.log(stat) // null
+   * await keeper.create('/ready') // The watch logs "NodeCreated".
+   * ```
+   */
   exists(path: string, options?: ReadOptions): Promise<Stat | null> {
     return this.#client.exists(path, options)
   }
+  /**
+   * Resolves with the node's data and stat. `data` is null if the node has none.
+   *
+   * @throws {@link KeeperError} `NoNode` or `NoAuth`.
+   *
+   * @example
+   * ```ts
+   * await keeper.create('/greeting', 'Hello')
+   * const { data, stat } = await keeper.getData('/greeting')
+   * if (data !== null) console.log(new TextDecoder().decode(data), stat.version) // Hello 0
+   * ```
+   */
   getData(path: string, options?: ReadOptions): Promise<{ readonly data: Uint8Array | null; readonly stat: Stat }> {
     return this.#client.getData(path, options)
   }
+  /**
+   * Replaces the node's data, and resolves with its new stat. With `version`, the write is a
+   * compare-and-swap.
+   *
+   * @throws {@link KeeperError} `NoNode`, `BadVersion`, `NoAuth` or `QuotaExceeded`.
+   *
+   * @example
+   * ```ts
+   * const { stat } = await keeper.create('/theme', 'light')
+   * // This rejects with BadVersion if another page has written in the meantime.
+   * await keeper.setData('/theme', 'dark', { version: stat.version })
+   * ```
+   */
   setData(path: string, data: Data, options?: VersionOptions): Promise<Stat> {
     return this.#client.setData(path, data, options)
   }
+  /**
+   * Resolves with the names (not the paths) of the node's children, sorted by UTF-16 code units,
+   * and with the node's stat.
+   *
+   * @throws {@link KeeperError} `NoNode`, `NoAuth`, or `ThrottledOp` if the names exceed 8 MiB.
+   *
+   * @example
+   * ```ts
+   * await keeper.create('/todos/milk', null, { parents: true })
+   * await keeper.create('/todos/bread')
+   * const { children } = await keeper.getChildren('/todos')
+   * console.log(children) // ['bread', 'milk']
+   * ```
+   */
   getChildren(
     path: string,
     options?: ReadOptions,
   ): Promise<{ readonly children: readonly string[]; readonly stat: Stat }> {
     return this.#client.getChildren(path, options)
   }
+  /**
+   * Resolves with the node's access control list (ACL) and stat.
+   *
+   * @throws {@link KeeperError} `NoNode` or `NoAuth`.
+   */
   getAcl(path: string, options?: CallOptions): Promise<{ readonly acl: readonly Acl[]; readonly stat: Stat }> {
     return this.#client.getAcl(path, options)
   }
+  /**
+   * Replaces the node's ACL, and resolves with its new stat. The option `version` is compared with
+   * the stat's `aversion`.
+   *
+   * @throws {@link KeeperError} `NoNode`, `BadVersion`, `NoAuth` or `InvalidACL`.
+   */
   setAcl(path: string, acl: readonly Acl[], options?: VersionOptions): Promise<Stat> {
     return this.#client.setAcl(path, acl, options)
   }
+  /**
+   * Applies several writes atomically: all of them, or none. Resolves with one result for each
+   * operation.
+   *
+   * @throws {@link KeeperError} if an operation fails. The error's `results` has one code for each
+   * operation.
+   *
+   * @example
+   * ```ts
+   * const { stat } = await keeper.create('/inbox', 'letter')
+   * await keeper.multi([
+   *   { op: 'delete', path: '/inbox', version: stat.version },
+   *   { op: 'create', path: '/archive', data: 'letter' },
+   * ])
+   * ```
+   */
   multi(ops: readonly Op[], options?: CallOptions): Promise<readonly OpResult[]> {
     return this.#client.multi(ops, options)
   }
+  /**
+   * Reads several nodes from the same state of the tree. A read that fails has an `error` result,
+   * and does not affect the others.
+   *
+   * @throws {@link KeeperError} `ThrottledOp` if the response exceeds 8 MiB.
+   */
   multiRead(ops: readonly ReadOp[], options?: CallOptions): Promise<readonly ReadOpResult[]> {
     return this.#client.multiRead(ops, options)
   }
+  /**
+   * Waits until this session has caught up with the leader. Afterwards, reads include every write
+   * that had resolved on any page before the call. As in ZooKeeper, this holds for all nodes,
+   * whatever `path` is.
+   *
+   * @example
+   * ```ts
+   * await keeper.sync()
+   * const isDone = (await keeper.exists('/done')) !== null
+   * console.log(isDone)
+   * ```
+   */
   sync(path?: string, options?: CallOptions): Promise<void> {
     return this.#client.sync(path, options)
   }
+  /**
+   * Authenticates the session with an identity that ACLs can name, such as the scheme `digest` with
+   * `user:password`. A session can have several identities of one scheme.
+   *
+   * If the credentials are refused, the session ends, the keeper opens no new one, and later calls
+   * reject with `AuthFailed`.
+   */
   addAuth(scheme: string, auth: Uint8Array | string): Promise<void> {
     return this.#client.addAuth(scheme, auth)
   }
+  /**
+   * Authenticates the session with a key pair (ECDSA with P-256), without sending the private key.
+   * ACLs name the public key as `{ scheme: 'key', id: await keyId(publicKey) }`. The proof is valid
+   * for this session only, so it cannot be replayed. The call waits until there is a session. A
+   * refused proof has the same effect as in {@link Keeper.addAuth}.
+   *
+   * @throws {@link KeeperError} `BadArguments`, or `Unsupported` outside a secure context.
+   */
   addKey(pair: KeyPair, options?: CallOptions): Promise<void> {
     return this.#client.addKey(pair, options)
   }
+  /** Resolves with the identities that this session has authenticated, and the client's address. */
   whoAmI(options?: CallOptions): Promise<readonly { readonly scheme: string; readonly user: string }[]> {
     return this.#client.whoAmI(options)
   }
+  /**
+   * Resolves with the sorted paths of this session's ephemeral nodes that start with `prefix`, or
+   * of all of them if there is no `prefix`.
+   */
   getEphemerals(prefix?: string, options?: CallOptions): Promise<readonly string[]> {
     return this.#client.getEphemerals(prefix, options)
   }
+  /**
+   * Resolves with the number of the node's descendants, at any depth.
+   *
+   * @throws {@link KeeperError} `NoNode` or `NoAuth`.
+   */
   getAllChildrenNumber(path: string, options?: CallOptions): Promise<number> {
     return this.#client.getAllChildrenNumber(path, options)
   }
+  /**
+   * Sets a persistent watch, and resolves with an async iterator over every change of the node at
+   * `path`, in zxid order. With `recursive`, it also yields the changes of all descendants, but no
+   * `NodeChildrenChanged`. {@link WatchNotice} describes how it reports a lost connection.
+   *
+   * The watch continues in the keeper's next session. End it with `break` or `signal`.
+   *
+   * @throws {@link KeeperError} `QuotaExceeded` if the connection has too many watches.
+   *
+   * @example
+   * ```ts
+   * const changes = await keeper.watch('/config')
+   * await keeper.create('/config', 'dark')
+   * for await (const change of changes) {
+   *   console.log(change.type, change.path) // NodeCreated /config
+   *   break
+   * }
+   * ```
+   */
   watch(
     path: string,
     options?: { readonly recursive?: boolean; readonly signal?: AbortSignal },
@@ -278,82 +522,199 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
 
   // Recipes.
 
-  /** Allows at most `permits` holders at a time: 1 to 100 000, the same number on all pages. */
+  /**
+   * Returns a semaphore that allows at most `permits` holders at a time. `permits` is 1 to 100 000,
+   * and must be the same on all pages.
+   *
+   * @throws {@link KeeperError} `BadArguments`.
+   *
+   * @example
+   * ```ts
+   * const permit = await keeper.semaphore('uploads', 3).acquire()
+   * console.log('At most three uploads run at a time.')
+   * await permit.release()
+   * ```
+   */
   semaphore(name: string, permits: number): Semaphore {
     return new Semaphore(this.#parts.context, name, permits)
   }
 
-  /** A group of pages: each joins with an id, and all see which members are there. */
+  /**
+   * Returns a membership group: each page joins with an id, and all pages can list and watch the
+   * members.
+   *
+   * @throws {@link KeeperError} `BadArguments`.
+   *
+   * @example
+   * ```ts
+   * const editors = keeper.membership('editors')
+   * const membership = await editors.join('Ann')
+   * console.log((await editors.members()).length) // 1
+   * await membership.leave()
+   * ```
+   */
   membership(name: string): Group {
     return new Group(this.#parts.context, name)
   }
 
-  /** Makes pages wait from the time when one closes the barrier until one opens it. */
+  /**
+   * Returns a barrier. Once any page has closed it, pages wait at it until any page opens it.
+   *
+   * @throws {@link KeeperError} `BadArguments`.
+   */
   barrier(name: string): Barrier {
     return new Barrier(this.#parts.context, name)
   }
 
-  /** Lets pages begin together when `members` of them have entered, and end together. */
+  /**
+   * Returns a double barrier: pages start together once `members` of them have entered, and finish
+   * together.
+   *
+   * @throws {@link KeeperError} `BadArguments`.
+   */
   doubleBarrier(name: string, members: number): DoubleBarrier {
     return new DoubleBarrier(this.#parts.context, name, members)
   }
 
-  /** Lets pages wait until others have counted it down `count` times. */
+  /**
+   * Returns a countdown latch, at which pages wait until it has been counted down `count` times.
+   *
+   * @throws {@link KeeperError} `BadArguments`.
+   */
   latch(name: string, count: number): CountdownLatch {
     return new CountdownLatch(this.#parts.context, name, count)
   }
 
-  /** A whole number that pages change together. Each addition counts exactly once. */
+  /**
+   * Returns a shared integer counter. Each addition is applied exactly once.
+   *
+   * @throws {@link KeeperError} `BadArguments`.
+   *
+   * @example
+   * ```ts
+   * const visits = keeper.counter('visits')
+   * await visits.add(1)
+   * console.log(await visits.get()) // 1
+   * ```
+   */
   counter(name: string): Counter {
     return new Counter(this.#parts.context, name)
   }
 
-  /** Unique numbers, fetched in blocks of `block` (1 to 1 000 000, default 100). */
+  /**
+   * Returns a generator of numbers that are unique across all pages. It reserves them in blocks of
+   * `block` numbers: 1 to 1 000 000, by default 100.
+   *
+   * @throws {@link KeeperError} `BadArguments`.
+   */
   ids(name: string, options: { readonly block?: number } = {}): IdGenerator {
     return new IdGenerator(this.#parts.context, name, checkOptions(options, IDS).block ?? 100)
   }
 
-  /** One value that pages share, stored as JSON. */
+  /**
+   * Returns a cell: one value that all pages share, stored as JSON.
+   *
+   * @throws {@link KeeperError} `BadArguments`.
+   *
+   * @example
+   * ```ts
+   * const tags = keeper.cell<string[]>('tags')
+   * await tags.set(['red'])
+   * const { value } = await tags.update((current) => [...(current ?? []), 'green'])
+   * console.log(value) // ['red', 'green']
+   * ```
+   */
   cell<T>(name: string): Cell<T> {
     return new Cell<T>(this.#parts.context, name)
   }
 
-  /** A local copy of the subtree at `path`, kept up to date until it is closed. */
+  /**
+   * Returns a local copy of the subtree at `path`, which stays up to date until it is closed.
+   *
+   * @example
+   * ```ts
+   * await keeper.create('/todos/milk', null, { parents: true })
+   * const cache = await keeper.cache('/todos').ready()
+   * console.log([...cache.nodes.keys()])
+   * await cache.close()
+   * ```
+   */
   cache(path: string): Cache {
     return new Cache(this.#parts.context, path)
   }
 
   /**
-   * Keeps an ephemeral node at `path`. Resolves when it exists. If there is another node, this
-   * waits until that is deleted, and warns in the console if it is persistent.
+   * Maintains an ephemeral node at `path`, and recreates it in each new session until the result is
+   * closed. Resolves when the node exists. If the path is taken, the call waits until that node is
+   * deleted, and logs a warning if the node is persistent.
+   *
+   * @example
+   * ```ts
+   * const presence = await keeper.presence('/ann', 'online')
+   * await presence.update('away')
+   * await presence.close()
+   * ```
    */
   presence(path: string, data: Data = null, options: { readonly signal?: AbortSignal } = {}): Promise<Presence> {
     return keepPresent(this.#parts.context, path, data, options)
   }
 
-  /** Divides `items` among the pages that take part. All pages must give the same items. */
+  /**
+   * Returns a partition, which divides `items` among the participating pages. All pages must pass
+   * the same items.
+   *
+   * @throws {@link KeeperError} `BadArguments`, for example if `items` has duplicates.
+   */
   partition(name: string, items: readonly string[]): Partition {
     return new Partition(this.#parts.context, name, items)
   }
 
-  /** A queue of bytes. For tasks with retries and results, use `queue`. */
+  /**
+   * Returns a simple queue of bytes. For tasks with retries and results, use {@link Keeper.queue}.
+   *
+   * @throws {@link KeeperError} `BadArguments`.
+   */
   plainQueue(name: string): PlainQueue {
     return new PlainQueue(this.#parts.context, name)
   }
 
   /**
-   * Opens a channel. It works like a BroadcastChannel, but reaches all pages of the ensemble, on
-   * all devices. Nothing is stored. `Message`: what `postMessage` takes; `Shared`: what `share`
-   * does. Throws `Unsupported` where ZooKeeper servers serve the page (option `server`), and
-   * BadArguments.
+   * Opens a channel. It works like a `BroadcastChannel`, but reaches all pages of the ensemble, on
+   * all devices. Nothing is stored.
+   *
+   * @typeParam Message - The type that `postMessage` accepts.
+   * @typeParam Shared - The type that `share` accepts.
+   * @throws {@link KeeperError} `BadArguments`, or `Unsupported` for a client of ZooKeeper servers
+   * (option `server`).
+   *
+   * @example
+   * ```ts
+   * const chat = keeper.channel<string>('chat')
+   * chat.onmessage = (event) => console.log(event.from, event.data)
+   * chat.onjoin = () => console.log(chat.others.length, 'other pages are here')
+   * chat.postMessage('Hello')
+   * ```
    */
   channel<Message = unknown, Shared = unknown>(name: string): Channel<Message, Shared> {
     return this.#channels.channel(name)
   }
 
   /**
-   * An election of one leader among pages. `id`: how this page is named in it; by default its
-   * replica's id, or a random one where it has no replica.
+   * Returns an election of one leader among the pages that take part. It is independent of which
+   * replica leads the ensemble.
+   *
+   * `id` is this page's name in the election. It defaults to the id of the page's replica, or to a
+   * random id for a page without a replica.
+   *
+   * @throws {@link KeeperError} `BadArguments`.
+   *
+   * @example
+   * ```ts
+   * await keeper.election('cleanup').lead(async (leadership) => {
+   *   // This page leads until the function returns.
+   *   await keeper.multi([leadership.guard(), { op: 'create', path: '/cleaned' }])
+   * })
+   * ```
    */
   election(name: string, options: { readonly id?: string } = {}): Election {
     const { backend, context } = this.#parts
@@ -361,17 +722,30 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   }
 
   /**
-   * The task queue of this name: any page adds tasks, any page's `worker` runs them, and each task
-   * completes once. `M` maps each task's name to its input and output. Throws BadArguments. The
-   * first call loads the code of queues. If that does not arrive, because the site was deployed
-   * again meanwhile, the queue's methods reject with UpdateNeeded.
+   * Returns the task queue of this name. Any page can add tasks, and any page's `worker` can run
+   * them. A task runs at least once and completes exactly once.
+   *
+   * The queue's code is loaded lazily. If it cannot be loaded, for example because the site was
+   * redeployed, the queue's methods reject with `UpdateNeeded`.
+   *
+   * @typeParam M - Maps each task name to the types of its input and output.
+   * @throws {@link KeeperError} `BadArguments`.
+   *
+   * @example
+   * ```ts
+   * const queue = keeper.queue<{ double: { in: number; out: number } }>('math')
+   * const worker = await queue.worker({ double: (input) => input * 2 })
+   * const task = await queue.add('double', 21)
+   * console.log(await task.result()) // 42
+   * await worker.close()
+   * ```
    */
   queue<M extends TaskMap<M>>(name: string, options?: TaskQueueOptions<M>): TaskQueue<M> {
     return lazyQueue<M>(name, options, async (...nameAndOptions) => {
       const { openQueue, dispatch } = await loadChunk('queues', import('../tasks/queue/queue-chunk.ts'))
       const { options: opened, context } = this.#parts
-      // In an ensemble of pages the leader's worker dispatches tasks. ZooKeeper servers do not:
-      // there the pages that use queues elect one page to do it.
+      // In an ensemble of pages, the leader's worker dispatches tasks. ZooKeeper servers cannot, so
+      // their clients elect a dispatcher among the pages that use queues.
       if (opened.server !== undefined && this.#closing === null) this.#stopDispatching ??= dispatch(context)
       return openQueue(context, ...nameAndOptions)
     })
@@ -379,50 +753,68 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
 
   // This page and its ensemble.
 
-  /** The state of this page's replica and of its connections, as plain data. */
+  /**
+   * Resolves with the state of this page's replica and its connections, as plain data for
+   * debugging.
+   *
+   * @example
+   * ```ts
+   * const { role, voters, tree } = await keeper.inspect()
+   * console.log(role, voters.length, tree.znodes)
+   * ```
+   */
   async inspect(): Promise<Inspection> {
     const state = await this.#parts.backend.inspect(this.#client)
     return (await backgroundChunk()).withDevices(state, this.#client)
   }
 
   /**
-   * Asks the leader to hand over the lead to another voter that has all entries of the log.
-   * Resolves when another member leads. Rejects with `Timeout` if none does after 8 s, or if no
-   * member leads at the time of the call, and with `Unsupported` where this page has no replica.
+   * Asks the leader to transfer leadership to another voter that has the whole log. Resolves when
+   * another member leads.
+   *
+   * @throws {@link KeeperError} `Timeout` if there is no leader at the time of the call, or no new
+   * one after 8 s. `Unsupported` if this page has no replica.
    */
   stepDown(): Promise<void> {
     return this.#parts.backend.stepDown()
   }
 
   /**
-   * Makes these members the voters: an odd number, 15 at most. The leader continues to choose
-   * voters: it soon takes votes away again if there are more than its option `voters` says, or if
-   * one browser has a majority while others are here. Rejects with `NewConfigNoQuorum` (also if one
-   * of them is not linked to the leader within 10 s), `ReconfigInProgress`, `BadArguments`,
-   * `ConnectionLoss` where this page's replica does not lead, or `Unsupported` where it has none.
+   * Makes these members the voters. Their number must be odd, and at most 15.
+   *
+   * The leader still manages the voters automatically afterwards. It soon removes votes again if
+   * there are more than its option `voters` allows, or if one browser has a majority while other
+   * browsers are connected.
+   *
+   * @throws {@link KeeperError} `NewConfigNoQuorum` (also if one of the members is not linked to
+   * the leader within 10 s), `ReconfigInProgress`, `BadArguments`, `ConnectionLoss` if this page's
+   * replica is not the leader, or `Unsupported` if the page has no replica.
    */
   async reconfig(voters: readonly ReplicaId[]): Promise<void> {
     await this.#parts.backend.reconfig(voters)
   }
 
   /**
-   * The last resort, where the voters that are missing will not come back. Ends this keeper, and
-   * opens another one in a **new ensemble** of the same name. That begins with the newest log that
-   * this browser holds, and the page's new replica is its only voter. The two ensembles never
-   * merge: a member of the old one that comes back stays in it, and both sides get the notice
-   * `EnsembleMismatch`. All sessions are over.
+   * Recovers from the permanent loss of a quorum. Use it as a last resort, when the missing voters
+   * will not return. It first waits 8 s for a quorum.
    *
-   * It first looks for a quorum for 8 s. If it rejects with `BadArguments` (`force` is missing),
-   * `StillRunning` (there is a quorum, or other pages of this browser are in the ensemble: close
-   * them first) or `Unsupported` (this page has no replica), nothing has changed. If it rejects
-   * with `NoNode` (the browser's logs are empty), `UpdateNeeded` (this browser has a log of a later
-   * build) or `StorageFailed`, this keeper has ended, and the old ensemble is as it was.
+   * It then closes this keeper, and resolves with a keeper in a **new ensemble** of the same name.
+   * That ensemble starts from the newest log in this browser, with the page's new replica as its
+   * only voter. All sessions end. The two ensembles never merge: a returning member of the old one
+   * stays in it, and both sides get the notice `EnsembleMismatch`.
+   *
+   * @throws {@link KeeperError} After the following codes, nothing has changed: `BadArguments`
+   * (`force` is missing), `StillRunning` (there is a quorum, or other pages of this browser have
+   * the ensemble open: close them first) and `Unsupported` (this page has no replica). After the
+   * following codes, this keeper is closed and the old ensemble is unchanged: `NoNode` (the
+   * browser's logs are empty), `UpdateNeeded` (this browser has a log of a newer version) and
+   * `StorageFailed`.
    */
   async recover(options: { readonly force: true }): Promise<Keeper> {
     const { demandForce } = await backgroundChunk()
     demandForce(options)
     const fork = await this.#parts.backend.ensembleToFork()
-    // `close` or another `recover` came first. Two new ensembles would stay apart permanently.
+    // `close` or another `recover` was called meanwhile. Two recovered ensembles would never merge.
     if (this.#closing !== null) throw new KeeperError('Closed')
     await this.close()
     const { join: _, signal: __, ...again } = this.#parts.options
@@ -430,16 +822,26 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   }
 
   /**
-   * A text with which another page becomes a member, by `Keeper.join`. It holds the secret: give it
-   * only to those that may be members. `role: 'client'`: the page becomes a client, and the text
-   * holds a key with which it cannot become a member. A client can still read and change all data
-   * that has no ACL. With `server` the text leads to a gateway. `role: 'worker'`: the page becomes a
-   * guest, by `workFor`, and can only run the named tasks. `page`: returns a link to that address,
-   * with the text after its `#`. Rejects with `Unsupported` without a replica here, or for a guest
-   * without signaling servers.
+   * Creates an invitation: a text with which another page joins the ensemble. With `page`, the
+   * result is a link to that URL, with the invitation in its fragment. `role` decides what the
+   * invited page becomes:
+   *
+   * - `member` (default), through {@link Keeper.join}. The text contains the secret, so share it
+   *   only with those who may be members.
+   * - `client`, through {@link Keeper.join}. The text contains a key that does not allow
+   *   membership, but a client can still read and change all data that no ACL protects. With
+   *   `server`, the text leads to a gateway.
+   * - `worker`, through {@link workFor}. The page becomes a guest, which can only run the named
+   *   tasks, as in `{ role: 'worker', queue: 'frames', tasks: ['render'] }`.
+   *
+   * @throws {@link KeeperError} `BadArguments`, `Closed`, or `Unsupported` if this page has no
+   * replica or, for a guest, no signaling servers.
    *
    * @example
-   * const link = await keeper.invitation({ role: 'worker', queue: 'frames', tasks: ['render'] })
+   * ```ts
+   * const link = await keeper.invitation({ page: 'https://example.com/app' })
+   * console.log(link) // The invited page passes it to Keeper.join.
+   * ```
    */
   async invitation(options: InvitationOptions = {}): Promise<string> {
     const { invite } = await backgroundChunk()
@@ -448,35 +850,36 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   }
 
   /**
-   * Ends a guest's link, also for guests that are connected. Idempotent. Rejects with `BadArguments`
-   * for the link of a member or a client, which only `changeSecret` ends.
+   * Revokes a guest's invitation link, also for guests that are already connected. Idempotent.
+   *
+   * @throws {@link KeeperError} `BadArguments` for the link of a member or client, which only
+   * {@link Keeper.changeSecret} can invalidate.
    */
   async revoke(link: string | URL): Promise<void> {
     return (await backgroundChunk()).revoke(this.#parts, link)
   }
 
   /**
-   * Moves the ensemble under a new secret, which removes every device that is not given it, and
-   * ends all links. This keeper ends, and the result is a keeper with all data, files, versions and
-   * fencing tokens. Other pages get the notice `SecretChanged`. Store the new secret first: after a
-   * crash, `open` with it finishes the change. If a signaling server has the vote, no acknowledged
-   * write is lost, and the old ensemble stops.
+   * Changes the ensemble's secret. This removes every device that does not get the new secret, and
+   * invalidates all invitations. This keeper closes, and the call resolves with a new keeper that
+   * has all data, files, versions and fencing tokens. Other pages get the notice `SecretChanged`.
    *
-   * Nothing has changed if it rejects with `BadArguments`, `ConnectionLoss` (a signaling server is
-   * away) or `Unsupported` (this is no member with a secret and servers, or a server cannot retire
-   * topics). `WrongSecret`: another device has changed the secret first.
+   * Store the new secret before the call: after a crash, `open` with the new secret finishes the
+   * change. If a signaling server has the vote, no acknowledged write is lost, and the old ensemble
+   * stops.
    *
-   * @example
-   * localStorage.secret = crypto.randomUUID()
-   * keeper = await keeper.changeSecret({ secret: localStorage.secret })
+   * @throws {@link KeeperError} `WrongSecret` if another device changed the secret first, or
+   * `Aborted` if `signal` aborts. After the following codes, nothing has changed: `BadArguments`,
+   * `ConnectionLoss` (a signaling server is unreachable) and `Unsupported` (this page is not a
+   * member with a secret and signaling servers, or a server does not support the change).
    */
   async changeSecret(options: ChangeSecretOptions): Promise<Keeper> {
     return (await backgroundChunk()).changeSecret(this, this.#parts.options, options, Keeper.#open)
   }
 
   /**
-   * Ends the session, with which its ephemeral nodes are deleted; hands over the lead if this
-   * page's replica has it; and ends the worker. Idempotent.
+   * Closes the keeper. This ends the session, which deletes its ephemeral nodes, transfers
+   * leadership if this page's replica leads, and stops the Web Worker. Idempotent.
    */
   close(): Promise<void> {
     this.#closing ??= this.#close()
@@ -494,6 +897,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     }
   }
 
+  /** Calls {@link Keeper.close}, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

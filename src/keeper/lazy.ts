@@ -7,7 +7,7 @@ import { loadChunk } from './load-chunk.ts'
 export { networkChunk } from './joining/lazy-network.ts'
 export { loadChunk, untilWorthRetrying } from './load-chunk.ts'
 
-/** Loads the code that no page needs to open its keeper, and some need afterwards. */
+/** Loads the code that is not needed to open a keeper, but may be needed afterwards. */
 export const backgroundChunk = (): Promise<typeof import('./background-chunk.ts')> =>
   loadChunk('keepers', import('./background-chunk.ts'))
 
@@ -15,5 +15,6 @@ export const backgroundChunk = (): Promise<typeof import('./background-chunk.ts'
 export const clientFilesChunk = (): Promise<typeof import('./clients/client-files-chunk.ts')> =>
   loadChunk('files', import('./clients/client-files-chunk.ts'))
 
+/** Loads the code of a guest's page, and of a page that serves guests. */
 export const guestsChunk = (): Promise<typeof import('./guests/guests-chunk.ts')> =>
   loadChunk('guests', import('./guests/guests-chunk.ts'))

@@ -1,13 +1,14 @@
-/** The latest time at which the chunks are loaded, in milliseconds after a keeper has opened. */
+/** The longest wait for an idle moment after a keeper has opened, in milliseconds. */
 const IDLE_MAX = 1000
 
 /**
- * Loads the chunks of channels, queues and leases when the page is idle, because it may be offline at their
- * first use. Failures are ignored here: the first use tries again, and reports its own.
+ * Prefetches the lazy chunks of channels, queues and leases when the page is idle, because it may
+ * be offline at their first use. Failures are ignored here: the first use retries, and reports its
+ * own failure.
  */
 export function loadAhead(): void {
   const load = (): void => {
-    // Some browsers never retry an import that has failed.
+    // Wait until the page is online, because some browsers never retry a failed import.
     if (navigator.onLine === false) addEventListener('online', load, { once: true })
     else
       void Promise.allSettled([

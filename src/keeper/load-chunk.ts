@@ -26,7 +26,9 @@ export async function loadChunk<T>(feature: string, importing: Promise<T>): Prom
   }
 }
 
-/** Resolves when the browser reports that the network is back, and at the latest after a pause. */
+/**
+ * Resolves when the browser reports that it is online again, or after `LOAD_TIMEOUT_MS` at most.
+ */
 export const untilWorthRetrying = (): Promise<void> =>
   new Promise((resolve) => {
     const retry = (): void => {

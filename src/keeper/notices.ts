@@ -6,28 +6,28 @@ type Notice = KeeperEvents['notice']
 
 const KEPT = 50
 
-/** `at`: milliseconds since 1970. */
+/** A notice with the time `at` which it was emitted, in milliseconds since 1970. */
 export type TimedNotice = Notice & { readonly at: number }
 
-/** Notices that say why a page waits for its session. */
+/** The codes of the notices that explain why a page is waiting for its session. */
 const WAITS: readonly Notice['code'][] = ['NoQuorum', 'Starting', 'FounderNeeded']
-/** In milliseconds. */
+/** How long a notice may be delayed to look up device names, in milliseconds. */
 const NAMED_WITHIN = 2000
 const NAMES_REPLICA = /replicas? \d/i
 
 /**
- * Passes on what a page is told, in order. Devices that have a name are called by it, and when the
- * page need not wait any longer, it is told so.
+ * Delivers a page's notices in order. It replaces replica ids in messages with device names, and
+ * emits an `Over` notice for each reported wait once the page is connected.
  */
 export class Notices {
-  /** Set as soon as there is a client: the names of devices are in the tree. */
+  /** Set as soon as there is a client, which is needed to read device names from the tree. */
   client: (() => ZnodeClient) | null = null
   /** The latest `KEPT` notices, the oldest first. */
   readonly told: TimedNotice[] = []
   readonly #ensemble: string
   readonly #tell: (notice: Notice) => void
   readonly #waits = new Set<Notice['code']>()
-  /** Ends when the names in earlier notices have been looked up. */
+  /** Resolves when all earlier notices have been delivered. Null if no name lookup is pending. */
   #naming: Promise<void> | null = null
 
   constructor(ensemble: string, tell: (notice: Notice) => void) {
@@ -52,12 +52,15 @@ export class Notices {
     this.#naming = naming
   }
 
-  /** Says that the page still waits, unless an earlier notice has said more of it. */
+  /**
+   * Emits a generic "still waiting" notice, unless a more specific one with the same code was
+   * emitted already.
+   */
   readonly late = (notice: Notice): void => {
     if (!this.#waits.has(notice.code)) this.say(notice)
   }
 
-  /** The page has a session that works. */
+  /** Reports that all waits are over. Call it when the page has a working session. */
   connected(): void {
     for (const ends of this.#waits)
       this.say({ code: 'Over', ends, message: `This page is connected to "${this.#ensemble}" now.` })
@@ -65,7 +68,10 @@ export class Notices {
   }
 }
 
-/** The notice is right without the names, too. */
+/**
+ * Adds device names to a notice. If the lookup fails or is slow, the notice is still correct
+ * without them.
+ */
 const withNames = (notice: Notice, client: ZnodeClient): Promise<Notice> =>
   Promise.race([
     backgroundChunk()

@@ -1,3 +1,5 @@
+// Implements `Keeper.open`: starts the backend (the page's own replica, or a connection to another
+// server), creates the sessions on top of it, and routes notices and events to the keeper.
 import { abortedBySignal, KeeperError } from '../base/errors.ts'
 import { sessionToHex } from '../base/ids.ts'
 import type { ZnodeClient } from '../client/api.ts'
@@ -24,14 +26,14 @@ import { ReopeningTab } from './tab/reopening-tab.ts'
 import { Tab, type TabListener } from './tab/tab.ts'
 import { WorkerHost } from './tab/worker-host.ts'
 
-/** What a Keeper is made of. */
+/** The parts that a Keeper is constructed from. */
 export interface KeeperParts {
   readonly options: CheckedOptions
   readonly backend: Backend
   readonly sessions: Sessions
-  /** What recipes and queues need of this page. */
+  /** The services of this page that recipes and queues use. */
   readonly context: QueueContext
-  /** What the page has been told so far. It grows. */
+  /** The latest notices. The array is updated in place. */
   readonly notices: readonly TimedNotice[]
 }
 
@@ -43,7 +45,7 @@ interface OpenedKeeper extends EventTarget {
 }
 
 /**
- * Starts what serves this page, has `make` make the keeper, and resolves with it when it has a
+ * Starts the backend, constructs the keeper with `make`, and resolves with it once it has a
  * session. Rejects as `Keeper.open` does.
  */
 export async function openKeeper<K extends OpenedKeeper>(
@@ -86,7 +88,8 @@ export async function openKeeper<K extends OpenedKeeper>(
     const copy = copyOf(client())
     attempt(() => onCopy(copy))
   }
-  // A server may have newer data than this browser.
+  // Offer the copy again after a restart: the replica may have received newer data from a signaling
+  // server.
   backend.onrenewed = offerOwn
   const cancelLateNotice = pageClock.after(LATE_MS, () => {
     notices.late(backend.lateNotice)
@@ -103,8 +106,8 @@ export async function openKeeper<K extends OpenedKeeper>(
     sessions.onState(({ state }) => {
       if (state !== 'connected') return
       notices.connected()
-      // A replica serves again only after its copy is on the disk. If this fails, the copy is still
-      // there when the page connects the next time.
+      // Offer the copies that were set aside. A replica serves again only after such a copy is on
+      // disk, so this is the time to check. If it fails, the next connection tries again.
       const { copies } = backend
       if (onCopy === undefined || copies === undefined) return
       const offer = (copy: OwnCopy): void => attempt(() => onCopy(copy))
@@ -122,8 +125,8 @@ export async function openKeeper<K extends OpenedKeeper>(
     opened = true
     return keeper
   } catch (error) {
-    // If the worker has died, the backend knows why. The client knows only that its session is
-    // over.
+    // Prefer the backend's error: if the worker died, the backend knows why, whereas the client
+    // knows only that its session ended.
     const failure = retired.signal.reason ?? backend.failure ?? error
     await (keeper ?? backend).close()
     throw failure
@@ -132,7 +135,10 @@ export async function openKeeper<K extends OpenedKeeper>(
   }
 }
 
-/** Until there is a session, the client answers reads from what this browser holds. */
+/**
+ * Returns a read-only view of the client, which answers from this browser's stored data until it
+ * has a session.
+ */
 const copyOf = (client: ZnodeClient): OwnCopy => ({
   exists: (path) => client.exists(path),
   getData: (path) => client.getData(path),
@@ -178,14 +184,17 @@ async function startBackend(options: CheckedOptions, listener: TabListener): Pro
   return startMember(options, listener)
 }
 
-/** Starts this page's replica. It starts again where ReopeningTab says so. */
+/** Starts this page's replica, wrapped in a ReopeningTab that restarts it when necessary. */
 export async function startMember(options: CheckedOptions, listener: TabListener): Promise<ReopeningTab> {
   const tab = await startTab(options, listener, options.signal)
   const again = { ...options, join: tab.started.ensemble }
   return new ReopeningTab(tab, (over, known) => startTab(again, listener, over, known), listener.notice)
 }
 
-/** `known`: see StartOptions. */
+/**
+ * Starts a worker with a replica, and finds or creates the ensemble. With `known`, it rejects with
+ * `NoNode` if this browser has lost its data of the ensemble.
+ */
 async function startTab(
   options: CheckedOptions,
   listener: TabListener,

@@ -1,3 +1,5 @@
+// Validates the options of `Keeper.open`. The `WrongNames` tables list each valid option with names
+// that users may write by mistake, so that the message can suggest the right one.
 import type { EnsembleId } from '../base/ids.ts'
 import { TIMES } from '../base/limits.ts'
 import { checkIceServerList, refuse } from '../client/arguments.ts'
@@ -8,21 +10,22 @@ import type { KeeperOpenOptions } from './api.ts'
 import { urlOf } from './page/url.ts'
 
 const NAME_LENGTH_MAX = 128
-/** Of the name of a device, in UTF-16 units. */
+/** The maximum length of a device name, in UTF-16 code units. */
 export const DEVICE_LENGTH_MAX = 64
 /** In milliseconds. */
 const DAY = 86_400_000
 
 type Defaulted = 'sessionTimeout' | 'voters' | 'create' | 'handoverAfterHidden'
+/** Validated options with their defaults, plus internal options that only the library sets. */
 export type CheckedOptions = KeeperOpenOptions &
   Required<Pick<KeeperOpenOptions, Defaulted>> & {
-    /** The ensemble that an invitation names. */
+    /** The id of the ensemble to join, as an invitation names it. */
     readonly join?: EnsembleId
-    /** The ensemble to make a new one of: see `Keeper.recover`. */
+    /** The id of the ensemble whose data `Keeper.recover` starts a new ensemble from. */
     readonly fork?: EnsembleId
-    /** Take only what this browser holds: neither found an ensemble nor look for one. */
+    /** Use only this browser's stored data: neither create an ensemble nor search for one. */
     readonly heldHere?: boolean
-    /** The key of clients, from an invitation: such a page has no secret. */
+    /** The client key from an invitation, which an invited client has instead of the secret. */
     readonly clientKey?: Uint8Array
   }
 
@@ -101,13 +104,16 @@ export function checkOpenOptions(options: KeeperOpenOptions): CheckedOptions {
     )
   if (options.server !== undefined) checkServer(options.server)
   checkConnecting(options)
-  // A page that comes back from the back/forward cache needs the secret again. By then the caller
-  // may have overwritten its own copy.
+  // Copy the secret. A page that returns from the back/forward cache needs it again, and by then
+  // the caller may have overwritten its array.
   const secret = options.secret instanceof Uint8Array ? { secret: new Uint8Array(options.secret) } : {}
   return { ...options, ...secret, sessionTimeout, voters, create, handoverAfterHidden }
 }
 
-/** Programs that are in use may pass these options, so they are no error. */
+/**
+ * Warns about options that have no effect. It does not throw, because existing applications may
+ * pass them.
+ */
 export function warnOfUnused(options: object, names: readonly string[], why: string): void {
   for (const name of names)
     if (Reflect.get(options, name) !== undefined) warn(`the option ${name} has no effect here: ${why}`)
@@ -137,10 +143,14 @@ export const isSignaling = (given: unknown): given is Signaling =>
     (name) => typeof (given as Partial<Signaling> | null)?.[name] === 'function',
   )
 
-/** Does the option `signaling` lead to pages of other browsers? */
+/** True if the option `signaling` can reach pages in other browsers. */
 export const mayHaveMembersElsewhere = ({ signaling }: Pick<KeeperOpenOptions, 'signaling'>): boolean =>
   signaling !== undefined && !(signaling instanceof BroadcastChannelSignaling)
 
+/**
+ * True if `signaling` is an application's custom transport, and not a list of servers or a
+ * BroadcastChannel.
+ */
 export const isOwnSignaling = (signaling: KeeperOpenOptions['signaling']): signaling is Signaling =>
   isSignaling(signaling) && mayHaveMembersElsewhere({ signaling })
 
@@ -149,7 +159,7 @@ function isSocketAddress(address: unknown): boolean {
   return url !== null && /^wss?:$/.test(url.protocol) && url.hash === ''
 }
 
-/** Throws `BadArguments` unless this can be the address of a proxy. */
+/** Throws `BadArguments` unless `server` is a valid proxy address. */
 export function checkServer(server: unknown): asserts server is string {
   if (!isSocketAddress(server)) throw refuse('server', 'must be a ws: or wss: address without #')
 }

@@ -3,24 +3,26 @@ import { WorkerUnreachable } from './tab/worker-host.ts'
 
 type MakeWorker = () => Worker
 
-// One line, so that every bundler sees it.
+// Keep this on one line, so that every bundler detects the worker.
 const fromFile = (): Worker => new Worker(new URL('../../workers/replica.js', import.meta.url), { type: 'module' })
 
 let make: MakeWorker = fromFile
 
 /**
- * Calls `start` with a function that makes the library's own worker from its file. If that cannot
- * be loaded, it calls `start` again, with one that makes the worker from a copy in the package;
- * later calls use the copy at once. The file cannot be loaded if a bundler left it out, or if the
- * library comes from another origin: browsers run no workers of other origins. Rejects with
- * `UpdateNeeded` if the copy cannot be loaded either.
+ * Calls `start` with a factory that creates the library's worker from its script file. If the file
+ * cannot be loaded, it calls `start` again with a factory that uses an inline copy of the script,
+ * and later calls use that copy directly. Rejects with `UpdateNeeded` if the copy cannot be loaded
+ * either.
+ *
+ * The file cannot be loaded if a bundler left it out, or if the library comes from another origin,
+ * because browsers do not run cross-origin workers.
  */
 export async function withOwnWorker<T>(start: (make: MakeWorker) => Promise<T>): Promise<T> {
   try {
     return await start(make)
   } catch (error) {
     if (!(error instanceof WorkerUnreachable) || make !== fromFile) throw error
-    // Where this one is missing as well, the site has other files now than this page was made for.
+    // If this chunk is missing too, the site has been redeployed since the page was loaded.
     const inline = await loadChunk('the replica', import('./inline-worker.ts'))
     const started = await start(inline.inlineWorker)
     make = inline.inlineWorker

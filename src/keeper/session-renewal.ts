@@ -1,3 +1,5 @@
+// A keeper opens a new session by itself when its session is lost. This file holds the page's part
+// of that: session locks, notices, and closing keepers that the application has replaced.
 import { KeeperError } from '../base/errors.ts'
 import { sessionToHex } from '../base/ids.ts'
 import { type Connector, SessionEndedError } from '../client/frame-pipe.ts'
@@ -5,7 +7,7 @@ import type { Sessions } from '../client/sessions.ts'
 import type { Backend } from './backend.ts'
 import type { CheckedOptions } from './options.ts'
 
-/** After how many milliseconds without a session a notice tells why. */
+/** How long a page waits for a session before a notice reports the reason, in milliseconds. */
 export const LATE_MS = 3000
 
 /** The `Sessions` of this page's keepers that have lost a session, by server and ensemble. */
@@ -14,10 +16,11 @@ const renewed = new Map<string, Set<Sessions>>()
 const keyOf = ({ ensemble, server = '' }: CheckedOptions): string => `${server} ${ensemble}`
 
 /**
- * Ends the new sessions of this page's keepers that had lost one. Applications open another keeper
- * when one is `lost`, and often do not close the old one. But the old one gets another session by
- * itself, so the page's memberships and task workers would exist twice. Resolves when these
- * sessions have ended.
+ * Closes the sessions of this page's earlier keepers for the same ensemble, if they have lost a
+ * session before. Resolves when those sessions have ended.
+ *
+ * Applications open a new keeper when one is `lost`, and often do not close the old one. The old
+ * one renews its session by itself, so the page's memberships and task workers would exist twice.
  */
 export async function endRenewed(options: CheckedOptions): Promise<void> {
   const sessions = [...(renewed.get(keyOf(options)) ?? [])]
@@ -27,8 +30,8 @@ export async function endRenewed(options: CheckedOptions): Promise<void> {
 }
 
 /**
- * For each session that a keeper gets after its first one: holds the lock, and gives a notice if
- * the session takes long. Also notes for `endRenewed` that the keeper has lost one.
+ * Tracks the sessions that a keeper gets after its first one. It acquires each session's Web Lock,
+ * emits a notice if connecting takes long, and records lost sessions for `endRenewed`.
  */
 export function attendSessions(
   sessions: Sessions,
@@ -46,17 +49,17 @@ export function attendSessions(
     else if (state === 'connecting') cancelNotice = backend.clock.after(LATE_MS, () => notice(backend.lateNotice))
     else if (state === 'connected' && sessionId !== sessions.client.sessionId) {
       sessionId = sessions.client.sessionId
-      // This does not wait for the lock, which a frozen tab may keep. The page's goodbye is enough
-      // for others to end the session.
+      // Do not wait for the lock, which a frozen tab may be holding. The goodbye message that this
+      // page sends when it closes is enough for others to end the session.
       backend.holdSession(sessionToHex(sessionId), sessions.client.sessionTimeout).catch(() => undefined)
     }
   })
 }
 
 /**
- * Connects a keeper's client. A page that is left while it connects may come back from the
- * back/forward cache. Its replica has ended, but another one will start: so the client gets a
- * `ConnectionLoss`, after which it tries again.
+ * Returns the connector of a keeper's client. If the user navigates away while the page is
+ * connecting, its replica stops, but a new one starts when the page returns from the back/forward
+ * cache. So that failure is turned into `ConnectionLoss`, which makes the client retry.
  */
 export const connectorOf =
   (backend: Pick<Backend, 'connect' | 'failure'>): Connector =>

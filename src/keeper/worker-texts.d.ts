@@ -1,6 +1,6 @@
 /**
- * Made by the build, see scripts/worker-texts.ts: the source of a worker, a module that imports
- * nothing.
+ * The source code of a worker, as one module without imports. The build generates it in
+ * scripts/worker-texts.ts.
  */
 declare module 'virtual:worker/*' {
   const text: string

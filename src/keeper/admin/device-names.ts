@@ -6,24 +6,25 @@ import type { Inspection, KeeperEvents } from '../api.ts'
 import type { Keeper } from '../keeper.ts'
 import { DEVICE_LENGTH_MAX } from '../options.ts'
 
-/*
- * The names that people gave their devices. They are in the tree, so that each page still knows
- * them when the others are away. A page loads this when it has a name, or is told of a replica.
+/**
+ * Stores and looks up the names that users give their devices (option `device`). There is one znode
+ * for each replica, so that every page knows the names even while the other devices are offline.
+ * Notices and `inspect()` use them.
  */
 
 type Notice = KeeperEvents['notice']
 
 const DEVICES = '/tk/devices'
-/** A name is deleted when no page has written it again for a year, in milliseconds. */
+/** The TTL of a name's znode, in milliseconds: it is deleted if it is not rewritten for a year. */
 const TTL = 365 * 86_400_000
-/** A page writes its name again after this time, in milliseconds. */
+/** A page rewrites its name if the znode is older than this, in milliseconds. */
 const RENEW_AFTER = 30 * 86_400_000
-/** A notice does not wait longer than this for the names in it, in milliseconds. */
+/** The timeout for looking up names, in milliseconds. */
 const LOOK_UP_MAX = 1000
 
 const pathOf = (replica: ReplicaId | string): string => `${DEVICES}/${replica}`
 
-/** The names of these replicas' devices, as far as there are any. */
+/** Resolves with the device names of these replicas, by id. Replicas without a name are omitted. */
 export async function namesOf(
   replicas: readonly (ReplicaId | string)[],
   client: ZnodeClient,
@@ -33,7 +34,7 @@ export async function namesOf(
   if ((await client.exists(DEVICES, { signal }).catch(() => null)) === null) return names
   const look = async (replica: string): Promise<void> => {
     const { data } = await client.getData(pathOf(replica), { signal })
-    // Any member can write anything there.
+    // Sanitize the name, because any member can write anything to this node.
     const name =
       data === null
         ? ''
@@ -46,7 +47,7 @@ export async function namesOf(
   return names
 }
 
-/** The names of all other devices that have one. */
+/** Resolves with the names of all named devices except this one. */
 export async function devicesElsewhere(keeper: Keeper): Promise<readonly string[]> {
   const { ensembleId } = await keeper.inspect()
   const here = await storedReplicas(keeper.ensemble, ensembleId as EnsembleId)
@@ -55,7 +56,7 @@ export async function devicesElsewhere(keeper: Keeper): Promise<readonly string[
   return [...new Set((await namesOf(others, keeper)).values())]
 }
 
-/** Adds the names of the devices whose replicas it mentions. */
+/** Adds to an inspection the device names of the replicas that it mentions. */
 export async function withDevices(state: Inspection, client: ZnodeClient): Promise<Inspection> {
   const { replica, leader, parent, voters, links } = state
   const mentioned = [replica, leader ?? replica, parent ?? replica, ...voters, ...links.map(({ peer }) => peer)]
@@ -64,8 +65,8 @@ export async function withDevices(state: Inspection, client: ZnodeClient): Promi
 }
 
 /**
- * Calls replicas by the names of their devices: `replica 5` becomes `the page on Ann's laptop`. A
- * replica without a name stays as it is.
+ * Replaces replica ids in a notice with device names: `replica 5` becomes `the page on Ann's
+ * laptop`. A replica without a name keeps its id.
  */
 export async function nameDevices(notice: Notice, client: ZnodeClient): Promise<Notice> {
   const { message, peer } = notice
@@ -85,8 +86,9 @@ export async function nameDevices(notice: Notice, client: ZnodeClient): Promise<
 }
 
 /**
- * Writes the name of this page's device as soon as a page of another browser could read it. Before
- * that it writes nothing: an ensemble that is still empty may give way to another one.
+ * Writes this page's device name once the page is linked to another browser. It writes nothing
+ * before that, because an ensemble can be discarded in favour of another one only while it is
+ * empty.
  */
 export function keepName(name: string, keeper: Keeper): void {
   let named: ReplicaId | null = null
@@ -98,7 +100,7 @@ export function keepName(name: string, keeper: Keeper): void {
     await writeName(name, replica, keeper)
     named = replica
   }
-  // What fails now, such as a write in a session that ends, is tried again at the next change.
+  // A failure, such as a write in an expiring session, is retried at the next `ensemble` event.
   const lookNow = (): void => void look().catch(() => undefined)
   keeper.addEventListener('ensemble', lookNow)
   lookNow()

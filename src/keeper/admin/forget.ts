@@ -1,3 +1,6 @@
+// Implements `Keeper.forget`, which deletes this browser's copy of an ensemble. So that the other
+// devices can continue, this browser's votes are first transferred to *heirs*: members in other
+// browsers that are linked to this page.
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import { replicaLock } from '../../base/liveness-locks.ts'
@@ -13,18 +16,21 @@ import { devicesElsewhere } from './device-names.ts'
 import { runsElsewhere } from './other-pages.ts'
 import { askOthersToEnd, openedWith } from './signed-out.ts'
 
-/** How long this page may take to find its ensemble, and then a page to take over. Milliseconds. */
+/** The timeout for getting a session, and again for finding an heir, in milliseconds. */
 const SEARCH_MAX = 10_000
-/** How long the vote may take to leave this browser, in milliseconds. */
+/** The timeout for transferring this browser's votes, in milliseconds. */
 const GIVE_MAX = 10_000
-/** How long other pages may take to end, in milliseconds. */
+/** How long to wait for the other pages of this browser to close their keepers, in milliseconds. */
 const END_MAX = 5000
 const RETRY = 250
 const VOTERS_MAX = 5
 
 type Open = (options: CheckedOptions) => Promise<Keeper>
 
-/** See `Keeper.forget`. `open`: opens a keeper with these options. */
+/**
+ * Transfers the votes, closes all keepers and deletes the data. `open` opens a temporary keeper for
+ * the transfer.
+ */
 export async function forget(given: KeeperOpenOptions & { readonly force?: boolean }, open: Open): Promise<void> {
   const { ensemble: name, signal } = given
   const { signal: _, onNotice: __, fork: ___, ...before } = openedWith(name) ?? checkOpenOptions({ ensemble: name })
@@ -48,7 +54,9 @@ export async function forget(given: KeeperOpenOptions & { readonly force?: boole
   forgetGroup(name)
 }
 
-/** This page's own keeper of what the browser holds. Rejects if it gets no session. */
+/**
+ * Opens a temporary keeper on this browser's stored data. Rejects if it gets no session in time.
+ */
 async function openHere(options: CheckedOptions, open: Open): Promise<Keeper> {
   let why = ''
   const late = AbortSignal.timeout(SEARCH_MAX)
@@ -66,15 +74,18 @@ async function openHere(options: CheckedOptions, open: Open): Promise<Keeper> {
 }
 
 /**
- * Has a signaling server the only vote? Then it has all that was saved, and other devices go on
- * with that. While the voters change, it may still lack something.
+ * True if only a signaling server votes. It then has every committed write, so other devices can
+ * continue from its log. During a change of voters it may still lack some, so the result is false.
  */
 export async function votesAtServer(keeper: Keeper): Promise<boolean> {
   const { ensembleId, voters, joint } = await keeper.inspect()
   return !joint && voters.length > 0 && voters.every((id) => isWitness(ensembleId as EnsembleId, id))
 }
 
-/** The members in other browsers that have a link to this page. */
+/**
+ * Resolves with the members in other browsers that are `linked` to this page, and those that are
+ * `voting`.
+ */
 async function heirsOf(keeper: Keeper): Promise<{ readonly linked: ReplicaId[]; readonly voting: ReplicaId[] }> {
   const { ensembleId, links, voters } = await keeper.inspect()
   const here = await storedReplicas(keeper.ensemble, ensembleId as EnsembleId)
@@ -105,7 +116,8 @@ const refuse = (why: string): KeeperError =>
   new KeeperError('BadArguments', `${why} With force: true, all of it is deleted here all the same.`, { path: 'force' })
 
 /**
- * Ends all other pages of this browser that have the ensemble open. A frozen one is not waited for.
+ * Makes all other keepers of this ensemble in this browser close, and waits up to `END_MAX` for
+ * their replicas to stop. A frozen page may take longer, and is then ignored.
  */
 async function endOthers(name: string, keeper: Keeper | null): Promise<void> {
   askOthersToEnd(name, keeper)
@@ -118,8 +130,9 @@ async function endOthers(name: string, keeper: Keeper | null): Promise<void> {
 }
 
 /**
- * All votes go to members in other browsers, and with them whatever those lack of the log. If one
- * of them leads, it has everything, and takes the vote of this page when that closes.
+ * Transfers all votes to members in other browsers, which also brings their logs up to date. If one
+ * of them leads already, nothing is needed: it has the whole log, and removes this page's vote when
+ * the page closes.
  */
 async function giveVotes(keeper: Keeper, signal: AbortSignal | undefined): Promise<void> {
   for (const until = performance.now() + GIVE_MAX; ; await wait(RETRY)) {
@@ -130,7 +143,7 @@ async function giveVotes(keeper: Keeper, signal: AbortSignal | undefined): Promi
     const present = voting.filter((id) => linked.includes(id))
     const heirs = (present.length > 0 ? present : linked).slice(0, VOTERS_MAX)
     try {
-      // An even number of voters is refused.
+      // Round down to an odd number of heirs, because `reconfig` refuses an even number of voters.
       if (role === 'leading') return await keeper.reconfig(heirs.slice(0, heirs.length - ((heirs.length + 1) % 2)))
     } catch (error) {
       if (performance.now() >= until) throw error

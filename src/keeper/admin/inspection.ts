@@ -7,8 +7,8 @@ import type { HeldFiles, Started } from '../../replica/service/service-api.ts'
 import type { Inspection } from '../api.ts'
 
 /**
- * Puts together what the worker and the page know of this page's replica. `vote`: what it knows of
- * a signaling server that votes, which is then one of the members.
+ * Builds the result of `Keeper.inspect` from the worker's state and the page's connections. `vote`
+ * supplies the name of a voting signaling server, which is listed like a device.
  */
 export function inspection(
   name: string,

@@ -4,15 +4,15 @@ import type { LastState } from '../tab/last-state.ts'
 import { runsElsewhere } from './other-pages.ts'
 
 /**
- * How long there must be no quorum, in milliseconds. Elections take less, and so does the adoption
- * of the votes of dead tabs.
+ * How long to wait for a quorum, in milliseconds. An election takes less, and so does adoption, in
+ * which a tab runs the replicas of this browser's dead tabs to use their votes.
  */
 const NO_QUORUM_MS = 8000
 
 /**
- * Resolves when the ensemble has had no quorum for `NO_QUORUM_MS`, and no other page of this
- * browser is in it. Else rejects with `StillRunning`. `failure` tells why this page's replica has
- * ended, or null: if it has, this rejects with that error.
+ * The safety check of `Keeper.recover`. Resolves if the ensemble has no quorum for `NO_QUORUM_MS`,
+ * and no other page of this browser has it open. Otherwise it rejects with `StillRunning`. If this
+ * page's replica has stopped, `failure` returns the error, and this rejects with it.
  */
 export async function noQuorum(
   name: string,

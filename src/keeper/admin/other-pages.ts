@@ -5,8 +5,11 @@ import { livenessLockOf } from '../../base/liveness-locks.ts'
 const RELEASE_MS = 2000
 
 /**
- * Does another page of this browser run a replica of this ensemble, and is it not about to end?
- * `own`: the lock of this page's worker, which may also run the replicas of dead tabs.
+ * Resolves with true if another page of this browser runs a replica of this ensemble, and does not
+ * release the replica's Web Lock within `RELEASE_MS`.
+ *
+ * `own` is the lock of this page's replica. All locks of the worker that holds it are ignored,
+ * because that worker may also run the replicas of dead tabs.
  */
 export async function runsElsewhere(ensemble: EnsembleId, own: string): Promise<boolean> {
   const signal = AbortSignal.timeout(RELEASE_MS)

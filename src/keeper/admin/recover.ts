@@ -1,3 +1,5 @@
+// Parts of `Keeper.recover`, which *forks* an ensemble that has permanently lost its quorum: it
+// creates a new ensemble from this browser's data.
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
@@ -12,12 +14,12 @@ import type { TabListener } from '../tab/tab.ts'
 /** How long to wait before a worker is started again, in milliseconds. */
 const RETRY = 250
 /**
- * After how many milliseconds a worker that was ended has surely released its locks. A browser may
- * take two seconds to stop one that is busy.
+ * How long a terminated worker may take to release its locks, in milliseconds. A browser may take
+ * two seconds to stop a busy worker.
  */
 const RELEASE_WAIT = 5000
 
-/** Throws BadArguments unless the caller of `recover` knows what that does. */
+/** Throws BadArguments unless the caller has confirmed the data loss with `force: true`. */
 export function demandForce(options: { readonly force?: unknown } | undefined): void {
   if (options?.force === true) return
   const why = 'this permanently creates a new ensemble, without the data that only the other voters have.'
@@ -25,8 +27,8 @@ export function demandForce(options: { readonly force?: unknown } | undefined): 
 }
 
 /**
- * Makes sure that the ensemble of which this browser holds a replica has no quorum. Returns its id,
- * for a new ensemble that begins with its data. Rejects as `Keeper.recover` does.
+ * Starts a temporary replica from this browser's data, to check that its ensemble has no quorum.
+ * Resolves with the id of the ensemble to fork. Rejects as `Keeper.recover` does.
  */
 export async function heldEnsembleToFork(options: CheckedOptions, start: typeof startMember): Promise<EnsembleId> {
   if (options.server !== undefined || options.role === 'client')
@@ -48,9 +50,9 @@ export async function heldEnsembleToFork(options: CheckedOptions, start: typeof 
 }
 
 /**
- * Starts a new ensemble with the data of another one. This page's earlier worker ran a replica of
- * that until a moment ago, and the browser may still hold its locks. So this tries again while
- * they are held.
+ * Calls `start`, which forks an ensemble, and retries while it rejects with `StillRunning`. This
+ * page's previous worker ran a replica of the old ensemble until a moment ago, and the browser may
+ * not have released its locks yet.
  */
 export async function startFork(start: () => Promise<Entered>): Promise<Entered> {
   const until = performance.now() + RELEASE_WAIT

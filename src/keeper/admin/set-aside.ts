@@ -1,3 +1,6 @@
+// When an ensemble continues without some of this browser's data, as after a restore from a backup,
+// the replica *sets aside* a copy of its old tree. This file presents those copies to the
+// application's `onCopy` callback.
 import { ERROR_CODES, KeeperError } from '../../base/errors.ts'
 import { ZXID_NONE } from '../../base/zxid.ts'
 import { checkPath } from '../../client/arguments.ts'
@@ -7,12 +10,12 @@ import { failure, Requests } from '../../client/requests.ts'
 import type { ReplicaService } from '../../replica/service/service-api.ts'
 import type { OwnCopy } from '../api.ts'
 
-/** Rejects as `WorkerHost.replica` does. */
+/** The worker's methods for copies. They reject with the worker's error, or if the worker dies. */
 export type SetAsideCopies = Pick<ReplicaService, 'copies' | 'answerFromCopy' | 'removeCopy'>
 
 /**
- * Calls `offer` for each copy that this browser has set aside (see SetAsideStore), the newest first.
- * `offered`: the ids of copies that the page had before; they are left out, and new ones are added.
+ * Calls `offer` for each copy that this browser has set aside, newest first. It skips the ids in
+ * `offered`, and adds the new ones to that set.
  */
 export async function offerCopies(
   held: SetAsideCopies,
@@ -26,7 +29,10 @@ export async function offerCopies(
   }
 }
 
-/** Reads as a client does, only that the worker answers from the copy. */
+/**
+ * Returns read methods that encode ordinary client requests, which the worker answers from the
+ * copy.
+ */
 function readsOf(id: string, held: SetAsideCopies): Omit<OwnCopy, 'setAside'> {
   const read = <T>(path: string, send: (requests: Requests) => Promise<T>): Promise<T> =>
     new Promise((resolve, reject) => {
@@ -87,7 +93,10 @@ function readsOf(id: string, held: SetAsideCopies): Omit<OwnCopy, 'setAside'> {
   }
 }
 
-/** Why the worker has no answer to a read. */
+/**
+ * Returns the error for a read that the worker did not answer: the node is protected, or the copy
+ * was removed.
+ */
 async function refusal(path: string, id: string, held: SetAsideCopies): Promise<KeeperError> {
   const isThere = (await held.copies()).some((copy) => copy.id === id)
   return isThere

@@ -2,33 +2,39 @@ import type { KeeperEvents } from '../api.ts'
 import type { Keeper } from '../keeper.ts'
 import type { CheckedOptions } from '../options.ts'
 
-/*
- * How the pages of a browser learn that it forgets an ensemble (see `Keeper.forget`): by an event
- * of localStorage, which costs a page nothing while it waits.
+/**
+ * Notifies all pages of a browser that `Keeper.forget` is deleting an ensemble. It uses a `storage`
+ * event of localStorage, because listening for one costs a page nothing.
  */
 
 const keyOf = (ensemble: string): string => `tabkeeper:forget:${ensemble}`
 
-/** Has all other keepers of this ensemble end, also those of this page. */
+/** Makes all keepers of this ensemble close, in this page and in others, except for `asking`. */
 export function askOthersToEnd(ensemble: string, asking: Keeper | null): void {
   const [key, newValue] = [keyOf(ensemble), String(asking?.sessionId ?? Date.now())]
-  // Browsers fire the event only in the other pages.
+  // Dispatch the event here by hand, because browsers fire it only in the other pages.
   dispatchEvent(new StorageEvent('storage', { key, newValue }))
   localStorage.setItem(key, newValue)
   localStorage.removeItem(key)
 }
 
-/** How this page has opened its keepers, by ensemble: an invitation's secret is known only here. */
+/**
+ * The options with which this page opened each ensemble, for `forget`. The secret from an
+ * invitation is known only here.
+ */
 const opened = new Map<string, CheckedOptions>()
 export const openedWith = (ensemble: string): CheckedOptions | undefined => opened.get(ensemble)
 
-/** Calls `end` with a notice when this browser forgets the ensemble. */
+/**
+ * Records the keeper's options, and calls `end` with a notice when any page of this browser forgets
+ * the ensemble.
+ */
 export function endWhenForgotten(
   keeper: Keeper,
   options: CheckedOptions,
   end: (why: KeeperEvents['notice']) => void,
 ): void {
-  // For a client of ZooKeeper servers the ensemble is only a name.
+  // A client of ZooKeeper servers has nothing to forget: its ensemble name is only a label.
   if (keeper.state === 'closed' || options.server !== undefined) return
   opened.set(keeper.ensemble, options)
   const over = new AbortController()

@@ -1,11 +1,13 @@
+// The messages of RPC between pages (remote-calls.ts), and the serialization of thrown errors.
 import { KeeperError } from '../../base/errors.ts'
 import { encodeValue } from './values.ts'
 
+/** A request to call the function `name` of a service that the receiver offers. */
 export interface Call {
   readonly kind: 'call'
-  /** The caller's number for it. */
+  /** The call's number, chosen by the caller. */
   readonly call: number
-  /** The offer. */
+  /** The id of the offered service instance. */
   readonly id: string
   readonly name: string
   readonly args: readonly unknown[]
@@ -13,20 +15,23 @@ export interface Call {
   readonly signals: readonly number[]
 }
 
+/** The response to a call that threw. */
 export interface Failure {
   readonly kind: 'error'
   readonly call: number
   readonly error: unknown
-  /** The code of a KeeperError. */
+  /** The error's code if it is a KeeperError, otherwise null. */
   readonly code: KeeperError['code'] | null
   /** The error's own properties, such as `code` or `status`. The previous release sends none. */
   readonly fields?: Readonly<Record<string, unknown>>
 }
 
 /**
- * What pages send to each other for remote calls. `recheck` says that messages of the receiver may
- * have been lost. The receiver answers with the calls that it is `waiting` for, and gets a failure
- * for each one that is not running. The previous release ignores both, because they have no `call`.
+ * The RPC messages between pages.
+ *
+ * `recheck` tells a caller that its messages may have been lost. The caller responds with the calls
+ * that it is `waiting` for, and gets a failure for each one that is not running. The previous
+ * release ignores these two kinds, because they have no `call` field.
  */
 export type CallMessage =
   | Call
@@ -36,7 +41,7 @@ export type CallMessage =
   | { readonly kind: 'recheck' }
   | { readonly kind: 'waiting'; readonly calls: readonly number[] }
 
-/** Larger properties of an error are left out. In bytes. */
+/** The maximum size of one property of an error, in bytes. Larger properties are omitted. */
 const FIELD_BYTES_MAX: number = 64 * 1024
 
 function canSend(value: unknown): boolean {
@@ -51,7 +56,7 @@ function canSend(value: unknown): boolean {
   }
 }
 
-/** Replaces something thrown that cannot be sent with an error that has its text. */
+/** Returns a plain Error with the name and message of a thrown value that cannot be serialized. */
 export function textOnly(thrown: unknown): Error {
   const { name = 'Error', message = thrown } = thrown instanceof Error ? thrown : {}
   const text = typeof message === 'object' ? Object.prototype.toString.call(message) : String(message)
@@ -64,7 +69,7 @@ export function failureOf(call: number, error: unknown): Failure {
   return { kind: 'error', call, error, code: error instanceof KeeperError ? error.code : null, fields }
 }
 
-/** What the caller's promise rejects with. */
+/** Rebuilds the error that the caller's promise rejects with. */
 export function thrownBy({ error, code, fields = {} }: Failure): unknown {
   if (!(error instanceof Error)) return error
   const thrown = code === null ? error : new KeeperError(code, error.message, { cause: error.cause })

@@ -10,69 +10,88 @@ import { type Binary, Copier } from '../../tasks/values/copier.ts'
 
 /** Another page that has the channel open. */
 export interface OtherPage<Shared> {
-  /** Its session, as in lists of members and of a lock's holders. */
+  /** The page's session id, as it appears in lists of group members and lock holders. */
   readonly page: SessionId
-  /** The value that it shares now; undefined if there is none. */
+  /** The value that the page currently shares, or undefined if there is none. */
   readonly data: Shared
 }
 
-/** A message, with the page that has sent it. */
+/** The `message` event of a {@link Channel}. */
 export interface ChannelMessage<Message> extends Event {
+  /** The value that was passed to `postMessage`. */
   readonly data: Message
+  /** The sender's session id. Pass it as `to` to reply to the sender alone. */
   readonly from: SessionId
 }
 
 /**
- * A page has opened the channel, or has it open no longer. `data`: what it shares, or shared last.
+ * The `join` or `leave` event of a {@link Channel}: another page has opened or left the channel.
  */
 export interface ChannelPresence<Shared> extends Event {
+  /** The page's session id. */
   readonly page: SessionId
+  /** The value that the page shares or, for `leave`, shared last. */
   readonly data: Shared
 }
 
-/** The events of a channel, by name. */
+/** Maps the name of each event of a {@link Channel} to its type. */
 export interface ChannelEvents<Message, Shared> {
+  /** A message has arrived. */
   message: ChannelMessage<Message>
-  /** Comes before the first message of that page, and again after messages of it were lost. */
+  /**
+   * A page has joined. This precedes its first message, and fires again after its messages were
+   * lost.
+   */
   join: ChannelPresence<Shared>
-  /** Follows the last message of that page. */
+  /** A page has left. This follows its last message. */
   leave: ChannelPresence<Shared>
   /** `others` has changed. */
   change: Event
-  /** A page of a later build has sent something that this build cannot read. */
+  /**
+   * A message could not be decoded, as when a newer version of the library sent it, or a Blob in a
+   * message that this channel posted could not be read.
+   */
   messageerror: Event
   /** `state` has become `open` or `failed`. */
   state: Event
 }
 
+/** The options of {@link Channel.postMessage}. */
 export interface PostOptions {
   /**
-   * Only this page gets the message. If it has left, no page does. It may be the text that the JSON
-   * of `others` has. Default: all others.
+   * The session id of the only page that receives the message. If that page has left, the message
+   * is dropped. The id may also be the string that it becomes in the JSON of `others`. By default
+   * all other pages receive the message.
    */
   readonly to?: SessionId | `0x${string}`
 }
 
 const POST: WrongNames<PostOptions> = { to: 'page target session receiver' }
 
-/** What carries the messages of all channels of one name in this page. */
+/**
+ * The transport that all Channel objects of one name in this page share. Each object is a *user* of
+ * it.
+ */
 export interface Subscription {
   readonly others: readonly OtherPage<unknown>[]
-  /** Adds a user, and tells it of the pages that are there already. */
+  /** Adds a user, and sends it a `join` event for each page that is already present. */
   enter(user: ChannelUser): void
   post(by: ChannelUser, data: unknown, to: SessionId | null): void
   share(by: ChannelUser, value: unknown): void
   leave(by: ChannelUser): void
 }
 
-/** What a subscription tells each channel that uses it. `state` has an `error` if it has failed. */
+/**
+ * The callback through which a subscription delivers events to a Channel. A `state` event has an
+ * `error` if the channel has failed.
+ */
 export interface ChannelUser {
   tell(event: keyof ChannelEvents<unknown, unknown>, about: object): void
 }
 
 /**
- * Calls `opened` later, with the subscription. Until then it calls `failed` each time that the code
- * of channels could not be loaded, and tries again if that returns true.
+ * Loads the lazy chunk of channels, and then calls `opened` with the subscription. Each time
+ * loading fails, it calls `failed`, and retries if that returns true.
  */
 export type OpenSubscription = (opened: (line: Subscription) => void, failed: (error: Error) => boolean) => void
 
@@ -86,29 +105,36 @@ export function checkSize(argument: string, size: number, limit: number): void {
 }
 
 /**
- * Lets pages talk: as a BroadcastChannel, but to the pages of all browsers and devices. Nothing is
- * written to a disk, and nothing waits for a quorum.
+ * Sends messages between pages like a `BroadcastChannel`, but across all browsers and devices of
+ * the ensemble. Get one from {@link Keeper.channel}. Nothing is written to disk, and nothing waits
+ * for a quorum.
  *
- * - A message reaches the pages in `others`, each at most once. The messages of one page arrive in
- *   their order. What is posted before the first list of others is here waits for it, 1 s at most.
- * - If messages of a page may have been lost, that page leaves and joins again, in one task.
- * - All channels of one name in one page hear each other, and each gets a `join` for every page.
- *   Other pages see the value that was shared last by one that is still open.
+ * - A message is delivered at most once to each page in `others`. Messages from one page arrive in
+ *   order. A message that is posted while the channel is `opening` waits up to 1 s for the first
+ *   list of other pages.
+ * - If messages from a page may have been lost, `leave` and `join` fire for that page, within one
+ *   task of the event loop.
+ * - Channels of the same name in one page receive each other's messages, and each gets a `join` for
+ *   every other page. Other pages see the value that was shared last by one of them that is still
+ *   open.
  */
 export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarget<ChannelEvents<Message, Shared>> {
+  /** The channel's name. */
   readonly name: string
-  /** Called with each message, as a listener of `message`. */
+  /** The handler of the `message` event. */
   onmessage: ((event: ChannelMessage<Message>) => void) | null = null
-  /** Called as listeners of `join`, `leave` and `change`. */
+  /** The handler of the `join` event. */
   onjoin: ((event: ChannelPresence<Shared>) => void) | null = null
+  /** The handler of the `leave` event. */
   onleave: ((event: ChannelPresence<Shared>) => void) | null = null
+  /** The handler of the `change` event. */
   onchange: ((event: Event) => void) | null = null
   #line: Subscription | null = null
-  /** Calls that wait for the code of channels. */
+  /** Calls that were made before the lazy chunk loaded. They are replayed in order. */
   #early: { readonly isMessage?: boolean; readonly call: (line: Subscription) => void }[] = []
   #state: Channel['state'] = 'opening'
   #error: Error | null = null
-  /** Has it had any listener? Without one, an event costs less. */
+  /** True once any listener has been added. Until then `dispatchEvent` is skipped, to save time. */
   #isHeard = false
   readonly #user: ChannelUser = {
     tell: (type, about) => {
@@ -126,7 +152,7 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
   }
 
   /**
-   * `open`: connects it, once the code is here.
+   * `open` connects the channel once the lazy chunk has loaded.
    * @internal
    */
   constructor(name: string, open: OpenSubscription) {
@@ -151,7 +177,8 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
       },
       (error) => {
         if (this.#state === 'opening') uncaught(error)
-        // Messages must not arrive minutes late, but a shared value still holds then.
+        // Drop queued messages, which must not arrive minutes late. A shared value is still valid
+        // then.
         this.#early = this.#early.filter(({ isMessage }) => !isMessage)
         this.#user.tell('state', { error })
         return this.#state !== 'closed'
@@ -160,14 +187,18 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
   }
 
   /**
-   * `opening` until the first list of others is here. `failed`: see `error`. A channel whose code
-   * could not be loaded opens by itself when the network is back.
+   * The channel's state. It is `opening` until the first list of other pages has arrived. If it is
+   * `failed`, `error` has the reason. A channel whose code could not be loaded opens by itself when
+   * the network is back.
    */
   get state(): 'opening' | 'open' | 'failed' | 'closed' {
     return this.#state
   }
 
-  /** Why the channel has failed: `UpdateNeeded` or `NoAuth`. Null in the other states. */
+  /**
+   * Why the channel has failed: a {@link KeeperError} with the code `UpdateNeeded` or `NoAuth`. It
+   * is null in all other states.
+   */
   get error(): Error | null {
     return this.#state === 'failed' ? this.#error : null
   }
@@ -178,14 +209,26 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
   }
 
   /**
-   * Sends a message: any value that a task can have as input, with the content of its Blobs. Throws
-   * at once:
-   * - `BadArguments`: something in it cannot be sent;
-   * - `TooLarge`: more than 1 MiB to all pages, or 8 MiB to one;
-   * - `QuotaExceeded`: 8 MiB wait already, because the other pages take their messages more slowly;
-   * - `NoAuth`: this page has no replica, and the ACL of `/tk/channels/<name>` keeps it out;
-   * - `UpdateNeeded`: the code of channels could not be loaded;
-   * - `Closed`.
+   * Sends a message to all other pages, or to the page `to`. `data` can be any value that a task
+   * accepts as input. The content of its Blobs is sent along.
+   *
+   * @throws {@link KeeperError} synchronously, with one of these codes:
+   * - `BadArguments` if part of the value cannot be serialized.
+   * - `TooLarge` above 1 MiB for all pages, or 8 MiB for one page.
+   * - `QuotaExceeded` if 8 MiB are already queued, because the other pages receive more slowly than
+   *   this one sends.
+   * - `NoAuth` if this page has no replica, and the ACL of `/tk/channels/<name>` excludes it.
+   * - `UpdateNeeded` if the code of channels could not be loaded.
+   * - `Closed` if the channel or the keeper is closed.
+   *
+   * @example
+   * ```ts
+   * const chat = keeper.channel<string>('chat')
+   * chat.onmessage = ({ data, from }) => {
+   *   if (data === 'ping') chat.postMessage('pong', { to: from })
+   * }
+   * chat.postMessage('ping')
+   * ```
    */
   postMessage(data: Message, options: PostOptions = {}): void {
     const { to: given = null } = checkOptions(checkObject(options, 'options'), POST)
@@ -200,9 +243,18 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
   }
 
   /**
-   * Shows a value to all other pages while the channel is open, also to those that come later. Only
-   * the newest one counts, and up to 30 are sent in a second. At most 16 KiB. Throws as
-   * `postMessage` does.
+   * Publishes this page's presence value, such as a cursor position. All other pages see it in
+   * `others` while the channel is open, including pages that join later. Only the newest value is
+   * delivered, up to 30 times a second. The value may have at most 16 KiB.
+   *
+   * @throws {@link KeeperError} as {@link Channel.postMessage} does, except for `QuotaExceeded`.
+   *
+   * @example
+   * ```ts
+   * const cursors = keeper.channel<never, { x: number; y: number }>('cursors')
+   * cursors.onchange = () => console.log(cursors.others.map((other) => other.data))
+   * cursors.share({ x: 10, y: 20 })
+   * ```
    */
   share(value: Shared): void {
     this.#call('value', value, SHARED_BYTES_MAX, (line, copy) => line.share(this.#user, copy))

@@ -7,8 +7,12 @@ import type { Subscription } from './channel.ts'
 import { RelayConnection } from './relay-connection.ts'
 import { RemoteCalls } from './remote-calls.ts'
 
+/** A page's channels and RPC, which share one connection to the replica. */
 export interface Messaging {
-  /** Throws if ZooKeeper servers serve the page. The caller must enter the result immediately. */
+  /**
+   * Returns the subscription for a channel name. The caller must call its `enter` immediately.
+   * Throws for a client of ZooKeeper servers.
+   */
   open(name: string): Subscription
   readonly calls: RemoteCalls
 }

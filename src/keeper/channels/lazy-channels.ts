@@ -14,7 +14,10 @@ export class LazyChannels {
     this.#parts = parts
   }
 
-  /** See `Keeper.channel`. */
+  /**
+   * Implements `Keeper.channel`. It returns the channel immediately, and connects it once the chunk
+   * has loaded.
+   */
   channel<Message, Shared>(name: string): Channel<Message, Shared> {
     toNodeName('name', name)
     if (this.#parts.backend.connectRelay === undefined)
@@ -31,7 +34,7 @@ export class LazyChannels {
     return new Channel<Message, Shared>(name, open)
   }
 
-  /** For services with functions. */
+  /** Resolves with the page's RPC layer, which services that offer functions use. */
   readonly calls = async (): Promise<Messaging['calls']> => (await this.#load()).calls
 
   #load(): Promise<Messaging> {

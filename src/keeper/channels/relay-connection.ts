@@ -14,27 +14,36 @@ import { SharedSubscription } from './subscription.ts'
 export interface RelayConnectionParts {
   readonly sessions: Pick<Sessions, 'client' | 'connected' | 'onState'>
   readonly clock: Clock
-  /** Opens a link to the replica that serves this page. `ticked`: see `Backend.connectRelay`. */
+  /**
+   * Opens a link to the replica that serves this page. `ticked` is called several times a second,
+   * even while the page's timers are throttled.
+   */
   readonly connect: (session: SessionId, ticked: () => void) => Promise<ByteChannel>
-  /** Calls `tell` now, and each time that the page becomes hidden or visible, until `signal`. */
+  /**
+   * Calls `tell` immediately and on every change of the page's visibility, until `signal` aborts.
+   */
   readonly watchView?: (tell: (isHidden: boolean) => void, signal: AbortSignal) => void
-  /** Called with a `NoAuth` for each channel that this page may not hear, or not speak in. */
+  /** Called with a `NoAuth` error for each channel that this page may not read or write. */
   readonly refused: (error: KeeperError) => void
   /** True from `pagehide` or `freeze` until the page runs again. */
   readonly isLeaving?: () => boolean
-  /** See `Backend.goneAfter`. */
+  /** Overrides how long to wait for the last messages of a departed page, in milliseconds. */
   readonly goneAfter?: number | undefined
 }
 
-/** After how many milliseconds a connection that has failed or ended is tried again. */
+/** The delay before reconnecting after a connection has failed or closed, in milliseconds. */
 const RETRY_MS = 200
 const HELLO = new Uint8Array(1)
 
-/** A page's link to the replica that serves it, for all of its channels. */
+/**
+ * The link that carries all of a page's channels to the replica that relays them. It drives the
+ * pure protocol (`Endpoint`) with I/O and timers, and reconnects when the link closes. A *line* is
+ * the subscription to one channel name.
+ */
 export class RelayConnection {
   readonly #parts: RelayConnectionParts
   readonly #lines = new Map<string, SharedSubscription>()
-  /** What the page knows of others; null while there is no link. */
+  /** The protocol state of the current link. Null while there is no link. */
   #endpoint: Endpoint | null = null
   #links = new PulledLinks<NodeId>(LINK_BYTES)
   #link: ByteChannel | null = null
@@ -43,7 +52,7 @@ export class RelayConnection {
   #isHidden = false
   readonly #over = new AbortController()
   #session = 0n as SessionId
-  /** Bytes of messages that have not left this page. */
+  /** The number of message bytes that are queued in this page. */
   #unsent = 0
   #sendsSoon = false
   #wakeAt = Number.POSITIVE_INFINITY
@@ -52,7 +61,8 @@ export class RelayConnection {
   constructor(parts: RelayConnectionParts) {
     this.#parts = parts
     parts.sessions.onState(({ state }) => {
-      // The next session is another page to all others.
+      // Close the link with its session, because other pages see the next session as a different
+      // page.
       if (state === 'lost' || state === 'closed') this.#link?.close('the session is over')
     })
     parts.watchView?.((isHidden) => {
@@ -76,7 +86,10 @@ export class RelayConnection {
     return this.#parts.isLeaving?.() === true
   }
 
-  /** The subscription of this name. It ends when its last user leaves. */
+  /**
+   * Returns the subscription for this name, creating it if needed. It ends when its last user
+   * leaves.
+   */
   open(name: string): SharedSubscription {
     const known = this.#lines.get(name)
     if (known !== undefined) return known
@@ -89,7 +102,7 @@ export class RelayConnection {
     this.#parts.refused(error)
   }
 
-  /** The line has no users any more. */
+  /** Removes a subscription that has no users left. */
   ended(line: SharedSubscription): void {
     if (this.#lines.get(line.name) === line) this.#lines.delete(line.name)
   }
@@ -100,7 +113,7 @@ export class RelayConnection {
       throw new KeeperError('QuotaExceeded', 'Too much waits to be sent to other pages: send less, or wait a moment.')
   }
 
-  /** Counts bytes that are to be sent. */
+  /** Adds to the count of unsent bytes. Throws Closed if the keeper is closed. */
   reserve(bytes: number): void {
     if (this.#isOver) throw new KeeperError('Closed')
     this.#unsent += bytes
@@ -110,13 +123,13 @@ export class RelayConnection {
     this.#unsent = Math.max(0, this.#unsent - bytes)
   }
 
-  /** Does something with what the page knows of others, if there is a link. */
+  /** Runs `act` on the endpoint, and schedules sending its output. Does nothing without a link. */
   turn(act: (endpoint: Endpoint) => void): void {
     const endpoint = this.#endpoint
     if (endpoint === null) return
     endpoint.time.now = this.#parts.clock.now()
     act(endpoint)
-    // All that the page says in one task leaves as one frame.
+    // Send in a microtask, so that messages posted together are batched into one frame.
     if (this.#sendsSoon) return
     this.#sendsSoon = true
     microtask(() => {
@@ -139,7 +152,8 @@ export class RelayConnection {
   }
 
   /**
-   * As `turn`, for what others have sent: it also notifies each channel that its list has changed.
+   * Like `turn`, for incoming messages and timers. Afterwards, each channel whose list of pages has
+   * changed emits `change`.
    */
   #heard(act: (endpoint: Endpoint) => void): void {
     this.turn((endpoint) => {
@@ -177,7 +191,10 @@ export class RelayConnection {
     }
   }
 
-  /** The replica answers with its id, and then sends all announcements that it knows. */
+  /**
+   * Starts the handshake. The replica responds with its id, and then sends all routing
+   * announcements that it knows.
+   */
   #greet(link: ByteChannel, session: SessionId): void {
     this.#link = link
     link.onclose = () => this.#disconnected()

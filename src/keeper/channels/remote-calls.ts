@@ -11,12 +11,15 @@ import type { RelayConnection } from './relay-connection.ts'
 import type { SharedSubscription } from './subscription.ts'
 import { decodeValue, encodeValue } from './values.ts'
 
-/** The name of the line on which pages call each other. Those of channels begin with a slash. */
+/**
+ * The name of the internal channel that carries RPC. It cannot collide with an application's
+ * channel, because their names start with a slash.
+ */
 const LINE = 'calls'
 
 /**
- * After an abort, the function has so many milliseconds to answer, for example with a partial
- * result. Then the call rejects with the signal's reason.
+ * How long an aborted function may take to respond, for example with a partial result, in
+ * milliseconds. After that, the call rejects with the signal's reason.
  */
 const ABORT_GRACE = 1000
 
@@ -29,19 +32,23 @@ interface Pending {
 type Remote = (...args: unknown[]) => Promise<unknown>
 
 /**
- * Calls functions of other pages, and lets them call those that this page offers. Names are looked
- * up in the Map that was given to `offer`, so a caller reaches nothing else of the page.
+ * RPC between pages, for `keeper.services`: calls functions of other pages, and runs the functions
+ * that this page offers. Names are looked up in the Map that was passed to `offer`, so a caller can
+ * reach nothing else in the page.
  */
 export class RemoteCalls implements Calls, ChannelUser {
-  /** Null where ZooKeeper servers serve the page. */
+  /** Null for a client of ZooKeeper servers, which do not forward calls. */
   readonly #connection: RelayConnection | null
   readonly #line: SharedSubscription | null
   readonly #offers = new Map<string, Functions>()
-  /** Calls of this page that wait for their answers. */
+  /** This page's outgoing calls that await a response, by call number. */
   readonly #pending = new Map<number, Pending>()
-  /** The calls that run here, by page and number, with their signals by position. */
+  /**
+   * The incoming calls that are running, keyed by caller and call number. Each has the controllers
+   * of its AbortSignal arguments, by position.
+   */
   readonly #running = new Map<string, ReadonlyMap<number, AbortController>>()
-  /** Rung when other pages appear or leave. */
+  /** The pending `get` calls, which are woken when the list of other pages may have changed. */
   readonly #waits = new Set<WakeSignal>()
   /** The sessions under which this page has called itself. A call may outlive its session. */
   readonly #ownSessions = new Set<SessionId>()
@@ -112,7 +119,10 @@ export class RemoteCalls implements Calls, ChannelUser {
     for (const changed of this.#waits) changed.wake()
   }
 
-  /** The node of a service may be here before its page is, and stay for a while after it. */
+  /**
+   * True if the instance is usable. A service's znode may appear before its page joins the RPC
+   * channel, and may remain for a while after the page has left.
+   */
   #canServe({ session, functions }: ServiceInstance): boolean {
     return functions === undefined || this.#line === null || this.#isHere(session)
   }
@@ -180,8 +190,8 @@ export class RemoteCalls implements Calls, ChannelUser {
   }
 
   /**
-   * For a message that can be encoded. It fails only if the keeper is closed: then this page
-   * leaves.
+   * Sends a message that is known to be encodable. That fails only if the keeper is closed, and
+   * then the other pages see this one leave.
    */
   #notify(to: SessionId, message: CallMessage): void {
     this.#post(to, message).catch(() => undefined)
@@ -199,7 +209,8 @@ export class RemoteCalls implements Calls, ChannelUser {
         return
       }
       case 'waiting':
-        // If a call was answered meanwhile, that answer arrives first.
+        // Fail the calls that are not running. If one has just finished, its real response arrives
+        // first.
         for (const call of message.calls)
           if (!this.#running.has(`${from} ${call}`)) this.#notify(from, failureOf(call, gone()))
         return
@@ -234,7 +245,10 @@ export class RemoteCalls implements Calls, ChannelUser {
     }
   }
 
-  /** Also after a loss: the page joins again immediately, but its answers may have been lost. */
+  /**
+   * Rejects the calls to a page that has left, and aborts the calls from it. This also runs after
+   * message loss: the page rejoins immediately, but its responses may be among the lost messages.
+   */
   #left(page: SessionId): void {
     for (const pending of this.#pending.values()) if (pending.page === page) pending.reject(gone())
     for (const [key, controllers] of this.#running)

@@ -10,32 +10,42 @@ import type { ChannelUser, OtherPage, Subscription } from './channel.ts'
 import type { RelayConnection } from './relay-connection.ts'
 import { decodeValue, encodeValue } from './values.ts'
 
-/** A message that waits for the first list of others, or for the content of its Blobs. */
+/**
+ * An outgoing message that is waiting for the first list of other pages, or for its Blobs to be
+ * read (`isRead`).
+ */
 interface Waiting {
   readonly by: ChannelUser
   readonly to: SessionId | null
   content: Uint8Array | null
   isRead: boolean
-  /** Have the other users in this page got it? */
+  /** True once it has been delivered to the other users in this page. */
   isTold: boolean
 }
 
-/** One name of a channel in this page, for all objects that use it. */
+/**
+ * This page's subscription to one channel name. All Channel objects of that name share it, and are
+ * called its *users*. It encodes and queues their messages, and turns the events of the protocol's
+ * stream into channel events. It survives reconnections to the replica.
+ */
 export class SharedSubscription implements Subscription, StreamListener {
   readonly name: string
   readonly #users = new Set<ChannelUser>()
   readonly #connection: RelayConnection
-  /** Null while there is no link. */
+  /** The protocol's stream for this channel. Null while there is no link to the replica. */
   #stream: LocalStream | null = null
   readonly #pages = new Map<SessionId, OtherPage<unknown>>()
   readonly #waiting: Waiting[] = []
-  /** Null: it has changed. */
+  /** The cached value of `others`. Null if the list has changed since the last `change` event. */
   #others: readonly OtherPage<unknown>[] | null = []
   #isListed = false
   #shared: Uint8Array = new Uint8Array(0)
-  /** What each user shares, the latest last. The content is null while its Blobs are read. */
+  /**
+   * The value that each user shares, most recent last. `content` is null until the user's first
+   * value has been read.
+   */
   readonly #shares = new Map<ChannelUser, { content: Uint8Array | null }>()
-  /** Why this page, which has no replica, may not take part. */
+  /** Set if the channel's ACL excludes this page, which happens only to pages without a replica. */
   #refusal: KeeperError | null = null
 
   constructor(name: string, connection: RelayConnection) {
@@ -54,7 +64,8 @@ export class SharedSubscription implements Subscription, StreamListener {
 
   enter(user: ChannelUser): void {
     this.#users.add(user)
-    // The last user may have left a value behind while its messages were waiting.
+    // Clear any shared value that the previous user left behind while its messages were still
+    // queued.
     this.#showShared()
     this.#connection.turn((endpoint) => {
       if (this.#stream === null && this.#refusal === null) this.connected(endpoint)
@@ -72,7 +83,7 @@ export class SharedSubscription implements Subscription, StreamListener {
     this.send(by, content, to)
   }
 
-  /** Queues an encoded message, however much is waiting already. */
+  /** Queues an encoded message, without checking the limit on unsent bytes. */
   send(by: ChannelUser, content: Uint8Array | Promise<Uint8Array>, to: SessionId | null): void {
     const isRead = !(content instanceof Promise)
     this.#connection.reserve(isRead ? content.length : 0)
@@ -84,7 +95,7 @@ export class SharedSubscription implements Subscription, StreamListener {
       waiting.isRead = true
       this.#post()
     }
-    // It fails if the file has changed or is gone.
+    // Reading a Blob fails if its file has changed or is gone.
     content.then(read, () => read(null))
   }
 
@@ -98,21 +109,21 @@ export class SharedSubscription implements Subscription, StreamListener {
       share.content = read
       this.#showShared()
     }
-    // It fails if the file has changed or is gone. Then the earlier value stays.
+    // Reading a Blob fails if its file has changed or is gone. The previous value then remains.
     if (content instanceof Promise) content.then(show, () => undefined)
     else show(content)
   }
 
   leave(by: ChannelUser): void {
     if (!this.#users.delete(by)) return
-    // The `leave` event of the last user carries the value that it has shared.
+    // Keep the last user's shared value, so that the `leave` event on other pages carries it.
     if (this.#shares.delete(by) && this.#users.size > 0) this.#showShared()
     this.#post()
   }
 
   #showShared(): void {
     const latest = [...this.#shares.values()].findLast(({ content }) => content !== null)?.content ?? new Uint8Array(0)
-    // An equal value is no change: components may share theirs each time that they are rendered.
+    // Skip an unchanged value, because UI components may call `share` on every render.
     if (equalBytes(latest, this.#shared)) return
     this.#shared = latest
     this.#connection.turn((endpoint) => {
@@ -120,7 +131,10 @@ export class SharedSubscription implements Subscription, StreamListener {
     })
   }
 
-  /** Nothing uses it any more, and all that was posted is on its way. */
+  /**
+   * Ends the subscription, once it has no users and all its messages have been handed to the
+   * endpoint.
+   */
   #end(): void {
     this.#connection.turn((endpoint) => {
       if (this.#stream !== null) endpoint.close(this.#stream)
@@ -135,7 +149,7 @@ export class SharedSubscription implements Subscription, StreamListener {
     endpoint.list(this.#stream)
   }
 
-  /** There is no link any more, and so no others. */
+  /** Handles the loss of the link to the replica: all other pages leave. */
   disconnected(): void {
     this.#stream = null
     this.#isListed = false
@@ -144,7 +158,7 @@ export class SharedSubscription implements Subscription, StreamListener {
     this.#post()
   }
 
-  /** Tells the users if `others` has changed since the last time. */
+  /** Emits `change` to the users if `others` has changed since the last call. */
   flush(): void {
     if (this.#others !== null) return
     this.#others = [...this.#pages.values()]
@@ -168,7 +182,7 @@ export class SharedSubscription implements Subscription, StreamListener {
     this.#set(page, content)
   }
 
-  /** Each user gets its own copy of the value, because it may change that. */
+  /** Delivers a message. It is decoded once for each user, because a user may mutate the value. */
   said(from: SessionId, content: Uint8Array, except: ChannelUser | null = null): void {
     for (const user of [...this.#users]) {
       if (user === except) continue
@@ -217,7 +231,10 @@ export class SharedSubscription implements Subscription, StreamListener {
     for (const user of [...this.#users]) user.tell(event, about())
   }
 
-  /** The other users in this page need not wait for a list of others. */
+  /**
+   * Delivers queued messages to the other users in this page, which need not wait for the list of
+   * other pages.
+   */
   #tellHere(): void {
     for (const one of this.#waiting) {
       const { by, to, content, isRead, isTold } = one
@@ -231,7 +248,8 @@ export class SharedSubscription implements Subscription, StreamListener {
 
   #post(): void {
     this.#tellHere()
-    // A page that is being left may come back much later, so its messages leave now or never.
+    // Wait for the first list of other pages, unless this page is being unloaded or frozen. It may
+    // resume much later, so its messages are sent now or never.
     if (!this.#isListed && !this.#connection.isLeaving) return
     for (let next = this.#waiting[0]; next?.isRead === true; next = this.#waiting[0]) {
       this.#waiting.shift()

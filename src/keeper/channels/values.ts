@@ -6,15 +6,16 @@ import { type Binary, SentFile } from '../../tasks/values/copier.ts'
 import { fromText, toText } from '../../tasks/values/value-text.ts'
 import { checkSize } from './channel.ts'
 
-/*
- * How pages write what they say to each other. The first byte says what follows: JSON, what
- * value-text.ts writes of other values, or a list of parts with their bytes, and then one of these.
+/**
+ * Serializes the values of channel messages and RPC. The first byte selects the format: plain JSON;
+ * the extended text format of value-text.ts, for values that JSON cannot represent; or a list of
+ * binary parts and their bytes, followed by one of the two text formats.
  */
 const JSON_TEXT = 0
 const OTHER_TEXT = 1
 const WITH_PARTS = 2
 
-/** Bytes or a Blob in a value. */
+/** Describes one binary part (bytes or a Blob) of a value. `as` is the name of its class. */
 interface PartHead {
   readonly as: string
   readonly size: number
@@ -24,8 +25,9 @@ interface PartHead {
 }
 
 /**
- * The value as bytes; a promise if it has Blobs, whose content must be read first. Bytes are copied
- * at once. Throws BadArguments, which says what cannot be sent, and TooLarge.
+ * Encodes a value. Returns a promise if the value contains Blobs, whose content must be read first;
+ * other bytes are copied synchronously. Throws TooLarge, or BadArguments with a message that names
+ * what cannot be sent.
  */
 export function encodeValue(argument: string, value: unknown, limit: number): Uint8Array | Promise<Uint8Array> {
   const parts: Binary[] = []
@@ -46,7 +48,7 @@ export function encodeValue(argument: string, value: unknown, limit: number): Ui
   ).then((read) => concat([head, ...read, last]))
 }
 
-/** Throws if a later build has written it. */
+/** Decodes a value. Throws if it is in a format that only a newer version knows. */
 export function decodeValue(content: Uint8Array): unknown {
   const reader = new Reader(content)
   const kind = reader.byte()
@@ -57,12 +59,12 @@ export function decodeValue(content: Uint8Array): unknown {
 }
 
 /**
- * Texts up to this length are read and written here if they are ASCII, as most messages are: in a
- * thread that has just woken up, the browser's own encoder takes ten times as long for them.
+ * ASCII texts up to this length, which most messages are, are converted by hand. In a thread that
+ * has just woken up, the browser's own encoder takes ten times as long for them.
  */
 const SHORT = 256
 
-/** The byte `kind`, and the text. */
+/** Returns the byte `kind`, followed by the text in UTF-8. */
 function textBytes(kind: number, text: string): Uint8Array {
   if (text.length > SHORT) return concat([Uint8Array.of(kind), utf8(text)])
   const bytes = new Uint8Array(text.length + 1)

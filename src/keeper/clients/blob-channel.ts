@@ -1,24 +1,27 @@
 import type { ErrorCode } from '../../base/errors.ts'
 import { LIMITS } from '../../base/limits.ts'
 
-/** A message between a page and the worker that keeps its files: see files/port.ts. */
+/**
+ * A request or response of the file store's protocol (files/port.ts), between a page and the worker
+ * that stores its files.
+ */
 export interface FileMessage {
-  /** The number of the call that it belongs to. */
+  /** The number of the call that the message belongs to. */
   readonly tag: number
 }
 
 export interface BlobChannelEvents {
-  /** A message has come, with all of its Blobs. */
+  /** A message has arrived, with all of its Blobs. */
   readonly received: (message: FileMessage) => void
-  /** Its Blobs arrive: `done` bytes of `total` are here. */
+  /** A message's Blobs are being received: `done` of `total` bytes have arrived. */
   readonly arriving: (message: FileMessage, done: number, total: number) => void
-  /** The other side cannot read one of its Blobs any more. */
+  /** A message is dropped, because the sender can no longer read one of its Blobs. */
   readonly lost: (message: FileMessage) => void
   readonly closed: () => void
 }
 
 interface BlobNote {
-  /** The other side asks for its bytes by this. */
+  /** The id by which the receiver requests the Blob's bytes. */
   readonly id: number
   readonly size: number
   readonly type: string
@@ -26,17 +29,18 @@ interface BlobNote {
 }
 
 /**
- * Messages that are sent as text. Binary messages are bytes of the piece that was asked for last.
+ * The control messages, which are sent as text. Binary messages carry the bytes of the piece that
+ * was requested last.
  */
 type BlobMessage =
   | { readonly kind: 'message'; readonly text: string; readonly blobs: readonly BlobNote[] }
   | { readonly kind: 'read'; readonly id: number; readonly at: number }
-  /** These Blobs are not needed any more. */
+  /** The receiver no longer needs these Blobs. */
   | { readonly kind: 'done'; readonly ids: readonly number[] }
-  /** The file was changed or removed, so that the piece cannot be read. */
+  /** The piece cannot be read, because its file was changed or removed. */
   | { readonly kind: 'unreadable'; readonly id: number }
 
-/** Keys of objects that replace bytes and Blobs in JSON. */
+/** The keys of the placeholder objects that stand for bytes and Blobs in JSON. */
 const BYTES = 'tabkeeper:bytes'
 const BLOB = 'tabkeeper:blob'
 
@@ -47,17 +51,23 @@ const parse = (text: string, blobs: readonly unknown[]): FileMessage =>
     return part[BLOB] === undefined ? part : blobs[part[BLOB]]
   }) as FileMessage
 
-/** The size of a piece in bytes. A page has no more of a file in memory at once. */
+/** The size of a piece, in bytes. A page holds no more than this of a file in memory at a time. */
 const PIECE = LIMITS.filePieceBytes
 const LOW_WATER = LIMITS.linkBufferedBytesMax / 4
-/** Characters of a text message, which describes files and does not hold them. */
+/**
+ * The maximum length of a text message, in characters. It only describes files, and does not
+ * contain them.
+ */
 const TEXT_MAX = 64 * 1024
 
 /**
- * Passes messages with Blobs over a data channel, as a MessagePort does within a browser. But a
- * message without Blobs does not wait for earlier ones that have some, so that a call can be given
- * up while its Blobs arrive. The receiver asks for the bytes piece by piece, one piece at a time,
- * so that this channel never holds up the packets of the thin client, which use another one.
+ * Sends messages that contain Blobs over a WebRTC data channel, as a MessagePort does within a
+ * browser. It carries the files of tasks between a thin client (a page without a replica) and the
+ * member that serves it.
+ *
+ * A message without Blobs may overtake earlier ones with Blobs, so that a call can be cancelled
+ * during its transfer. The receiver pulls the bytes one piece at a time, so that this channel never
+ * delays the thin client's ZooKeeper packets, which use another channel.
  */
 export class BlobChannel {
   readonly #channel: RTCDataChannel
@@ -65,9 +75,9 @@ export class BlobChannel {
   /** Blobs that the other side may read, by id. */
   readonly #offered = new Map<number, Blob>()
   #count = 0
-  /** Messages wait here for their Blobs, which are read one after the other. */
+  /** The queue of incoming messages whose Blobs are being fetched, one after the other. */
   #reading: Promise<void> = Promise.resolve()
-  /** The calls of these messages, without those that were given up. */
+  /** The tags of the messages in that queue, except for cancelled calls. */
   readonly #wanted = new Set<number>()
   #piece: Piece | null = null
   #sending: Promise<void> = Promise.resolve()
@@ -96,12 +106,12 @@ export class BlobChannel {
     this.#say({ kind: 'message', text, blobs })
   }
 
-  /** The caller has given up: the Blobs of this call are not read any more. */
+  /** Stops fetching the Blobs of a call that was cancelled. */
   forget(tag: number): void {
     this.#wanted.delete(tag)
   }
 
-  /** Idempotent. */
+  /** Closes the data channel, and drops all pending transfers. Idempotent. */
   close(): void {
     if (this.#channel.onmessage === null) return
     this.#channel.onmessage = null
@@ -116,7 +126,7 @@ export class BlobChannel {
     if (this.#channel.readyState === 'open') this.#channel.send(JSON.stringify(message))
   }
 
-  /** A message that cannot be read closes the channel. */
+  /** Handles an incoming message. A malformed one closes the channel. */
   #receive(data: unknown): void {
     try {
       if (data instanceof ArrayBuffer) this.#piece?.add(data)
@@ -179,7 +189,7 @@ export class BlobChannel {
     })
   }
 
-  /** Reads a Blob piece by piece. If the caller gives up, it ends early. */
+  /** Fetches a Blob piece by piece. It stops early if the call is cancelled. */
   async #read({ id, size, type, name }: BlobNote, message: FileMessage, total: number): Promise<Blob> {
     const pieces: Blob[] = []
     for (let at = 0; at < size && this.#wanted.has(message.tag); at += PIECE) {
@@ -196,7 +206,7 @@ export class BlobChannel {
 
 class Unreadable extends Error {}
 
-/** The answer to a call whose file cannot be read. */
+/** Returns the failure response for a call whose file cannot be read. */
 export const unreadable = (tag: number): FileMessage & { readonly kind: 'failed'; readonly code: ErrorCode } =>
   Object.assign({ kind: 'failed', tag, code: 'BadArguments' } as const, {
     message: 'The file cannot be read any more: it was changed, moved or removed.',

@@ -7,7 +7,10 @@ import type { Connector } from '../../client/frame-pipe.ts'
 import type { Inspection } from '../api.ts'
 import type { Backend } from '../backend.ts'
 
-/** What the backends of pages without a replica have in common. */
+/**
+ * The base class of the backends of pages without a replica. It rejects the operations that need a
+ * replica with `Unsupported`.
+ */
 export abstract class ClientBackend implements Backend {
   readonly id: string
   readonly keptByHost: boolean = false
@@ -15,9 +18,9 @@ export abstract class ClientBackend implements Backend {
   readonly clock: Clock & { readonly close?: () => void }
   abstract readonly connect: Connector
   abstract readonly lateNotice: Backend['lateNotice']
-  /** Aborts when this has been closed. */
+  /** Aborts when the backend is closed. */
   protected readonly over = new AbortController()
-  /** Why it refuses what only a replica can do. */
+  /** The explanation in the `Unsupported` errors. */
   protected readonly why: string = 'this page is only a client'
 
   constructor(clock: ClientBackend['clock'], id: string = crypto.randomUUID()) {
@@ -29,7 +32,10 @@ export abstract class ClientBackend implements Backend {
 
   async holdSession(): Promise<void> {}
 
-  /** A page that the browser may show again keeps its session. */
+  /**
+   * Calls `end` when the page is unloaded. A page that enters the back/forward cache keeps its
+   * session.
+   */
   whenPageCloses(end: () => void): void {
     if (!('document' in globalThis)) return
     const left = ({ persisted }: PageTransitionEvent): void => {
@@ -63,7 +69,7 @@ export abstract class ClientBackend implements Backend {
     this.clock.close?.()
   }
 
-  /** What serves this page now. */
+  /** Returns the fields of `inspect()` that identify the ensemble and the current server. */
   protected abstract about(): Pick<Inspection, 'ensemble' | 'ensembleId' | 'server'>
 
   async #reject(method: string): Promise<never> {
@@ -71,7 +77,10 @@ export abstract class ClientBackend implements Backend {
   }
 }
 
-/** What a page without a replica can know of itself and its ensemble. */
+/**
+ * Builds the result of `inspect()` for a page without a replica. Fields that a client cannot know
+ * are 0, empty or null.
+ */
 async function inspectClient(
   client: ZnodeClient,
   about: Pick<Inspection, 'ensemble' | 'ensembleId' | 'server'>,

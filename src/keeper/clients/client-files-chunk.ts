@@ -2,10 +2,12 @@ import type { Clock } from '../../client/clock.ts'
 import { serveThinClientFiles } from './serve-thin-client-files.ts'
 import { ThinClientFiles } from './thin-client-files.ts'
 
-// A page loads this if it is a thin client, or when a thin client asks it for files.
+// The lazy chunk for the file transfer between a thin client (a page without a replica) and the
+// member that serves it. A thin client loads it at its start, and a member when a thin client first
+// asks for files.
 
 export const filesOfThinClient = (clock: Clock): ThinClientFiles => new ThinClientFiles(clock)
 
-/** See `serveThinClientFiles`. */
+/** Serves this page's file store to a thin client. Returns a function that stops serving. */
 export const serveFilesTo = (...given: Parameters<typeof serveThinClientFiles>): (() => void) =>
   serveThinClientFiles(...given)

@@ -17,7 +17,7 @@ export class ProxyClient extends ClientBackend {
   /** The proxy's address without its query, which may hold a secret. */
   readonly #server: string
 
-  /** `warn`: called if the browser keeps this page from the server. */
+  /** `warn` is called if a browser permission blocks the connection to the proxy. */
   constructor(ensemble: string, server: string, warn: (message: string) => void) {
     super(new AwakeClock())
     this.#name = ensemble

@@ -3,12 +3,15 @@ import type { KeptFile } from '../../files/host.ts'
 import { BlobChannel, type FileMessage, unreadable } from './blob-channel.ts'
 
 /**
- * How long files without a task are kept after a thin client is gone, in milliseconds. It may have
- * connected to another member, and write the task there.
+ * How long files that no task references yet are kept after a thin client disconnects, in
+ * milliseconds. The client may have failed over to another member, and add the task there.
  */
 const KEPT_FOR_MS = 30_000
 
-/** Messages of files/port.ts: from the thin client, and to it. */
+/**
+ * The fields of the file store's messages (files/port.ts) that this relay reads. A null `call`
+ * cancels the call with that tag.
+ */
 interface FromClient extends FileMessage {
   readonly call: { readonly kind: string } | null
 }
@@ -19,8 +22,9 @@ interface ToClient extends FileMessage {
 }
 
 /**
- * Connects a page without a replica to this page's files. `connect` gives the port to this page's
- * worker, which holds them. Returns a function that ends this.
+ * Relays the file calls of a thin client (a page without a replica) between its data channel and
+ * this page's worker, which stores the files. `connect` hands a port to the worker. Returns a
+ * function that stops the relay.
  */
 export function serveThinClientFiles(
   channel: RTCDataChannel,
@@ -54,7 +58,7 @@ export function serveThinClientFiles(
     const call = calls.get(data.tag)
     const { progress } = data
     if (progress !== undefined) {
-      // The way between the client and this page counts as one half of all bytes.
+      // The transfer between the client and this page counts as half of the total progress.
       const { done, total } = progress
       return tell({ ...data, progress: { done: call !== 'open' ? total + done : done, total: 2 * total } })
     }

@@ -12,11 +12,14 @@ const ANSWER_MAX = 5000
 const NO_ANSWER = 'The page that serves this one could not load its code for files: reload that page.'
 
 /**
- * The files of a page without a replica. The member that serves it holds them, and so do others.
+ * The file store of a thin client (a page without a replica). It stores nothing itself: it forwards
+ * each call to the member that serves the page, and retries at the next member after a disconnect.
  */
 export class ThinClientFiles implements FileKeeper {
   readonly #clock: Clock
-  /** The files of the member that is connected now, or of the next one. */
+  /**
+   * Resolves with the file store of the connected member or, while there is none, of the next one.
+   */
   #present: Promise<FileKeeper>
   #connected: (files: Promise<FileKeeper>) => void = () => undefined
   /** The channel to the member that was connected last. */
@@ -38,7 +41,7 @@ export class ThinClientFiles implements FileKeeper {
     try {
       return await this.#ask((files) => files.copy(ref, options), options.signal)
     } catch (error) {
-      // A member of the previous release has taken over, and does not have the file.
+      // The client has failed over to a member of the previous release, which lacks the file.
       throw hasCode(error, 'StorageFailed') ? new KeeperError('NoNode', error.message) : error
     }
   }
@@ -56,7 +59,7 @@ export class ThinClientFiles implements FileKeeper {
     return this.#ask((files) => files.open(ref, options), options.signal)
   }
 
-  /** Asks the present member, and if that is gone, the next one. */
+  /** Runs `act` at the current member, and retries at the next member on ConnectionLoss. */
   async #ask<T>(act: (files: FileKeeper) => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
     for (;;) {
       try {
@@ -75,12 +78,16 @@ export class ThinClientFiles implements FileKeeper {
     return next
   }
 
-  /** The page is connected to a member. `channel`: the second one of the connection. */
+  /**
+   * Called for each new connection to a member. `channel` is the connection's data channel for
+   * files.
+   */
   connected(channel: RTCDataChannel): void {
-    // When this page closes a connection itself, its channels need not fire an event.
+    // Close the previous channel explicitly: it may fire no event if this page closed the
+    // connection itself.
     this.#blobs?.close()
-    // `filesBehind` calls the worker at the other end of a port. In place of one it gets an object
-    // that passes the messages over the data channel.
+    // `filesBehind` expects a MessagePort to a worker. It gets a stand-in that sends the messages
+    // over the data channel.
     const port = {
       onmessage: null,
       postMessage: (_: unknown) => undefined,
@@ -95,7 +102,7 @@ export class ThinClientFiles implements FileKeeper {
           cancelTimeout()
           resolve(files)
         },
-        // The hop between this page and the member counts as one half of all bytes.
+        // The transfer between this page and the member counts as half of the total progress.
         arriving: ({ tag }, done, total) =>
           receive({ kind: 'progress', tag, progress: { done: total + done, total: 2 * total } }),
         lost: ({ tag }) => receive(unreadable(tag)),

@@ -9,8 +9,9 @@ import type { WorkerHost } from '../tab/worker-host.ts'
 type State = Extract<WorkerEvent, { kind: 'changed' }>['state']
 
 /**
- * Connects thin clients to this page's replica. Their packets go to the worker as those of clients
- * that keep their sessions alive by their own pings.
+ * Accepts WebRTC connections from thin clients (pages without a replica), and forwards their
+ * packets to this page's worker. Unlike the page's own client, they must keep their sessions alive
+ * with pings.
  */
 export class ThinClientServer {
   readonly #acceptor: ThinClientAcceptor
@@ -26,7 +27,8 @@ export class ThinClientServer {
     this.#started = started
     const files = (channel: RTCDataChannel): (() => void) => {
       let end = (): void => channel.close()
-      // The first message. The client waits for an answer before it sends more.
+      // Load the file code on the client's first message. The client waits for a response before it
+      // sends more.
       channel.onmessage = async () => {
         channel.onmessage = null
         try {
@@ -47,7 +49,8 @@ export class ThinClientServer {
       client.onframe = (frame) => pipe.send(new Uint8Array(frame))
       client.onclose = () => pipe.close()
       const relayPort = relayed(talk)
-      // If the replica serves no clients now, the client tries another member.
+      // If the replica is not serving, close the connection, so that the client tries another
+      // member.
       host.replica.connectClient(port2, 'peer', relayPort).catch(() => client.close())
     })
   }
@@ -64,7 +67,7 @@ export class ThinClientServer {
     this.#acceptor.roleChanged(state.serving ? statusOf(this.#started.replica, state).stands : null)
   }
 
-  /** Closes all connections before it returns, as `pagehide` needs it. */
+  /** Closes all connections synchronously, as a `pagehide` handler requires. */
   close(): void {
     this.#acceptor.close()
   }

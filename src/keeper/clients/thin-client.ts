@@ -12,8 +12,9 @@ import { ClientBackend } from './client-backend.ts'
 import type { ThinClientFiles } from './thin-client-files.ts'
 
 /**
- * A page without a replica: a member of the ensemble, whichever answers, serves it over a data
- * channel. It has no storage; a worker keeps time for it.
+ * The backend of a thin client: a page without a replica or storage. Whichever member of the
+ * ensemble answers serves it over a WebRTC data channel. Its timers run in a worker, so that its
+ * pings are not throttled while the page is hidden.
  */
 export class ThinClient extends ClientBackend {
   readonly lateNotice: Backend['lateNotice']
@@ -21,7 +22,7 @@ export class ThinClient extends ClientBackend {
   readonly #name: string
   readonly #signaling: ClientSignaling
   readonly #connector: ThinClientConnector
-  /** Of the connection that was opened last, until it is in use. */
+  /** The newest connection's port for channel messages and RPC, until `connectRelay` takes it. */
   #talk: MessagePort | null = null
   readonly #waiting: (() => void)[] = []
 
@@ -56,7 +57,10 @@ export class ThinClient extends ClientBackend {
 
   readonly connect: Connector = () => this.#connector.connect()
 
-  /** Each connection to a member has one such port. */
+  /**
+   * Resolves with the port for channel messages and RPC. Each connection to a member has one, so
+   * this may wait for the next connection.
+   */
   readonly connectRelay = async (): Promise<RelayPort> => {
     while (this.#talk === null) await new Promise<void>((resolve) => void this.#waiting.push(resolve))
     const port = this.#talk
@@ -66,8 +70,9 @@ export class ThinClient extends ClientBackend {
 
   override async join(): Promise<void> {
     await this.#connector.join()
-    // The browser may show a `persisted` page again, and the client connects again then. Of another
-    // page the connection stays open, because it still sends that the session ends.
+    // Disconnect only if the page enters the back/forward cache; the client reconnects when it
+    // returns. A page that is unloading keeps its connection, to send the request that closes its
+    // session.
     const left = ({ persisted }: PageTransitionEvent): void => {
       if (persisted) this.#connector.hangUp()
     }

@@ -3,18 +3,34 @@ import type { HandlerModule } from '../../tasks/worker/pool-worker.ts'
 import type { KeeperOpenOptions } from '../api.ts'
 import { guestsChunk } from '../lazy.ts'
 
+/** The options of {@link workFor}. */
 export interface WorkForOptions extends Pick<KeeperOpenOptions, 'iceServers' | 'iceTransportPolicy'> {
-  /** How many tasks this page runs at a time: 1 to 16, default 1. The link may allow fewer. */
+  /**
+   * How many tasks this page runs concurrently: 1 to 16. The invitation may allow fewer.
+   *
+   * @defaultValue 1
+   */
   readonly slots?: number
-  /** A name of up to 64 characters, which members see. */
+  /** The name under which members see this guest: up to 64 characters. */
   readonly device?: string
-  /** Replaces the link's signaling servers. It is needed if the link has none. */
+  /**
+   * Signaling servers to use instead of those in the invitation. Required if the invitation names
+   * none.
+   */
   readonly signaling?: readonly string[] | (() => readonly string[] | Promise<readonly string[]>)
-  /** Ends the wait for a member with `Aborted`, and afterwards the work, as `close` does. */
+  /**
+   * Aborts `workFor` with `Aborted` while it waits for a member. Afterwards it stops the guest, as
+   * `close` does.
+   */
   readonly signal?: AbortSignal
   /**
-   * Called when this page waits or a handler fails. `NoPath`: a member has answered, but WebRTC
-   * finds no way to it, so both need a TURN server. Default: the message goes to the console.
+   * Called when this page is waiting, or when a handler fails. By default the message is logged to
+   * the console.
+   *
+   * - `LinkFailed`: no member serves this page at the moment, or a server cannot be reached.
+   * - `NoPath`: a member has answered, but WebRTC cannot connect to it, so both need a TURN server.
+   * - `TaskFailed`: a handler has failed.
+   * - `Over`: a member serves this page now.
    */
   readonly onNotice?: (notice: {
     readonly code: 'LinkFailed' | 'NoPath' | 'TaskFailed' | 'Over'
@@ -22,29 +38,36 @@ export interface WorkForOptions extends Pick<KeeperOpenOptions, 'iceServers' | '
   }) => void
 }
 
-/** A page that works for an ensemble as a guest. */
+/**
+ * A page that runs tasks for an ensemble without being a member of it. It is the result of
+ * {@link workFor}.
+ */
 export interface Guest extends AsyncDisposable {
-  /** How many results it has sent. */
+  /** The number of results that this guest has sent. */
   readonly done: number
-  /** False while it looks for a serving page. */
+  /** True while a member serves this guest, and false while the guest is looking for one. */
   readonly connected: boolean
-  /** Resolves with the reason when it has stopped permanently. */
+  /** Resolves with the reason when the guest has stopped permanently. */
   readonly ended: Promise<'closed' | 'revoked' | 'expired'>
-  /** Aborts the running handlers, whose tasks go to others. Idempotent. */
+  /**
+   * Stops the guest. Running handlers are aborted, and their tasks go to other workers. Idempotent.
+   */
   close(): Promise<void>
 }
 
 /**
- * Runs tasks for the ensemble that has made this link, without joining it. `link` is any text or
- * address with a worker's invitation. `handlers` are those of `queue.worker`, in the page or in Web
- * Workers. They get inputs and a job's `shared`, and return JSON values, Blobs and bytes.
+ * Runs tasks as a guest of an ensemble, without joining it, as in `await workFor(location.href, {
+ * render: (frame) => draw(frame) }, { slots: 2 })`.
  *
- * Resolves when a member serves this page, and moves to another one when that is gone. Rejects with
- * `BadArguments`, `NoAuth` (the link has expired), `Unsupported` (no WebRTC), `WorkerFailed` or
- * `Aborted`. If no member answers, as after a revocation, it waits, and a notice says so.
+ * Resolves when a member serves this page. If that member goes away, the guest fails over to
+ * another one. If no member answers, as after a revocation, the call keeps waiting, and a notice
+ * reports that.
  *
- * @example
- * const guest = await workFor(location.href, { render: (frame) => draw(frame) }, { slots: 2 })
+ * @param link - Any text or URL that contains an invitation with `role: 'worker'`.
+ * @param handlers - As for `queue.worker`: functions that run in the page, or a module that runs in
+ * Web Workers. They receive inputs and a job's `shared`, and return JSON values, Blobs and bytes.
+ * @throws {@link KeeperError} `BadArguments`, `NoAuth` if the link has expired or a member reports
+ * it as revoked, `Unsupported` without WebRTC, `WorkerFailed` or `Aborted`.
  */
 export const workFor = async <M extends TaskMap<M> = AnyTasks>(
   link: string | URL,

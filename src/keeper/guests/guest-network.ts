@@ -13,7 +13,10 @@ import type { GuestMedia } from '../joining/network-chunk.ts'
 
 export type NetworkOptions = Pick<KeeperOpenOptions, 'signaling' | 'iceServers' | 'iceTransportPolicy'>
 
-/** A link takes two topics, and servers limit the topics of a connection. */
+/**
+ * The number of invitation links that share one signaling connection. Each link uses two topics,
+ * and servers limit the topics per connection.
+ */
 const LINKS_PER_CONNECTION = 12
 const TICK_MS = 1000
 
@@ -26,8 +29,10 @@ export const connectionsBy = ({ iceTransportPolicy }: NetworkOptions): typeof op
   iceTransportPolicy === 'relay' ? openRelayedConnection : openRtcConnection
 
 /**
- * Lets guests reach this page as thin clients do, at a topic of each link. What they send goes to
- * the queue's guest service, and never to the replica. Rejects with Unsupported.
+ * Accepts connections from guests, which are pages that run tasks without being members. They
+ * connect as thin clients do, but on a separate signaling topic for each invitation link. Their
+ * messages go to the queue's guest service, and never to the replica. Rejects with Unsupported
+ * without WebRTC or signaling servers.
  */
 export async function guestNetwork(
   options: NetworkOptions & Pick<KeeperOpenOptions, 'ensemble'>,
@@ -67,7 +72,7 @@ export async function guestNetwork(
     }
     if (signal.aborted) return close()
     signal.addEventListener('abort', close)
-    // A connection that is closed here ends at the guest immediately, and not after a timeout.
+    // Close the connections explicitly, so that guests notice immediately and not after a timeout.
     addEventListener('pagehide', () => pipes.forEach((pipe) => void pipe.close()), { signal })
     acceptor.roleChanged('leads')
     await acceptor.join()

@@ -48,7 +48,10 @@ const NO_PATH: Notice = {
     'A page serves this link, but WebRTC finds no way to it. Guests need a direct path, or a TURN server in `iceServers`.',
 }
 
-/** See `workFor`. */
+/**
+ * Implements `workFor`: starts a guest, which runs tasks for an ensemble without being a member.
+ * Resolves when a member has accepted it.
+ */
 export async function startGuest(link: string | URL, given: unknown, options: WorkForOptions = {}): Promise<Guest> {
   const { slots = 1, onNotice = ({ message }: Notice) => warn(message), ...own } = checkOptions(options, WORK_FOR)
   const { role, id, secret, signaling, route = '', until = Number.POSITIVE_INFINITY } = readInvitation(link)
@@ -95,11 +98,16 @@ interface GuestTerms {
   readonly until: number
   readonly signal: AbortSignal | undefined
   readonly tell: (notice: Notice) => void
-  /** The messages since the last connection opened, which are not repeated. */
+  /**
+   * The notice messages that were emitted since the last connection opened, to suppress duplicates.
+   */
   readonly told: Set<string>
 }
 
-/** Connects to one serving page after another, and runs their tasks. */
+/**
+ * A running guest. It connects to a member that serves its link, runs the tasks from there, and
+ * reconnects with backoff.
+ */
 class GuestPage implements Guest {
   done = 0
   connected = false

@@ -1,9 +1,12 @@
+// Diagnoses why a page cannot reach a server or other browsers, for the messages of notices.
 import { withoutQuery } from '../../signaling/fresh-addresses.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
 import { wait } from '../page/clock.ts'
 import { reportPermission } from './private-network.ts'
 
-/** A page that has no connection after this time asks whether the browser forbids it. */
+/**
+ * How long to wait for a connection before checking whether the browser blocks it, in milliseconds.
+ */
 const SLOW_MS = 1000
 
 export interface Servers {
@@ -11,8 +14,8 @@ export interface Servers {
 }
 
 /**
- * If the browser keeps this page from one of these servers, this calls `tell`, once, with a message
- * that says what helps. `signal`: the servers are not used any more.
+ * If a browser permission blocks one of these servers, calls `tell` once with a message that names
+ * the remedy. `signal` aborts when the servers are no longer used.
  */
 export async function reportBlockedServers(
   servers: Servers,
@@ -21,17 +24,24 @@ export async function reportBlockedServers(
 ): Promise<void> {
   await wait(SLOW_MS)
   if (signal.aborted || servers.status.every(({ open }) => open)) return
-  // The page continues to connect, and reports that. Only this reason would be missing.
+  // A failed check is harmless: the page keeps connecting and reports that, only without this
+  // reason.
   await reportPermission(servers, tell, signal).catch(() => undefined)
 }
 
-/** Whom a page is linked to, and to whom it is still connecting. */
+/**
+ * The peers that a page is still `connecting` to, and those that it is linked to (the keys of
+ * `transferred`).
+ */
 export interface LinkStatus {
   readonly connecting: readonly unknown[]
   readonly transferred: ReadonlyMap<unknown, unknown>
 }
 
-/** The step on the way to other browsers that has not worked. Null: the voters are really away. */
+/**
+ * Describes which step of connecting to other browsers has failed: signaling or WebRTC. Returns
+ * null if neither has, which means that the voters really are offline.
+ */
 export function failedStep(servers: SignalServers | null, { connecting, transferred }: LinkStatus): string | null {
   const [first] = servers?.status ?? []
   if (servers === null) return null

@@ -11,25 +11,30 @@ import type { CheckedOptions } from '../options.ts'
 import { wait } from '../page/clock.ts'
 import type { WorkerHost } from '../tab/worker-host.ts'
 
-/** A worker, and the identity that its replica has. */
+/** A started worker, and the identity of its replica. */
 export type Entered = readonly [WorkerHost, Started]
 /** Starts this page's worker. */
 export type Start = (options: Pick<StartOptions, 'create' | 'join' | 'fork' | 'move'>) => Promise<Entered>
 
 // All times are in milliseconds.
 
-/** How long to ask members again after a founding that came to nothing. */
+/** The shortest time to search for members again after a failed attempt to create the ensemble. */
 const RETRY_MIN = 250
 const CONFIRM_EVERY = 1000
 /**
- * How long members have to answer, once the server that grants foundings is connected. A short time
- * is enough, because that server refuses if it knows of an ensemble.
+ * How long members have to answer, once the page is connected to the server that grants the right
+ * to create an ensemble. A short time is enough, because that server refuses if it knows of one.
  */
 const ANSWER_WAIT = 800
-/** How long a page looks for another ensemble if nothing was written in its own yet. */
+/**
+ * How long a page whose own ensemble is still empty searches for another ensemble of the same name.
+ */
 const GIVE_WAY_WAIT = 1500
 
-/** What the notice says where a server refuses. See server/bootstrap.ts. */
+/**
+ * The text of the notice for each reason why a server denies creating the ensemble
+ * (server/bootstrap.ts).
+ */
 const DENIED: ReadonlyMap<string, string> = new Map([
   [
     'young',
@@ -40,7 +45,7 @@ const DENIED: ReadonlyMap<string, string> = new Map([
   ['full', 'the signaling server cannot remember another ensemble, because it is full or its store fails'],
 ])
 
-/** This is advised only where no server can have the ensemble's data. */
+/** This advice is given only if no signaling server can have the ensemble's data. */
 const CREATE_ADVICE = " Open it with create: 'always' to found one here, or use an invitation."
 
 interface Status {
@@ -56,13 +61,19 @@ function silenceOf(server: Status | undefined): string {
   return server.refused ? `${name} refuses this page: ${server.refused}` : `${name} cannot be reached`
 }
 
-/** Finds the ensemble for a page that may have members in other browsers, or founds it. */
+/**
+ * Finds or creates ("founds") the ensemble of a page that may have members in other browsers.
+ *
+ * Two pages must not create the same ensemble concurrently, so the first signaling server
+ * arbitrates: it grants one page a lease, and that page confirms the new ensemble's id before the
+ * lease expires.
+ */
 export class EnsembleFinder {
   readonly #setup: SignalingSetup
   readonly #options: CheckedOptions
   readonly #start: Start
   readonly #notice: (notice: KeeperEvents['notice']) => void
-  /** Names this page's attempt to found. */
+  /** The random id of this page's attempt to create the ensemble. */
   readonly #claim = toHex(crypto.getRandomValues(new Uint8Array(16)))
   /** The reason in the last notice. */
   #reported = ''
@@ -80,10 +91,13 @@ export class EnsembleFinder {
   }
 
   /**
-   * Starts a replica of the ensemble that this browser has, unless nothing was written in it and
-   * there is another one; else of the one whose members answer; else, with `auto`, of a new one,
-   * once the first signaling server grants it. Waits for as long as there is none of these. Rejects
-   * as `Keeper.open` does.
+   * Starts a replica of the first of these that exists:
+   *
+   * 1. the ensemble that this browser has stored, unless it is empty and there is another one;
+   * 2. the ensemble whose members answer, or whose log a signaling server stores;
+   * 3. with `create: 'auto'`, a new ensemble, once the first signaling server grants it.
+   *
+   * It waits for as long as there is none of them. Rejects as `Keeper.open` does.
    */
   async enter(): Promise<Entered> {
     const here = await this.#startHere()
@@ -96,8 +110,9 @@ export class EnsembleFinder {
   }
 
   /**
-   * Starts the replica that this browser has. If that has another secret than this page, joins the
-   * ensemble of the members that have this page's secret. Null: this browser has no replica.
+   * Starts the replica that this browser has stored, or resolves with null if there is none. If the
+   * stored replica has a different secret, it joins the ensemble that has this page's secret
+   * instead.
    */
   async #startHere(): Promise<Entered | null> {
     try {
@@ -126,9 +141,9 @@ export class EnsembleFinder {
   }
 
   /**
-   * Joins the ensemble whose data a signaling server keeps: its members are all away. If there is
-   * none, founds it if this page may. Otherwise returns for how many milliseconds to ask
-   * members before this is called again.
+   * Called when no member answers. Joins the ensemble whose log a signaling server stores, if there
+   * is one. Otherwise creates the ensemble if this page may. Failing both, it resolves with the
+   * milliseconds to search for members before the next attempt.
    */
   async #tryToFound(): Promise<Entered | number> {
     const { servers, topic } = this.#setup
@@ -144,27 +159,33 @@ export class EnsembleFinder {
       this.#reportWaiting(DENIED.get(answer.reason) ?? 'the signaling server lets no page found now')
       return Math.max(RETRY_MIN, Math.min(answer.retryAfter, TIMES.foundWait))
     }
-    // A server that answers and neither keeps logs nor decides on this has no data either.
+    // Suggest creating the ensemble only if the server is reachable and stores no logs, so that it
+    // cannot have the data.
     const advice = servers.status[0]?.open === true && servers.keepers.length === 0 ? CREATE_ADVICE : ''
     if (answer.kind !== 'granted') return this.#reportWaiting(silenceOf(servers.status[0]), advice)
     const grantedUntil = performance.now() + answer.lease
     const entered = await this.#start({ create: 'auto' })
-    // Another page of this browser may have been faster: then this one has joined.
+    // Another page of this browser may have created the ensemble first, in which case this page has
+    // joined it.
     if (!entered[1].founded || (await this.#confirm(entered[1].ensemble, grantedUntil))) return entered
     await this.#discard(entered)
     return RETRY_MIN
   }
 
   /**
-   * Chooses between the page's own ensemble, in which nothing was written yet, and another one. The
-   * other one is chosen if only its members answer. Null: it is chosen, but its members are all
-   * away. (This page was closed while it founded its own, and another page has founded one since.)
+   * Chooses between the page's own, still empty ensemble and another one of the same name. The
+   * other one wins if only its members answer.
+   *
+   * Resolves with null if the signaling server knows another ensemble whose members are all
+   * offline. That happens if this page was closed while creating its own, and another page has
+   * created one since.
    */
   async #ownOrOther([host, { ensemble: own }]: Entered): Promise<EnsembleId | null> {
     const { servers, topic } = this.#setup
     const terms = { ms: GIVE_WAY_WAIT, signal: this.#options.signal, own }
     const found = await findEnsemble(this.#setup, terms).catch((error: unknown) => {
-      // Otherwise the worker would run on, and later calls of `open` would wait for its locks.
+      // Otherwise the worker would keep running, and later calls of `open` would wait for its
+      // locks.
       host.terminate()
       throw error
     })
@@ -179,8 +200,9 @@ export class EnsembleFinder {
   }
 
   /**
-   * Makes the grant final. The page waits for it before it writes anything, so that nothing is lost
-   * where another page's founding counts.
+   * Confirms the new ensemble at the signaling server, retrying until the lease expires at `until`.
+   * The page writes nothing before this succeeds, so no data is lost if another page's ensemble
+   * wins.
    */
   async #confirm(ensemble: EnsembleId, until: number): Promise<boolean> {
     const { servers, topic } = this.#setup
@@ -195,8 +217,8 @@ export class EnsembleFinder {
   }
 
   /**
-   * Reports why the page waits, unless the last notice gave the same reason. Returns for how many
-   * milliseconds to ask members again.
+   * Reports why the page is waiting, unless the last notice had the same reason. Returns the
+   * milliseconds to search for members before the next attempt.
    */
   #reportWaiting(why: string, advice = ''): number {
     if (this.#reported !== why) {

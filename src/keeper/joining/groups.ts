@@ -1,3 +1,5 @@
+// Implements `Keeper.openGroup`. A *group* is an ensemble of one user's devices. Its random name
+// and secret, or the invitation to it, are remembered in localStorage.
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
@@ -15,18 +17,23 @@ import {
   writeInvitation,
 } from './invitation-text.ts'
 
-/** See `Keeper.openGroup`. The other options are those of `Keeper.open`. */
+/** The options of {@link Keeper.openGroup}. The inherited ones are those of {@link Keeper.open}. */
 export interface GroupOptions extends Omit<KeeperOpenOptions, 'ensemble' | 'role' | 'secret' | 'create' | 'server'> {
-  /** The application's name for the group that this browser remembers: 1 to 64 characters. */
+  /** The application's key under which this browser remembers the group: 1 to 64 characters. */
   readonly name: string
   /**
-   * Called when the address has an invitation into another group than the remembered one. Return
-   * true to change to that group. If the keeper is open already, the page is then reloaded.
+   * Called if the page's URL has an invitation to a different group than the remembered one.
+   * `invited` and `current` are the ensemble names of the two groups. Return true to switch to the
+   * invited group. If that happens for a link that was pasted into the open tab, the page is
+   * reloaded.
    */
   readonly onInvitation: (groups: { readonly invited: string; readonly current: string }) => boolean | Promise<boolean>
 }
 
-/** A group that this browser has created has a secret, and one that it has joined an invitation. */
+/**
+ * A remembered group. It has a `secret` if this browser created it, and an `invitation` if the
+ * browser joined it.
+ */
 interface Group {
   readonly ensemble: string
   readonly secret?: string
@@ -41,8 +48,8 @@ const KEY = 'tabkeeper:groups:'
 const NAME_LENGTH_MAX = 64
 
 /**
- * The current group is the first. Earlier ones stay until they are forgotten, because their data
- * cannot be opened without their secrets.
+ * Returns the remembered groups, the current one first. Earlier groups are kept until
+ * `Keeper.forget`, because their data cannot be opened without their secrets.
  */
 const groupsAt = (key: string): readonly Group[] => JSON.parse(localStorage.getItem(key) ?? '[]')
 
@@ -72,7 +79,7 @@ export function forgetGroup(ensemble: string): void {
   }
 }
 
-/** See `Keeper.openGroup`. */
+/** Opens the group from the URL's invitation, or else the remembered group, or else a new one. */
 export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper, 'open' | 'join'>): Promise<Keeper> {
   const { name, onInvitation, ...options } = checkOptions(given, GROUP)
   if (typeof name !== 'string' || name.length < 1 || name.length > NAME_LENGTH_MAX)
@@ -116,11 +123,11 @@ export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper
     return keeper
   } catch (error) {
     over.abort()
-    // A link that leads nowhere must not replace a group that works.
+    // Drop an invitation that has never worked, so that it does not replace a working group.
     const isDeadEnd = error instanceof KeeperError && ['NoNode', 'WrongSecret', 'BadArguments'].includes(error.code)
     const others = groupsAt(key).filter((one) => !isThis(one))
     if (isDeadEnd && invitation !== undefined && group.id === undefined) store(key, others)
-    // An old link has led back to a secret that was changed since.
+    // An old link has restored a secret that was changed since. Move it to the end of the list.
     else if (isDeadEnd && others[0]?.ensemble === ensemble) store(key, [...others, group])
     throw error
   }
@@ -140,9 +147,9 @@ async function followChange(key: string): Promise<void> {
 }
 
 /**
- * Remembers the group of the invitation in the address, if the application agrees. Resolves with
- * true if that is another group than before. The invitation is removed from the address, because
- * it holds the secret, and because a reload would ask again.
+ * Makes the group of the URL's invitation the current one, if the application agrees. Resolves with
+ * true if the current group has changed. It removes the invitation from the URL, because the
+ * invitation contains the secret, and because a reload would ask again.
  */
 async function followAddress(key: string, ask: GroupOptions['onInvitation']): Promise<boolean> {
   const invited = findInvitation(location.href)

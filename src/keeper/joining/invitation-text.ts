@@ -1,4 +1,5 @@
-// The text of an invitation, and how it is found in a link.
+// Encodes an invitation as text (`tk1-` and base64url of JSON), and finds such a text in a link or
+// message.
 import { fromBase64, fromUtf8, toBase64, utf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { type EnsembleId, isEnsembleId } from '../../base/ids.ts'
@@ -7,8 +8,8 @@ import { DEVICE_LENGTH_MAX } from '../options.ts'
 import { urlOf } from '../page/url.ts'
 
 /**
- * What a page needs to become a member, a client or a guest. Any page that has it can become one,
- * because it holds the secret or a key.
+ * The data that a page needs to become a member, a client or a guest (role `worker`). It includes
+ * the secret or a key, so anyone who has it can join.
  */
 export interface Invitation {
   /** The ensemble's name and id. For a guest: the queue's name, and the id of the link. */
@@ -16,17 +17,25 @@ export interface Invitation {
   readonly id: EnsembleId
   readonly role: 'member' | 'client' | 'worker'
   /**
-   * For a member the secret; for a client the key of clients, with which it cannot become a member.
-   * Null: the ensemble has no secret.
+   * The secret for a member. For a client or guest, a key that does not allow membership. Null if
+   * the ensemble has no secret.
    */
   readonly secret: Uint8Array | null
-  /** Addresses of signaling servers. Without one, only pages of the same browser can use it. */
+  /**
+   * The addresses of signaling servers. Without any, the invitation works only in the same browser.
+   */
   readonly signaling: readonly string[]
-  /** The name of the device that made it. In the text only where there are no such addresses. */
+  /** The name of the inviting device. It is encoded only if `signaling` is empty. */
   readonly device?: string | undefined
-  /** The address of a proxy whose gateway serves the client. Then the others say nothing. */
+  /**
+   * The address of a proxy whose gateway serves the client. If set, `secret` and `signaling` are
+   * unused.
+   */
   readonly server?: string | undefined
-  /** For a guest: see `routeOf`; and when the link expires, in milliseconds since 1970. */
+  /**
+   * Only for a guest: `route` is the ensemble's routing key at signaling servers (see `routeOf`),
+   * and `until` is when the link expires, in milliseconds since 1970.
+   */
   readonly route?: string | undefined
   readonly until?: number | undefined
 }
@@ -36,7 +45,7 @@ const PARAMETER = 'tabkeeper'
 const LENGTH_MAX = 16_384
 const CLOSING_BRACE = 0x7d
 
-/** Returns a text without characters that would be escaped in a link. */
+/** Encodes an invitation, using only characters that need no escaping in a URL. */
 export function writeInvitation(invitation: Invitation): string {
   const { ensemble, id, role, secret, signaling, device, server, route, until } = invitation
   const to = server === undefined ? (signaling.length === 0 ? { d: device } : {}) : { w: server }
@@ -47,8 +56,8 @@ export function writeInvitation(invitation: Invitation): string {
 }
 
 /**
- * Puts the invitation into the fragment of the address, because browsers do not send that to
- * servers. It replaces an earlier invitation there; the rest of the fragment stays.
+ * Puts the invitation into the URL's fragment, because browsers do not send fragments to servers.
+ * It replaces any earlier invitation there, and keeps the rest of the fragment.
  */
 export function invitationLink(page: string, invitation: string): string {
   const url = urlOf(page)
@@ -71,9 +80,9 @@ export function readInvitation(text: string | URL): Invitation {
 }
 
 /**
- * Finds what `writeInvitation` has made anywhere in a text, also after a mail program has
- * percent-encoded, wrapped or quoted it. Null: there is none. Throws `BadArguments` if there is
- * only a damaged one.
+ * Finds an encoded invitation anywhere in a text, even after a mail program has percent-encoded,
+ * wrapped or quoted it. Returns null if there is none. Throws `BadArguments` if there is only a
+ * damaged one.
  */
 export function findInvitation(given: string | URL): Invitation | null {
   const text = given instanceof URL ? given.href : given
@@ -96,8 +105,8 @@ export function findInvitation(given: string | URL): Invitation | null {
 }
 
 /**
- * The words of a mail's next line may stick to an invitation, so this looks for the end of its
- * JSON.
+ * Parses the invitation at the start of `encoded`. Joining wrapped lines may have appended the next
+ * words of a mail, so this tries each `}` as the end of the JSON.
  */
 function parseStart(encoded: string): Invitation | null {
   const whole = encoded.slice(0, encoded.length % 4 === 1 ? -1 : undefined)
@@ -109,7 +118,7 @@ function parseStart(encoded: string): Invitation | null {
   return null
 }
 
-/** The address without the invitation that `invitationLink` has put into it. */
+/** Returns the URL without the invitation that `invitationLink` added. */
 export const withoutInvitation = (address: string): string =>
   address.replace(/(#\/?|[?&]|%23|%3F)?tabkeeper(?:=|%3D)[\w-]*(&?)/gi, (_, before = '', after) =>
     after ? before : '',

@@ -14,18 +14,26 @@ import { type CheckedOptions, checkOpenOptions, checkServer, warnOfUnused } from
 import { type Invitation, invitationLink, readInvitation, writeInvitation } from './invitation-text.ts'
 import { networkChunk } from './lazy-network.ts'
 
-/** See `Keeper.invitation`. The terms of a guest's link go only with `role: 'worker'`. */
+/**
+ * The options of {@link Keeper.invitation}. Those inherited from {@link GuestTerms} apply only with
+ * `role: 'worker'`.
+ */
 export interface InvitationOptions extends Partial<GuestTerms> {
-  /** The address of a page. The result is then a link to it, with the invitation after its `#`. */
+  /**
+   * The absolute URL of a page. The result is then a link to that page, with the invitation in its
+   * fragment.
+   */
   readonly page?: string | URL
   /**
-   * `member` (default): the invited page runs a replica. `client`: it is served by one. `worker`: it
-   * is a guest, which only runs `tasks` of a `queue` (see `workFor`).
+   * What the invited page becomes. A `member` runs a replica. A `client` is served by a member. A
+   * `worker` is a guest, which only runs the `tasks` of one `queue` (see {@link workFor}).
+   *
+   * @defaultValue `'member'`
    */
   readonly role?: 'member' | 'client' | 'worker'
   /**
-   * Only with `role: 'client'`: the `ws:` or `wss:` address of a proxy before a gateway of this
-   * ensemble. The page becomes a client of the gateway, not of a page.
+   * Only with `role: 'client'`: the `ws:` or `wss:` address of a proxy in front of a gateway of
+   * this ensemble. The invited page becomes a client of the gateway instead of another page.
    */
   readonly server?: string
 }
@@ -45,7 +53,7 @@ const INVITATION: WrongNames<InvitationOptions> = {
   server: 'proxy gateway address',
 }
 
-/** The invitation that a member with this signaling makes. */
+/** Builds the invitation for a member or a client from a member's signaling setup. */
 export function invitationOf(
   { key, name, urls }: SignalingSetup,
   id: EnsembleId,
@@ -55,7 +63,7 @@ export function invitationOf(
   return { ensemble: name, id, role, secret, signaling: urls }
 }
 
-/** See `Keeper.invitation`. */
+/** Implements `Keeper.invitation`. */
 export async function invite(parts: KeeperParts, options: InvitationOptions): Promise<string> {
   const { page, role = 'member', server } = checkOptions(options, INVITATION)
   if (role !== 'member' && role !== 'client' && role !== 'worker')
@@ -65,12 +73,13 @@ export async function invite(parts: KeeperParts, options: InvitationOptions): Pr
     if (role !== 'client') throw refuse('server', "is for clients: it needs role: 'client'")
   }
   const linkTo = (text: string): string => (page === undefined ? text : invitationLink(String(page), text))
-  // A bad `page` is refused before anything is stored.
+  // Validate `page` before a guest's link is stored.
   linkTo('')
   if (role === 'worker') return linkTo(writeInvitation(await inviteGuests(parts, options as GuestTerms)))
   warnOfUnused(options, Object.keys(GUEST), `it needs role: 'worker', and this link makes a ${role}, with all rights`)
   const invitation = await parts.backend.invitation(role)
-  // A client of the gateway needs no key: the address has what the proxy asks for.
+  // A client of the gateway needs no key: the address includes any credentials that the proxy
+  // needs.
   const to = server === undefined ? { device: parts.options.device } : { secret: null, signaling: [], server }
   return linkTo(writeInvitation({ ...invitation, ...to }))
 }
@@ -84,7 +93,7 @@ async function inviteGuests({ options, context, backend }: KeeperParts, terms: G
   }
 }
 
-/** See `Keeper.revoke`. */
+/** Implements `Keeper.revoke`, by deleting the znode of the guest's link. */
 export async function revoke({ context }: KeeperParts, link: string | URL): Promise<void> {
   const { role, ensemble: queue, id } = readInvitation(link)
   if (role !== 'worker') throw refuse('link', `is that of a ${role}, which only changeSecret can end`)
@@ -92,7 +101,8 @@ export async function revoke({ context }: KeeperParts, link: string | URL): Prom
 }
 
 /**
- * The options of a page that opens an invitation: see `Keeper.join`, which rejects as this does.
+ * Turns an invitation and the options of `Keeper.join` into the options for opening a keeper. Its
+ * errors are passed on by `Keeper.join`.
  */
 export async function joining(text: string | URL, options: Partial<KeeperOpenOptions>): Promise<CheckedOptions> {
   const invitation = readInvitation(text)
@@ -108,11 +118,11 @@ export async function joining(text: string | URL, options: Partial<KeeperOpenOpt
 }
 
 /**
- * Throws `NoNode` if no page that opens this invitation here could ever find a member: it names no
- * signaling server, and this browser knows nothing of the ensemble.
+ * Throws `NoNode` unless this browser already knows the ensemble. It is called for invitations
+ * without signaling servers, with which the page could never find a member in another browser.
  */
 async function demandHere({ ensemble, id, device }: Invitation): Promise<void> {
-  // Where the page may store nothing, `Keeper.open` says so.
+  // If the page may not use storage, leave it to `Keeper.open` to report that.
   const here = await ensemblesHere(ensemble).catch(() => null)
   if (here === null || here.has(id)) return
   const where = device === undefined ? '' : `, on ${device}`

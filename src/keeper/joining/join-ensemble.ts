@@ -6,8 +6,9 @@ import type { Entered, Start } from './ensemble-finder.ts'
 import type { PageSignaling } from './page-signaling.ts'
 
 /**
- * Starts this page's replica in the ensemble that the options name. If its members may be in other
- * browsers, EnsembleFinder looks for them there. Rejects as `Keeper.open` does.
+ * Starts this page's replica in the ensemble that the options name, after finishing any pending
+ * change of the secret. If members may be in other browsers, EnsembleFinder searches for them.
+ * Rejects as `Keeper.open` does.
  */
 export async function joinEnsemble(
   setup: SignalingSetup & Pick<PageSignaling, 'hasChanges'>,

@@ -1,4 +1,4 @@
-// This is apart from lazy.ts, because the chunks that are named there load this one.
+// This is separate from lazy.ts to avoid an import cycle: the chunks that lazy.ts loads use it.
 import { loadChunk } from '../load-chunk.ts'
 
 /**

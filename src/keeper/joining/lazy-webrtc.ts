@@ -3,15 +3,15 @@ import type { Negotiation } from '../../signaling/signal.ts'
 import { backgroundChunk } from '../lazy.ts'
 
 /**
- * Opens connections over WebRTC, whose code is not here when a page is loaded: tabs of one browser
- * mostly link without it. `relayOnly`: see `openRelayedConnection`.
+ * Returns a factory of WebRTC connections that loads the WebRTC code lazily, because tabs of one
+ * browser usually link without it. With `relayOnly`, connections use only TURN servers.
  */
 export const lazyWebRtc =
   (relayOnly: boolean): OpenConnection =>
   (initiator, iceServers, events) => {
     let connection: Connection | null = null
     let open = true
-    /** Those that came before the code was here. */
+    /** The negotiation steps that arrived before the code had loaded. */
     const steps: Negotiation[] = []
     backgroundChunk().then(
       ({ openRelayedConnection, openRtcConnection }) => {

@@ -15,12 +15,16 @@ import type { PageSignaling } from './page-signaling.ts'
 
 export { expectOthers, expectsOthers } from '../../member/server-log/expected-devices.ts'
 
-// A page loads this only if its ensemble has a secret or may have members in other browsers, or if
-// the option `iceServers` is a function.
+// The lazy chunk for signaling across browsers. A page loads it only if its ensemble has a secret
+// or may have members in other browsers, or if the option `iceServers` is a function. A *medium* is
+// a transport for signals: the signaling servers, or a BroadcastChannel.
 
 type SignalingOptions = Pick<CheckedOptions, 'ensemble' | 'secret' | 'signaling'>
 
-/** Where members and thin clients find each other. For one identity at a time. */
+/**
+ * The signaling topic on which members and thin clients (pages without a replica) find each other.
+ * It serves one identity at a time.
+ */
 export interface ClientTopic {
   readonly topic: string
   readonly signaling: MemberSignaling
@@ -32,7 +36,10 @@ const mediaOf = (signaling: CheckedOptions['signaling']) => ({
   openLocal: () => new BroadcastChannelSignaling(),
 })
 
-/** See `setUpSignaling`. */
+/**
+ * Sets up the signaling of a page with a replica: on the members' topic, and on the topic of thin
+ * clients.
+ */
 export async function setUpPageSignaling(
   { ensemble: name, secret, signaling }: SignalingOptions,
   notice: (code: SignalingNotice, message: string) => void,
@@ -52,7 +59,7 @@ export async function setUpPageSignaling(
   }
 }
 
-/** The keys of a secret, and the topic of its clients. */
+/** Derives the keys of a secret, and the signaling topic of its clients. */
 export async function keysOf(
   secret: string | Uint8Array,
   name: string,
@@ -61,7 +68,10 @@ export async function keysOf(
   return { key, clientTopic: (await deriveClientKeys(key.client, name, crypto.subtle)).topic }
 }
 
-/** See `setUpClientSignaling`. */
+/**
+ * Sets up the signaling of a thin client, with the key from its invitation or one derived from the
+ * secret.
+ */
 export async function setUpNetworkClient(
   options: SignalingOptions & Pick<CheckedOptions, 'clientKey'>,
   notice: (code: SignalingNotice, message: string) => void,
@@ -80,14 +90,17 @@ export async function setUpNetworkClient(
   return { clients, end }
 }
 
-/** What a guest and a serving page need in order to meet. */
+/** The signaling and ICE servers through which a guest and the page that serves it connect. */
 export interface GuestMedia {
   readonly topicOf: (link: string, key: Uint8Array) => Promise<ClientTopic>
   readonly iceServers: () => ReturnType<IceSource['servers']> | readonly RTCIceServer[]
   readonly end: () => void
 }
 
-/** Rejects with Unsupported unless the keeper has signaling servers. */
+/**
+ * Resolves with the ensemble's routing key at signaling servers, for guests. Rejects with
+ * Unsupported if the keeper has no signaling servers.
+ */
 export async function routeForGuests({
   ensemble,
   signaling,
@@ -116,24 +129,30 @@ export async function guestMedia(
   }
 }
 
-/** See `reportBlockedServers`. Returns what ends it. */
+/**
+ * Reports through `tell` if the browser blocks access to a server. Returns a function that stops
+ * the check.
+ */
 function watchServers(servers: SignalServers | null, tell: (message: string) => void): () => void {
   const over = new AbortController()
   if (servers !== null) void reportBlockedServers(servers, tell, over.signal)
   return () => over.abort()
 }
 
-/** `clientKey`: the one that is derived from the ensemble's secret. */
+/**
+ * Derives the clients' topic and its encrypted signaling. `clientKey` is derived from the
+ * ensemble's secret, or comes from a guest's link.
+ */
 async function clientTopic(clientKey: Uint8Array | null, name: string, medium: Signaling): Promise<ClientTopic> {
   const key = clientKey === null ? null : await deriveClientKeys(new Uint8Array(clientKey), name, crypto.subtle)
-  // Members need not know of a process that sends garbage here: it can become no member by it.
+  // Undecryptable signals are not reported, because nobody can become a member through this topic.
   return { topic: key?.topic ?? `clients of ${name}`, signaling: sealedBy(key, medium, () => undefined) }
 }
 
 export const iceSource = (servers: IceServers, failed: (why: string) => void): IceSource =>
   new IceSource(servers, failed)
 
-/** See EnsembleFinder. */
+/** Finds or creates the ensemble, and starts this page's replica in it. */
 export const enterEnsemble = (
   ...given: ConstructorParameters<typeof EnsembleFinder>
 ): ReturnType<EnsembleFinder['enter']> => new EnsembleFinder(...given).enter()

@@ -8,32 +8,39 @@ import { type CheckedOptions, mayHaveMembersElsewhere } from '../options.ts'
 import type { LinkStatus } from './blocked-servers.ts'
 import type { ClientTopic } from './network-chunk.ts'
 
-/** All by which a page with a replica finds other members, and thin clients find it. */
+/**
+ * The signaling of a page with a replica: how it finds other members, and how thin clients (pages
+ * without a replica) find it.
+ */
 export interface PageSignaling extends SignalingSetup {
   readonly clients: ClientTopic
-  /** Why the page has no link to other browsers, if that is known. */
+  /** Returns why the page has no link to other browsers, or null if no cause is known. */
   readonly failedStep?: (links: LinkStatus) => string | null
-  /** Has this browser ever begun to change the ensemble's secret? */
+  /** Resolves with true if this browser has ever begun to change the ensemble's secret. */
   readonly hasChanges?: () => Promise<boolean>
   /** Links to other pages of this browser, without a network. */
   readonly exchange: Exchange
   readonly iceServers: MeshOptions['iceServers']
 }
 
-/** The same for a page without a replica. */
+/** The signaling of a page without a replica. */
 export type ClientSignaling = Pick<PageSignaling, 'clients' | 'iceServers' | 'end'>
 
 type SignalingOptions = Pick<CheckedOptions, 'ensemble' | 'secret' | 'signaling' | 'iceServers'>
 
-/** Rejects with `UpdateNeeded` if code that is loaded on first use does not arrive. */
+/**
+ * Sets up the signaling of a page with a replica. Rejects with `UpdateNeeded` if a lazy chunk
+ * cannot be loaded.
+ */
 export async function setUpSignaling(
   options: SignalingOptions,
   notice: (code: SignalingNotice, message: string) => void,
 ): Promise<PageSignaling> {
-  // First, so that its SharedWorker starts at the same time as the replica's worker.
+  // Create the exchange first, so that its SharedWorker starts in parallel with the replica's
+  // worker.
   const exchange = new PortExchange(() => performance.now())
-  // Links to other browsers need WebRTC, and so do all where there is no such worker. Its code is
-  // loaded meanwhile. If it does not arrive, each attempt to connect asks for it again.
+  // Prefetch the WebRTC code, which links to other browsers need, as do all links if there is no
+  // SharedWorker. If loading fails, each connection attempt retries it.
   if (mayHaveMembersElsewhere(options) || typeof SharedWorker === 'undefined') backgroundChunk().catch(() => undefined)
   const iceServers = await iceServersOf(options, (message) => notice('LinkFailed', message))
   const setup = isLocal(options)
@@ -46,7 +53,10 @@ export async function setUpSignaling(
   return { ...setup, exchange, iceServers, end }
 }
 
-/** `notice` is called if the function `iceServers` fails, or if a signaling server is of no use. */
+/**
+ * Sets up the signaling of a page without a replica. `notice` is called if the `iceServers`
+ * function fails, or if a signaling server is unusable.
+ */
 export async function setUpClientSignaling(
   options: SignalingOptions & Pick<CheckedOptions, 'clientKey'>,
   notice: (code: SignalingNotice, message: string) => void = () => undefined,
@@ -59,7 +69,10 @@ export async function setUpClientSignaling(
   return { ...setup, iceServers }
 }
 
-/** Are all members in this browser, and is there no secret? */
+/**
+ * True if all members are in this browser and there is no secret, so that a plain BroadcastChannel
+ * suffices.
+ */
 const isLocal = (options: SignalingOptions): boolean => !options.secret && !mayHaveMembersElsewhere(options)
 
 async function setUpLocalSignaling(name: string): Promise<Omit<PageSignaling, 'exchange' | 'iceServers'>> {

@@ -1,21 +1,23 @@
 import { wait } from '../page/clock.ts'
 import type { Servers } from './blocked-servers.ts'
 
-// A page loads this only when it has waited for a server.
+// Detects that the browser's "Local network access" permission blocks a connection to a server. The
+// check runs only after the page has waited for a server.
 
 /**
- * When to look whether the browser keeps this page from a server, in milliseconds. It may be asking
- * the user until then.
+ * When to check the permission, in milliseconds after the start. It is checked repeatedly because
+ * the browser may still be prompting the user.
  */
 const LOOK_AT = [0, 2000, 9000, 29_000] as const
 
-/** Addresses of this machine, and of networks that are not public. */
+/** Host names of this machine, and of private networks. */
 const LOOPBACK = /^(localhost|.*\.localhost|127\..*|\[::1\])$/
 const PRIVATE = /^(10\..*|192\.168\..*|172\.(1[6-9]|2\d|3[01])\..*|169\.254\..*|\[f[cde].*\]|[^.]+|.*\.local)$/
 
 /**
- * The state of the permission to reach this host. Null: the browser does not ask for one. Browsers
- * have one for this machine and one for its network; before, there was a single one.
+ * Resolves with the state of the permission to reach this host, or with null if the browser has no
+ * such permission. Browsers have one for loopback and one for the local network; older versions
+ * have a single one for both.
  */
 async function permissionFor(host: string): Promise<PermissionState | null> {
   for (const name of [LOOPBACK.test(host) ? 'loopback-network' : 'local-network', 'local-network-access']) {
@@ -26,9 +28,9 @@ async function permissionFor(host: string): Promise<PermissionState | null> {
 }
 
 /**
- * A page of a public site may reach a server on a private address only if the user allows it. If
- * that is what keeps this page from one of these servers, this calls `tell`, once, with a message
- * that names the permission. `signal`: the servers are not used any more.
+ * A page of a public site may reach a server on a private address only with the user's permission.
+ * If that blocks one of these servers, this calls `tell` once, with a message that names the
+ * permission. `signal` aborts when the servers are no longer used.
  */
 export async function reportPermission(
   servers: Servers,
@@ -43,9 +45,9 @@ export async function reportPermission(
       const { protocol, host, hostname, pathname } = new URL(url)
       const isPrivate = LOOPBACK.test(hostname) || PRIVATE.test(hostname)
       const state = open ? null : await permissionFor(hostname)
-      // A page that comes from a private address itself needs no permission. Then a server that is
-      // away refuses at once, while a browser that asks its user lets the connection wait. A name
-      // may stand for an address of either kind.
+      // A page that is itself served from a private address needs no permission, but its host name
+      // may resolve to either kind of address. A hanging connection is the hint then: a server that
+      // is down refuses immediately, whereas a permission prompt leaves the connection pending.
       const isPublicPage = !LOOPBACK.test(location.hostname) && !PRIVATE.test(location.hostname)
       const isAsked =
         state === 'prompt' && isPrivate && (isPublicPage || (connecting && !LOOPBACK.test(location.hostname)))

@@ -1,14 +1,17 @@
 /**
- * Milliseconds after which a page that has begun a navigation, and is still there, counts as one
- * that stays: the address was a download, or the user has chosen to stay. A slow server may take
- * nearly as long to answer.
+ * If the page still exists this many milliseconds after a navigation began, the navigation counts
+ * as cancelled: the URL was a download, or the user chose to stay. A slow server may take nearly as
+ * long to respond.
  */
 const STAYS_AFTER = 15_000
 
 /**
- * Tells whether the page is about to go. `beforeunload` comes first; then Firefox and Safari end
- * the page's requests; the page itself goes when the next one arrives. Returns a function that
- * gives null, or, since a navigation has begun, a promise that resolves when the page has stayed.
+ * Detects that the page is about to be unloaded. In a navigation, `beforeunload` fires first, then
+ * Firefox and Safari abort the page's requests, and the page is unloaded only when the next one
+ * arrives.
+ *
+ * The returned function returns null if no navigation is in progress. Otherwise it returns a
+ * promise that resolves if the page turns out to stay.
  */
 export function watchLeaving(signal: AbortSignal): () => Promise<void> | null {
   let staying: Promise<void> | null = null
@@ -24,15 +27,16 @@ export function watchLeaving(signal: AbortSignal): () => Promise<void> | null {
 }
 
 /**
- * Does the browser stop the workers of a page that is left and kept for the back button at once,
- * with all the locks that they hold? WebKit does. Chromium fires `freeze` at such a page, and drops
- * it when another page asks for its locks; Firefox keeps no page that holds any.
+ * True if the browser suspends a page's workers, with all their Web Locks, as soon as the page
+ * enters the back/forward cache. WebKit does. Chromium fires `freeze` on such a page, and evicts it
+ * when another page requests its locks. Firefox does not cache a page that holds locks.
  */
 export const suspendsWorkers = (): boolean => !('onfreeze' in document)
 
 /**
- * Runs `start`, which starts workers. Where the browser would stop them with their locks when the
- * page is left, `left` aborts then: `start` ends them, and runs again when the page is shown.
+ * Runs `start`, which starts workers. If the page enters the back/forward cache meanwhile, in a
+ * browser that would suspend the workers with their locks, `left` aborts. `start` must then
+ * terminate the workers, and it is run again when the page is shown.
  */
 export async function whileShown<T>(start: (left: AbortSignal) => Promise<T>): Promise<T> {
   const [left, over] = [new AbortController(), new AbortController()]

@@ -2,9 +2,9 @@ import type { PageLifecycle, PageState } from '../../tasks/queue-context.ts'
 import { watchLeaving } from './leaving.ts'
 
 /**
- * Does the system stop pages of this browser soon after the user has left them? Phones and tablets
- * do. Their browsers have `Mobi` or `Android` in the user agent (MDN: Browser detection using the
- * user agent), except that of an iPad, which gives itself out as a Mac. No Mac has a touch screen.
+ * True on phones and tablets, whose systems suspend a page soon after the user switches away. Their
+ * user agent contains `Mobi` or `Android` (MDN: Browser detection using the user agent). The
+ * exception is the iPad, which identifies as a Mac, but no Mac has a touch screen.
  */
 export const isPhone = ({
   userAgent,
@@ -12,7 +12,7 @@ export const isPhone = ({
 }: Pick<Navigator, 'userAgent'> & Partial<Pick<Navigator, 'maxTouchPoints'>>): boolean =>
   /\b(Mobi|Android)/.test(userAgent) || (/\bMacintosh\b/.test(userAgent) && maxTouchPoints > 1)
 
-/** Calls `tell` now, and whenever it changes, with whether the page is hidden. */
+/** Calls `tell` with whether the page is hidden: immediately, and on every change. */
 export function watchVisibility(tell: (hidden: boolean) => void, signal: AbortSignal): void {
   const look = (): void => tell(document.visibilityState === 'hidden')
   document.addEventListener('visibilitychange', look, { signal })
@@ -20,8 +20,9 @@ export function watchVisibility(tell: (hidden: boolean) => void, signal: AbortSi
 }
 
 /**
- * Follows the state of the page: `hidden` by visibilitychange; `frozen` from freeze or pagehide,
- * after which it may never come back, until resume or pageshow. Page Lifecycle; HTML 7.4.
+ * Tracks the page's lifecycle state (Page Lifecycle; HTML 7.4). `hidden` follows
+ * `visibilitychange`. `frozen` lasts from `freeze` or `pagehide` until `resume` or `pageshow`,
+ * which may never come.
  */
 export function pageLifecycle(): PageLifecycle & { readonly watchLeaving: typeof watchLeaving } {
   let frozen = false
@@ -33,8 +34,8 @@ export function pageLifecycle(): PageLifecycle & { readonly watchLeaving: typeof
   document.addEventListener('visibilitychange', () => changes.dispatchEvent(new Event('change')))
   document.addEventListener('freeze', become(true))
   document.addEventListener('resume', become(false))
-  // By `capture` this runs before the listener that ends the page's replica. So task workers can
-  // still give back the tasks that they run.
+  // `capture` makes this run before the listener that stops the page's replica, so that task
+  // workers can still return their running tasks to the queue.
   addEventListener('pagehide', become(true), { capture: true })
   addEventListener('pageshow', become(false))
   return {

@@ -1,10 +1,13 @@
-/** WebKit loses a message if the process that passes it on ends. Then a timer runs the turn. */
+/**
+ * The delay of a fallback timer, in milliseconds. WebKit loses a port's message if the process that
+ * forwards it exits.
+ */
 const LOST_AFTER = 1000
 
 const turns: (() => void)[] = []
 let channel: MessageChannel | null = null
 
-/** Calls `act` in a later task of the event loop, after the messages that wait already. */
+/** Calls `act` in a later task of the event loop, after the messages that are already queued. */
 export function nextTurn(act: () => void): void {
   if (turns.push(act) > 1) return
   channel ??= new MessageChannel()

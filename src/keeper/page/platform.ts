@@ -8,12 +8,13 @@ const NEEDED = {
 } as const
 
 /**
- * Throws `Unsupported`, naming all that this page lacks and what can be done. `acrossBrowsers`: the
- * page is to reach members in other browsers.
+ * Checks that the browser has the features that `role` needs. Throws `Unsupported` with a message
+ * that names what is missing and the remedy. `acrossBrowsers` is true if the page must reach
+ * members in other browsers.
  */
 export function checkPlatform(role: keyof typeof NEEDED, acrossBrowsers: boolean): void {
   if ('WorkerGlobalScope' in globalThis) {
-    // A service worker may not import the lazy chunk of clients.
+    // Do not suggest `server` in a service worker, which may not import the lazy chunk of clients.
     const server =
       'registration' in globalThis ? '' : '; or open it here with `server`, as a client of ZooKeeper servers'
     throw new KeeperError(
@@ -28,7 +29,7 @@ export function checkPlatform(role: keyof typeof NEEDED, acrossBrowsers: boolean
       'Unsupported',
       'Tabkeeper needs a secure context: serve the page over https, or from localhost while you develop.',
     )
-  // Where a policy forbids an interface, its name may be there and undefined.
+  // Check the values, because an interface that a policy forbids may exist as `undefined`.
   const missing: string[] = NEEDED[role].filter((name) => Reflect.get(globalThis, name) === undefined)
   if (role === 'member' && globalThis.navigator?.locks === undefined) missing.push('Web Locks (navigator.locks)')
   if (role === 'member' && globalThis.indexedDB && !('databases' in indexedDB)) missing.push('indexedDB.databases')

@@ -1,4 +1,4 @@
-/** This address, or null where it is none. (`URL.canParse` needs Chrome 120.) */
+/** Parses a URL, or returns null if it is invalid. (`URL.canParse` needs Chrome 120.) */
 export function urlOf(text: string): URL | null {
   try {
     return new URL(text)

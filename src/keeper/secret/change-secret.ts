@@ -14,23 +14,37 @@ import { wait } from '../page/clock.ts'
 import { Handover, untilReplaced } from './handover.ts'
 import { type Secret, type SecretChange, storedChanges, updateChanges } from './stored-changes.ts'
 
+/** The options of {@link Keeper.changeSecret}. */
 export interface ChangeSecretOptions {
-  /** The new secret: a password, or 16 to 64 random bytes. It must be new for this ensemble. */
+  /**
+   * The new secret: a password, or 16 to 64 random bytes. This ensemble must not have used it
+   * before.
+   */
   readonly secret: string | Uint8Array
-  /** Ends the wait with `Aborted`. `open` with the new secret then finishes the change. */
+  /** Aborts the call with `Aborted`. A later `open` with the new secret finishes the change. */
   readonly signal?: AbortSignal
 }
 
 const CHANGE: WrongNames<ChangeSecretOptions> = { secret: 'password key newSecret', signal: 'abort' }
 
 // Times are in milliseconds.
-/** If the servers have not taken the new log by then, the keeper continues in the background. */
+/**
+ * How long the call waits for the signaling servers to store the new log. After that, the upload
+ * continues in the background.
+ */
 const UPLOAD_WAIT = 30_000
 const POLL_EVERY = 100
 
 const isSame = (a: Secret | undefined, b: Secret): boolean => typeof a === typeof b && String(a) === String(b)
 
-/** See `Keeper.changeSecret`. `opened` are the keeper's options. */
+/**
+ * Implements `Keeper.changeSecret`, which forks the ensemble: a new ensemble (the *child*) starts
+ * with the data of the old one (the *parent*), under the new secret. This function records the
+ * change, reserves the child at the signaling server, and reopens the keeper. The `open` then
+ * performs the remaining steps (`finishChange` in handover.ts), as it would after a crash.
+ *
+ * `opened` are the options of the current keeper.
+ */
 export async function changeSecret(
   keeper: Keeper,
   opened: CheckedOptions,
@@ -51,7 +65,8 @@ export async function changeSecret(
   const begun = stored.find((one) => one.parent === parent && isSame(one.secrets?.next, secret))
   const child = (familyOf(parent) + toHex(crypto.getRandomValues(new Uint8Array(8)))) as EnsembleId
   let change: SecretChange = begun ?? { parent, child, secrets: { old, next: secret } }
-  // The application has stored the new secret, so from here on `open` with it must find the change.
+  // Record the change first. The application has stored the new secret already, so from now on
+  // `open` with that secret must find the change.
   await updateChanges(name, [], change)
 
   const network = await networkChunk()
@@ -68,7 +83,8 @@ export async function changeSecret(
       }
       await handover.reserve()
     } catch (error) {
-      // An earlier attempt may have retired the old topic.
+      // Roll back only a first attempt, because an earlier one may already have retired the old
+      // topic.
       if (begun === undefined && !hasCode(error, 'Aborted')) await updateChanges(name, [change])
       throw error
     }
@@ -77,12 +93,13 @@ export async function changeSecret(
   }
   // The session ends first, so that its locks and tasks are free in the fork.
   await keeper.close()
-  // The derived key saves stretching a password again.
+  // Pass the derived key, to avoid stretching the password again.
   const changed = await open({ ...options, secret: setup.key?.root ?? secret, join: change.child })
   const until = performance.now() + UPLOAD_WAIT
   const waits = (): boolean => performance.now() < until && changed.state !== 'closed' && signal?.aborted !== true
   const isKept = await untilReplaced(change.child, waits)
-  // Another device can write alone only when the server has the vote.
+  // Wait until the signaling server has the vote, because only then can another device write on its
+  // own.
   if (isKept && options.keepVote !== true && network.expectsOthers(change.child))
     while (waits() && !(await votesAtServer(changed).catch(() => true))) await wait(POLL_EVERY)
   return changed

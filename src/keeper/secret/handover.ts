@@ -1,6 +1,10 @@
-/*
- * The steps by which a page moves its ensemble under a new secret. Each is idempotent, and `open`
- * repeats them after a crash. See docs/protocol.md, "A change of the secret".
+/**
+ * The steps of `Keeper.changeSecret`. The page forks the ensemble (the *parent*) into a new one
+ * (the *child*) under the new secret. Signaling servers know an ensemble by a *topic* that is
+ * derived from its secret. They *retire* the old topic, after which its log accepts no more writes.
+ *
+ * Each step is idempotent, and `open` repeats them after a crash. See docs/protocol.md, "A change
+ * of the secret".
  */
 import { backoff } from '../../base/backoff.ts'
 import { abortedBySignal, hasCode, KeeperError } from '../../base/errors.ts'
@@ -27,13 +31,22 @@ const CONNECT_WITHIN = 10_000
 const PAUSES = [50, 4000] as const
 /** A step that has taken this long is reported. */
 const LATE = 3000
-/** After this long a page stops asking for the old log's deletion, and the server does it later. */
+/**
+ * How long a page keeps asking servers to delete the old log. After that, they delete it later by
+ * themselves.
+ */
 const CLEANUP_FOR = 600_000
 
-/** The uploads of forks that this page has made. Each resolves with whether a server keeps it. */
+/**
+ * The log uploads of this page's forks, by child id. Each resolves with whether any server stores
+ * logs.
+ */
 const uploads = new Map<EnsembleId, Promise<boolean>>()
 
-/** Resolves with true when the servers have replaced the old log by that of `child`. */
+/**
+ * Waits, while `waits()` is true, until the servers have replaced the old log with that of `child`.
+ * Resolves with false if the wait ends first, or if no server stores logs.
+ */
 export async function untilReplaced(child: EnsembleId, waits: () => boolean): Promise<boolean> {
   let isKept: boolean | undefined
   void (uploads.get(child) ?? Promise.resolve(false)).then((outcome) => {
@@ -44,8 +57,9 @@ export async function untilReplaced(child: EnsembleId, waits: () => boolean): Pr
 }
 
 /**
- * Finishes the change to this page's secret, if the browser has begun one. Null: there is none.
- * Rejects as `Keeper.open` does, and with WrongSecret if another change was first.
+ * Finishes a change to this page's secret that this browser has begun, and resolves with the
+ * child's running replica. Resolves with null if there is no change to finish. Rejects as
+ * `Keeper.open` does, and with WrongSecret if another device changed the secret first.
  */
 export async function finishChange(
   setup: SignalingSetup,
@@ -63,7 +77,7 @@ export async function finishChange(
       await handover.reserve()
     } catch (error) {
       if (!hasCode(error, 'BadArguments')) throw error
-      // Another device has changed to the same secret, so this page joins that one.
+      // Another device has changed to the same secret, so this page joins that device's ensemble.
       await updateChanges(name, [change])
       return null
     }
@@ -92,6 +106,7 @@ interface HandoverParts {
   readonly notice: Notify
 }
 
+/** Performs the steps of one change of the secret at the signaling servers. */
 export class Handover {
   readonly #parts: HandoverParts
   readonly #servers: SignalServers
@@ -116,7 +131,10 @@ export class Handover {
     this.#next = `${parts.setup.topic}/${parts.mark}`
   }
 
-  /** Rejects with ConnectionLoss if a server is away, and with Unsupported if one cannot retire. */
+  /**
+   * Waits for all signaling servers. Rejects with ConnectionLoss if one is unreachable, and with
+   * Unsupported if one cannot retire topics.
+   */
   async demandServers(): Promise<void> {
     const until = performance.now() + CONNECT_WITHIN
     await this.#repeat(async () => {
@@ -141,17 +159,21 @@ export class Handover {
     })
   }
 
-  /** Retires the old topic, and starts the child's replica. Null: another change was first. */
+  /**
+   * Retires the old topic, and starts the child's replica. Resolves with null if another device
+   * changed the secret first.
+   */
   async fork(start: Start): Promise<Entered | null> {
     const { change, old, oldClientTopic } = this.#parts
     const logs: (readonly ServerLogRecord[])[] = []
     for (const [at, { url }] of this.#servers.status.entries()) {
-      // The log is read only after this answer, from which on nothing can be added to it.
+      // Retire the topic before reading its log, so that nothing can be appended after the read.
       const outcome = await this.#repeat(() => this.#servers.retire(url, old.topic, this.#next))
       if (outcome === 'taken' && at === 0) return null
-      // The fork exists, and a second one with its id would be another ensemble.
+      // The server has the child's log already, so join it. A second fork would be a different
+      // ensemble with the same id.
       if (outcome === 'replaced') return start({ create: 'never', join: change.child })
-      // This only informs clients, so a server that fails need not be asked again.
+      // Retiring the clients' topic only notifies them, so a failure is not retried.
       await this.#servers.retire(url, oldClientTopic, this.#next)
       if (outcome === 'retired') logs.push(await this.#repeat(() => this.#read(url)))
     }
@@ -159,14 +181,18 @@ export class Handover {
     if (network.expectsOthers(change.parent)) network.expectOthers(change.child)
     const forkWith = (ignoresRunning: boolean) => () =>
       start({ create: 'never', join: change.child, move: { parent: change.parent, logs, ignoresRunning } })
-    // Other tabs end when they are told of the change, except those of an older release.
+    // Other tabs close when they learn of the change. Those of an older release do not, so the
+    // second attempt ignores them.
     return startFork(forkWith(false)).catch((error: unknown) => {
       if (!hasCode(error, 'StillRunning')) throw error
       return forkWith(true)()
     })
   }
 
-  /** Has each server delete the old log once it has the new one. False: none keeps logs. */
+  /**
+   * Asks each server to delete the old log, until it has the new one and does so. Resolves with
+   * false if no server stores logs.
+   */
   async cleanUp(): Promise<boolean> {
     const servers = this.#servers
     const until = performance.now() + CLEANUP_FOR
@@ -180,7 +206,10 @@ export class Handover {
     return keepers.length > 0
   }
 
-  /** Have all servers reported what they offer? Throws Unsupported if one cannot retire topics. */
+  /**
+   * True once all servers are connected and have reported their features. Throws Unsupported if one
+   * cannot retire topics.
+   */
   #areGreeted(): boolean {
     const { status, greeting, retirers } = this.#servers
     if (greeting || status.length === 0 || !status.every(({ open }) => open)) return false
@@ -206,7 +235,10 @@ export class Handover {
     })
   }
 
-  /** Repeats a step until it has a result. Rejects with Aborted. */
+  /**
+   * Retries a step with backoff until it resolves with something other than undefined. Rejects with
+   * Aborted if the signal aborts.
+   */
   async #repeat<T>(step: () => Promise<T | undefined>): Promise<T> {
     const { signal, notice, setup } = this.#parts
     const message = `The change of the secret of "${setup.name}" waits for a signaling server.`

@@ -10,15 +10,19 @@ import { changesDatabase, hasChanges } from '../../member/changes-database.ts'
 
 export type Secret = string | Uint8Array
 
+/**
+ * One change of the secret, which forks the `parent` ensemble into a `child` under the new secret.
+ */
 export interface SecretChange {
   /** The ids of the ensemble before and after the change. */
   readonly parent: EnsembleId
   readonly child: EnsembleId
-  /** Null once the fork is on the disk. */
+  /** The old and the new secret. Null once the child's data is on disk. */
   readonly secrets: { readonly old: Secret; readonly next: Secret } | null
   /**
-   * Only for a group of `openGroup`: the invitation into the child, and the ids that it replaces.
-   * This stays after the change, because a crash can lose the last writes to localStorage.
+   * Only for a group of `openGroup`: the invitation to the child, and the ids of the ensembles that
+   * the child replaces. It is kept after the change, because a crash can lose the last writes to
+   * localStorage, where groups are stored.
    */
   readonly group?: { readonly invitation: string; readonly replaces: readonly EnsembleId[] } | undefined
 }

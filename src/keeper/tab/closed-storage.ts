@@ -1,24 +1,25 @@
 import { backoff } from '../../base/backoff.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 
-// A page loads this only when its browser has closed its databases.
+// Restarts a replica after the browser has closed its IndexedDB databases, as Safari does with
+// background pages. A page loads this file only then.
 
 /**
- * How long to wait before a replica is started again that could not be, in milliseconds. Each pause
- * is twice as long as the one before.
+ * The first delay between attempts to restart the replica, in milliseconds. The delay doubles up to
+ * `PAUSE_MAX_MS`.
  */
 const PAUSE_MS = 250
 const PAUSE_MAX_MS = 8000
 /**
- * How often a visible page tries to start its replica again. A hidden one goes on trying, because
- * the system may refuse it all storage until it is shown.
+ * The number of attempts after which a visible page gives up. A hidden page keeps trying, because
+ * the system may deny it all storage until it is shown.
  */
 const ATTEMPTS = 6
 
 /**
- * Calls `start` until it resolves, or `signal` aborts. `why`: how the replica has ended. Rejects
- * with `StorageFailed`, and a message for the user, where the data is gone or the browser does not
- * open it any more; otherwise as `start` does.
+ * Retries `start` until it resolves or `signal` aborts. `why` is the error that stopped the
+ * replica. Rejects with `StorageFailed` and a message for the user if the data is gone or the
+ * storage does not reopen. Other errors of `start` are rethrown.
  */
 export async function startAgain(start: () => Promise<void>, signal: AbortSignal, why: KeeperError): Promise<void> {
   for (let attempt = 1; ; attempt++) {
@@ -42,16 +43,17 @@ export async function startAgain(start: () => Promise<void>, signal: AbortSignal
 }
 
 /**
- * Calls `make`, which makes a worker, so that the worker belongs to a new and empty document inside
- * of this page. When the process that serves WebKit's databases has ended, no document that was
- * there before can open one any more, nor can its workers; a new document can.
+ * Calls `make` so that the worker that it creates belongs to a new, empty iframe. After WebKit's
+ * database process has exited, existing documents and their workers can no longer open a database,
+ * but a new document can.
  */
 export function inNewDocument(make: () => Worker): Worker {
   const frame = document.createElement('iframe')
   frame.hidden = true
   document.documentElement.append(frame)
   const own = globalThis.Worker
-  // `make` may be the application's, and bundlers must see `new Worker` in the library's own.
+  // Swap the global constructor, because `make` cannot take one as a parameter: it may be the
+  // application's, and bundlers must see a literal `new Worker` in the library's own.
   globalThis.Worker = (frame.contentWindow as unknown as typeof globalThis).Worker
   try {
     const worker = make()

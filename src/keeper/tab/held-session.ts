@@ -4,18 +4,19 @@ import { holdLock } from './page-locks.ts'
 import { forgetSessions, markSession } from './session-marks.ts'
 
 /**
- * A session of this page, and its lock. When the lock is free, another page of this browser ends
- * the session.
+ * A session of this page, with the Web Lock that shows that the page is alive. When the lock
+ * becomes free, another page of this browser ends the session without waiting for its timeout.
  */
 export class HeldSession {
-  /** 16 hexadecimal digits. */
+  /** The session id, as 16 hexadecimal digits. */
   readonly id: string
   /**
-   * Resolves when the lock is held, or was released before. A frozen tab may keep it from this
-   * page. Then other pages learn only from this page's goodbye that the session has ended.
+   * Resolves when the lock is acquired, or is released before that. A frozen tab may be blocking
+   * the lock. Other pages then learn of the session's end only from the goodbye message that this
+   * page sends when it closes.
    */
   readonly held: Promise<void>
-  /** Releases the lock at once. */
+  /** Releases the lock immediately. */
   readonly release: () => void
   readonly #lock: string
 
@@ -28,8 +29,8 @@ export class HeldSession {
   }
 
   /**
-   * Notes the session for the next page, which ends each noted session whose lock is free. So call
-   * this only when the lock is held.
+   * Records the session in localStorage. The next page that opens ends every recorded session whose
+   * lock is free, so call this only while the lock is held.
    */
   note(): void {
     markSession(this.#lock, 'open')
@@ -39,7 +40,7 @@ export class HeldSession {
     markSession(this.#lock, 'left')
   }
 
-  /** The page has another session now. */
+  /** Releases the lock and deletes the record, because the page has a new session. */
   replaced(): void {
     this.release()
     forgetSessions([this.#lock])

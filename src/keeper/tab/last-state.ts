@@ -3,13 +3,16 @@ import type { WorkerEvent } from '../../replica/service/service-api.ts'
 
 export type State = Extract<WorkerEvent, { kind: 'changed' }>['state']
 
-/** The last state that the worker has reported of its replica. Callers can wait for another one. */
+/**
+ * Caches the replica state that the worker reported last, and lets callers wait for a state that
+ * meets a condition.
+ */
 export class LastState {
   #now: State | null = null
   #end: KeeperError | null = null
   readonly #waiting = new Set<(end: KeeperError | null) => void>()
 
-  /** Null: it has reported none yet. */
+  /** The latest state, or null if the worker has reported none yet. */
   get now(): State | null {
     return this.#now
   }
@@ -19,20 +22,20 @@ export class LastState {
     for (const listener of [...this.#waiting]) listener(null)
   }
 
-  /** The last state turned out to be outdated, and the worker will report a newer one. */
+  /** Patches a state that turned out to be stale, until the worker reports a newer one. */
   correct(more: Partial<State>): void {
     if (this.#now !== null) this.#now = { ...this.#now, ...more }
   }
 
-  /** No other state will come: all that wait are rejected with `why`. */
+  /** Rejects all pending and future waits with `why`, because no more states will be reported. */
   end(why: KeeperError): void {
     this.#end = why
     for (const listener of [...this.#waiting]) listener(why)
   }
 
   /**
-   * Resolves when the state fits, which may be now. Rejects with `Timeout` after `ms` milliseconds,
-   * and when no other state will come.
+   * Resolves when `fits` is true for the state, which may be immediately. Rejects with `Timeout`
+   * after `ms` milliseconds, or with the error that was passed to `end`.
    */
   until(fits: (state: State) => boolean, ms: number): Promise<void> {
     const fitsNow = (): boolean => this.#now !== null && fits(this.#now)

@@ -1,11 +1,15 @@
+/** A Web Lock that this page has requested. The browser releases it if the page dies. */
 export interface PageLock {
-  /** Resolves when the lock is held, or was released before. Rejects if the browser grants none. */
+  /**
+   * Resolves when the lock is acquired, or is released before that. Rejects if the browser refuses
+   * locks.
+   */
   readonly held: Promise<void>
-  /** Releases the lock, or ends the wait for it, at once. */
+  /** Releases the lock, or cancels the request for it, immediately. */
   release(): void
 }
 
-/** Asks for a lock, and holds it until it is released or the page ends. */
+/** Requests a Web Lock, and holds it until it is released or the page ends. */
 export function holdLock(name: string): PageLock {
   const over = new AbortController()
   const { signal } = over
@@ -21,7 +25,10 @@ export function holdLock(name: string): PageLock {
   return { held, release: () => over.abort() }
 }
 
-/** Calls back when the lock is free. A process holds it now; when it is free, that is dead. */
+/**
+ * Calls `gone` when a Web Lock that another page or worker holds becomes free, which means that its
+ * holder has ended.
+ */
 export function watchLock(name: string, signal: AbortSignal, gone: () => void): void {
   navigator.locks
     .request(name, { mode: 'shared', signal }, () => undefined)
@@ -29,7 +36,8 @@ export function watchLock(name: string, signal: AbortSignal, gone: () => void): 
       () => {
         if (!signal.aborted) gone()
       },
-      // Aborted, or the browser refuses locks now. Then the worker's own events must be enough.
+      // The request was aborted, or the browser refuses locks now. The worker's own events must
+      // then suffice.
       () => undefined,
     )
 }

@@ -1,11 +1,14 @@
-/** Only Chromium has `userAgentData`. It decides about persistent storage without a prompt. */
+/**
+ * Detects Chromium, the only engine with `userAgentData`. It grants or denies persistent storage
+ * without a prompt.
+ */
 const decidesSilently = (): boolean => 'userAgentData' in navigator
 
 /**
- * Asks the browser not to evict this site's storage when the disk is full. Without `anyway` it does
- * so only where that shows no prompt: Chromium and Safari decide by themselves; Firefox asks the
- * user, unless the permission was given before. Never rejects. Gives false if the storage may be
- * evicted.
+ * Asks the browser not to evict this site's storage when the disk is full. Unless `anyway` is true,
+ * it asks only if that shows no prompt: Chromium and Safari decide by themselves, whereas Firefox
+ * asks the user unless the permission was already granted. Resolves with false if the storage may
+ * be evicted, and never rejects.
  */
 export async function keepStorage(anyway: boolean): Promise<boolean> {
   try {

@@ -13,20 +13,21 @@ import type { Tab, TabListener } from './tab.ts'
 import { noticeCode } from './worker-host.ts'
 
 /**
- * If the browser has closed the storage of this page, its replica has noticed it after this number
- * of milliseconds.
+ * The time within which a replica notices that the browser has closed its storage, in milliseconds.
  */
 const NOTICED_MS = 1000
 
 /**
- * A page's replica, which starts again in three cases. The client waits meanwhile, and continues
- * with its session if the ensemble still has it.
+ * A backend that wraps a `Tab` (the page's replica), and replaces it with a new one when the
+ * replica has to restart. The client waits meanwhile, and resumes its session if that has not
+ * expired. There are three causes:
  *
- * - The page comes back from the back/forward cache. When it was left, its replica ended as that of
- *   any page. HTML 7.4.6.
- * - The browser has closed the replica's database, as Safari does with pages in the background, and
- *   has not deleted it. The replica ended as in a crash.
- * - The replica has taken over the server log, and ended in the same way.
+ * - The page returns from the back/forward cache (HTML 7.4.6). Its replica stopped when the page
+ *   was left, as that of any page does.
+ * - The browser has closed the replica's database without deleting it, as Safari does with
+ *   background pages. The replica stopped as in a crash.
+ * - The replica has replaced its log with the copy at a signaling server, and stopped in the same
+ *   way.
  */
 export class ReopeningTab implements Backend {
   readonly keptByHost = true
@@ -38,21 +39,24 @@ export class ReopeningTab implements Backend {
   readonly #over = new AbortController()
   #tab: Tab
   #session: string | null = null
-  /** In milliseconds. */
+  /** The session timeout, in milliseconds. */
   #sessionTimeout = Number.POSITIVE_INFINITY
   /**
-   * Resolves when the session of a page that is left is over for certain. The client learns it
-   * immediately, so that the first calls of a page that comes back wait for the next session.
+   * Set when the page is left, and resolves once its session is certain to have ended. The client
+   * is told immediately, so that the first calls of a returning page wait for the next session.
    */
   #sessionEnded: Promise<void> | null = null
-  /** Resolves when there is a replica again, or none could start. Null while there is one. */
+  /**
+   * Resolves when a new replica is running, or has failed to start. Null while a replica is
+   * running.
+   */
   #away: Promise<void> | null = null
   #failure: KeeperError | null = null
 
   /**
-   * `open` starts a replica of the same ensemble. It may wait for other tabs, until `signal`
-   * aborts. With `known` it rejects with `NoNode` if this browser has no data of the ensemble any
-   * more. `notice` is called if the replica has ended permanently.
+   * `open` starts a new replica of the same ensemble, and may wait for other tabs until `signal`
+   * aborts. With `known`, it rejects with `NoNode` if this browser no longer has the ensemble's
+   * data. `notice` is called if the replica has stopped permanently.
    */
   constructor(
     tab: Tab,
@@ -101,7 +105,7 @@ export class ReopeningTab implements Backend {
     for (;;) {
       const tab = this.#tab
       const replies = await tab.askOffline(packets).catch(() => [])
-      // A replica that has ended meanwhile answers nothing. The next one may.
+      // If the replica has stopped meanwhile, retry with the next one.
       if (this.#away === null && tab === this.#tab) return replies
       await this.#back()
     }
@@ -161,7 +165,10 @@ export class ReopeningTab implements Backend {
     return act(this.#tab)
   }
 
-  /** Repeats `act` with the next replica if this one ends meanwhile, and the page continues. */
+  /**
+   * Runs `act`, and retries it with the next replica if it fails because the current one is
+   * restarting.
+   */
   async #lasting<T>(act: (tab: Tab) => Promise<T>): Promise<T> {
     for (;;) {
       await this.#back()
@@ -169,7 +176,8 @@ export class ReopeningTab implements Backend {
       try {
         return await act(tab)
       } catch (error) {
-        // The storage of files may fail some time before the replica notices that its own has.
+        // The file store may fail a little before the replica notices that its own storage has
+        // failed.
         if (hasCode(error, 'StorageFailed')) await wait(NOTICED_MS)
         const isGone = tab !== this.#tab || this.#away !== null
         if (!isGone || !hasCode(error, 'StorageFailed', 'Closed') || this.#over.signal.aborted) throw error
@@ -177,7 +185,7 @@ export class ReopeningTab implements Backend {
     }
   }
 
-  /** Waits until there is a replica. The page may be left again meanwhile. */
+  /** Waits until a replica is running. It loops because the page may be left again meanwhile. */
   async #back(): Promise<void> {
     while (this.#away !== null) await this.#away
   }
@@ -199,7 +207,7 @@ export class ReopeningTab implements Backend {
         if (Date.now() - leftAt >= this.#sessionTimeout) end()
         resolve()
       }
-      // By `capture` this runs before the application's listeners, which may make calls.
+      // `capture` makes this run before the application's listeners, which may call the keeper.
       addEventListener('pageshow', show, { once: true, capture: true })
     })
     this.#wait(
@@ -215,8 +223,8 @@ export class ReopeningTab implements Backend {
     const former = this.#tab
     const starting = loadChunk('storage', import('./closed-storage.ts'))
       .then(({ startAgain }) => startAgain(() => this.#start(true), this.#over.signal, why))
-      // The next tab asks for the lock before this one releases it. So other pages see all the time
-      // that the session is alive.
+      // The new tab requests the session's lock before the old one releases it, so that other pages
+      // never see the lock free and end the session.
       .finally(() => former.releaseSession())
     this.#wait(starting, (error) => {
       const failure = error instanceof KeeperError ? error : new KeeperError('StorageFailed', String(error))
@@ -225,7 +233,7 @@ export class ReopeningTab implements Backend {
     })
   }
 
-  /** The client waits until `started` settles. `failed` is called if it rejects. */
+  /** Makes the client's calls wait until `started` settles. `failed` is called if it rejects. */
   #wait(started: Promise<void>, failed: (error: unknown) => void): void {
     const away = started
       .catch((error: unknown) => {

@@ -2,25 +2,28 @@ import { type EnsembleId, isEnsembleId } from '../../base/ids.ts'
 import { livenessLockOf } from '../../base/liveness-locks.ts'
 import type { FormerSession } from '../../replica/service/service-api.ts'
 
-/*
- * Notes the sessions that pages of this browser have opened, each by the name of its lock. The next
- * page ends those whose lock is free. The notes are in localStorage because that is written at
- * once, also while a page is being closed.
+/**
+ * Records the sessions that pages of this browser have opened, keyed by the name of each session's
+ * Web Lock. The next page that opens ends the recorded sessions whose lock is free. The records are
+ * in localStorage because its writes are synchronous, and work even while a page is closing.
  */
 
 /**
- * The sessions of this document. In the back/forward cache it holds no locks, and it may come back
- * to its sessions: so it must not end them itself.
+ * The locks of this document's own sessions, which it must not end. It holds no locks while it is
+ * in the back/forward cache, but may resume those sessions afterwards.
  */
 const own = new Set<string>()
 
-/** Notes a session. `left`: its page says goodbye now. */
+/**
+ * Records a session. The state `left` means that its page is being left, and is notifying the other
+ * members.
+ */
 export function markSession(lock: string, state: 'open' | 'left'): void {
   own.add(lock)
   inStorage((storage) => storage.setItem(lock, state))
 }
 
-/** Removes the notes of sessions that are over. */
+/** Removes the records of sessions that have ended. */
 export function forgetSessions(locks: readonly string[]): void {
   for (const lock of locks) own.delete(lock)
   inStorage((storage) => {
@@ -28,7 +31,10 @@ export function forgetSessions(locks: readonly string[]): void {
   })
 }
 
-/** All noted sessions of other pages of this browser. Some of those pages may still live. */
+/**
+ * Returns the recorded sessions of this browser's other pages. Some of those pages may still be
+ * open.
+ */
 export function sessionsOfOthers(): readonly FormerSession[] {
   const sessions: FormerSession[] = []
   inStorage((storage) => {
@@ -47,13 +53,13 @@ function isSessionLock(name: string): boolean {
 }
 
 /**
- * Uses localStorage if the page may. Where it may not, or where that is full, the sessions that
- * only the next page could end live until their timeout.
+ * Runs `use` on localStorage, and ignores errors. If localStorage is forbidden or full, the
+ * sessions that only the next page could end last until their timeout.
  */
 function inStorage(use: (storage: Storage) => void): void {
   try {
     use(localStorage)
   } catch {
-    // See above.
+    // Ignored: the session timeout is the fallback.
   }
 }

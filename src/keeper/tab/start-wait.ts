@@ -1,7 +1,7 @@
 /** What a page waits for until its replica runs: the worker's script, another tab, or the disk. */
 export type WaitReason = 'script' | 'tab' | 'storage'
 
-/** How often the reason is looked up, in milliseconds. */
+/** How often the reason for the wait is checked, in milliseconds. */
 const LOOK_MS = 3000
 /** If the script has not run after this many milliseconds, the message also says what to check. */
 const ADVISE_AFTER_MS = 15_000
@@ -19,8 +19,8 @@ const REASONS = {
 } as const
 
 /**
- * Tells why there is no replica yet: after `LOOK_MS`, and again when the reason changes. Returns a
- * function that ends this.
+ * Reports through `tell` why the replica has not started yet: after `LOOK_MS`, and again whenever
+ * the reason changes. Returns a function that stops the reports.
  */
 export function reportWait(ensemble: string, waitsFor: () => WaitReason, tell: (message: string) => void): () => void {
   let began = performance.now()

@@ -26,32 +26,41 @@ import { watchLock } from './page-locks.ts'
 import { forgetSessions } from './session-marks.ts'
 import { noticeCode, type WorkerHost } from './worker-host.ts'
 
+/** Receives the events that a keeper emits to the application. */
 export interface TabListener {
   ensemble(change: KeeperEvents['ensemble']): void
   notice(notice: KeeperEvents['notice']): void
   progress(progress: KeeperEvents['progress']): void
 }
 
-/** After how many milliseconds a page asks again whether its replica serves. */
+/** The interval at which `connect` retries while the replica is not serving, in milliseconds. */
 const RETRY_MS = 1000
 
-/** One page's part in its ensemble: its worker, its membership, and the lock of its session. */
+/**
+ * The backend of a page that runs its own replica. It ties together the replica's worker
+ * (`WorkerHost`), the links to other members (`Member`), and the Web Lock of the page's session. It
+ * also serves thin clients, which are pages without a replica.
+ *
+ * A Tab lasts as long as one worker. `ReopeningTab` replaces it when the replica has to restart. On
+ * an orderly exit the replica sends a *goodbye*, so that the others need not wait for a timeout.
+ */
 export class Tab implements Backend {
   readonly id: string
   readonly keptByHost = true
   readonly clock = pageClock
   /**
-   * Called before the tab ends because its page is left, where the page may be shown again.
-   * `endsSession`: another page of this browser is there, and ends this one's session.
+   * Called before the tab ends because its page enters the back/forward cache. `endsSession` is
+   * true if another page of this browser is open, and will end this page's session.
    */
   onleave: ((endsSession: boolean) => void) | null = null
   /**
-   * Called before the tab ends because its replica must start again: the browser has closed its
+   * Called before the tab ends because its replica must restart: the browser has closed its
    * database, or its log was replaced. If this is null, the end is reported like any failure.
    */
   onrestart: ((why: KeeperError) => void) | null = null
   /**
-   * Resolves when the tab has ended in one of these ways and another worker may have its replica.
+   * Set when the page is left or the replica must restart. It resolves when another worker may take
+   * over the replica.
    */
   left: Promise<void> | null = null
   readonly #host: WorkerHost
@@ -66,15 +75,18 @@ export class Tab implements Backend {
   /** Connections of this page's client. */
   readonly #pipes = new Set<FramePipe>()
   readonly #state = new LastState()
-  /** Null until the replica serves clients and the code for other pages' clients is here. */
+  /** Null until the replica is serving and the code for thin clients has loaded. */
   #thinClients: ThinClientServer | null = null
   #loadsThinClients = false
-  /** Why it has ended. */
+  /** The reason why the tab has ended, or null while it runs. */
   #why: KeeperError | null = null
   #closing = false
   #hasSibling = false
   #session: HeldSession | null = null
-  /** See `connectRelay`. */
+  /**
+   * The callback from `connectRelay`. It runs on each tick of the worker, whose timers are not
+   * throttled.
+   */
   #ticked = (): void => undefined
 
   constructor(
@@ -122,14 +134,18 @@ export class Tab implements Backend {
       this.#end(error)
     }
     watchLock(started.lock, this.#over.signal, () => {
-      // A worker that closes releases it by itself.
+      // The lock is free, so the worker has died, unless it is closing and released the lock
+      // itself.
       if (!this.#closing) host.vanished()
     })
     addEventListener('pagehide', this.#leave, { signal: this.#over.signal })
     watchVisibility((hidden) => void host.replica.pageHidden(hidden), this.#over.signal)
   }
 
-  /** A replica that looks for no leader has found one, and is catching up. */
+  /**
+   * The notice for a long wait. A replica that is not `looking` has found a leader, and is catching
+   * up.
+   */
   get lateNotice(): Backend['lateNotice'] {
     const yet = `No session with the ensemble "${this.#options.ensemble}" yet: `
     if (this.#state.now?.role !== 'looking')
@@ -141,17 +157,17 @@ export class Tab implements Backend {
     return this.#vote?.late(general) ?? general
   }
 
-  /** Why it has ended, or null. */
+  /** The reason why the tab has ended, or null while it runs. */
   get failure(): KeeperError | null {
     return this.#why
   }
 
-  /** Announces this replica: from here on other members know of it. */
+  /** Announces this replica to the other members. */
   join(): Promise<void> {
     return this.#member.join()
   }
 
-  /** A new connection of this page's client to its replica, once that serves. */
+  /** Waits until the replica is serving, and opens a connection to it for this page's client. */
   readonly connect = async (): Promise<FramePipe> => {
     for (;;) {
       await this.#state.until((state) => state.serving, RETRY_MS).catch(() => undefined)
@@ -166,8 +182,8 @@ export class Tab implements Backend {
         this.#pipes.delete(pipe)
         pipe.close()
         if (!(error instanceof KeeperError && error.code === 'ConnectionLoss')) throw error
-        // The last state was outdated, so this waits for the worker's next event. That comes sooner
-        // than any timer of a hidden page.
+        // The cached state was stale. Correct it, so that the loop waits for the worker's next
+        // event, which arrives sooner than any timer of a hidden page.
         this.#state.correct({ serving: false })
       }
     }
@@ -193,8 +209,8 @@ export class Tab implements Backend {
   }
 
   /**
-   * Holds the lock of this session (16 hexadecimal digits): when it is free, the other pages of
-   * this browser end the session.
+   * Acquires the Web Lock of a session, whose `id` has 16 hexadecimal digits. When the lock is
+   * released, as in a crash, the other pages of this browser end the session.
    */
   async holdSession(id: string): Promise<void> {
     const before = this.#session
@@ -244,14 +260,16 @@ export class Tab implements Backend {
     )
   }
 
-  /** Hands over the lead if this replica has it, says goodbye, and ends. Idempotent. */
+  /**
+   * Transfers leadership if this replica leads, sends the goodbye, and ends the tab. Idempotent.
+   */
   async close(): Promise<void> {
     if (this.#why !== null) return
     await this.#closeReplica()
     this.#end(new KeeperError('Closed', 'The keeper was closed.'))
   }
 
-  /** For a tab after `onrestart`, which still holds the lock: releases it. Idempotent. */
+  /** Releases the session's lock, which a tab keeps holding after `onrestart`. Idempotent. */
   releaseSession(): void {
     this.#session?.release()
   }
@@ -268,8 +286,9 @@ export class Tab implements Backend {
   }
 
   /**
-   * The replica has ended without a goodbye, and all that it has acknowledged is on the disk. The
-   * page continues its session with another worker, so it keeps the session's lock.
+   * Ends this tab so that its replica can restart. The replica has stopped without a goodbye, and
+   * everything that it acknowledged is on disk. The page continues its session with a new worker,
+   * so it keeps the session's lock.
    */
   #restart(why: KeeperError): void {
     if (this.#why !== null) return
@@ -282,9 +301,9 @@ export class Tab implements Backend {
   }
 
   /**
-   * The page is being left. The worker ends the session and gives up its vote; the connections stay
-   * open until it has sent that. A page that is `persisted` is kept by the back/forward cache, and
-   * may come back before its session is over.
+   * Handles `pagehide`. The worker ends the session and gives up its vote, and the connections stay
+   * open until it has sent those messages. A `persisted` page enters the back/forward cache, and
+   * may return before its session expires.
    */
   readonly #leave = ({ persisted }: PageTransitionEvent): void => {
     const began = performance.now()
@@ -294,11 +313,11 @@ export class Tab implements Backend {
     const returns = persisted && this.onleave !== null
     this.#quit(returns)
     if (!persisted) {
-      // This document and its worker end now. Code that gets an event of it can only report errors
-      // that nothing can handle any more.
+      // This document and its worker are about to be destroyed. Suppress the close events, which
+      // could only cause errors that nobody can handle any more.
       for (const pipe of this.#pipes) pipe.onclose = null
-      // The browser ends the worker and its connections soon after this function has returned. A
-      // page that is being left cannot wait in any other way.
+      // Busy-wait while the worker sends its vote. The browser kills the worker and its connections
+      // soon after this handler returns, and an unloading page cannot wait in any other way.
       if (this.#givesVoteAway()) while (performance.now() - began < PAGEHIDE_HOLD_MS);
       return
     }
@@ -310,8 +329,9 @@ export class Tab implements Backend {
   }
 
   /**
-   * Does a member in another browser need the vote of this one? If the page relays its channels,
-   * the worker cannot send anything now.
+   * True if the worker is about to send this replica's vote to a member in another browser (the
+   * *heir*). That needs a link that was transferred to the worker: if the page relays the link, the
+   * worker cannot send anything now.
    */
   #givesVoteAway(): boolean {
     const heir = this.#state.now?.heirElsewhere ?? null
@@ -328,8 +348,8 @@ export class Tab implements Backend {
   }
 
   /**
-   * Notifies other members that this page is gone. `returns`: the page may be shown again, and
-   * continues with its session then.
+   * Notifies the other members that this page is gone. `returns` is true if the page may resume, in
+   * which case its session is not ended.
    */
   #quit(returns = false): void {
     if (this.#session !== null && !returns) this.#member.mesh.tell({ kind: 'sessionEnded', session: this.#session.id })
@@ -339,7 +359,8 @@ export class Tab implements Backend {
   }
 
   /**
-   * Releases the session's lock, unless the page keeps it, and ends all that waits for this tab.
+   * Releases the session's lock unless `keepsSession`, closes the client's connections, and rejects
+   * all pending waits.
    */
   #finish(why: KeeperError, keepsSession = false): void {
     this.#why = why
@@ -378,7 +399,7 @@ export class Tab implements Backend {
         return event.databaseClosed === true ? this.#restart(why) : this.#host.died(why)
       }
       default:
-        // The member handles all others.
+        // `#member` handles all other events.
         return
     }
   }
@@ -387,7 +408,10 @@ export class Tab implements Backend {
     return lazyWebRtc(this.#options.iceTransportPolicy === 'relay')
   }
 
-  /** Thin clients ask until a member answers, so they can wait until this code is here. */
+  /**
+   * Loads the code for thin clients, and starts serving them. They keep asking until a member
+   * answers, so the delay does no harm.
+   */
   async #serveThinClients(): Promise<void> {
     if (this.#thinClients !== null || this.#loadsThinClients) return
     this.#loadsThinClients = true
@@ -400,7 +424,7 @@ export class Tab implements Backend {
       if (this.#state.now !== null) this.#thinClients.changed(this.#state.now)
       await this.#thinClients.join()
     } catch {
-      // Other members serve them. This one tries again when its state changes.
+      // Other members can serve the thin clients. This one retries when its state changes.
       this.#thinClients?.close()
       this.#thinClients = null
     } finally {
@@ -409,8 +433,9 @@ export class Tab implements Backend {
   }
 
   /**
-   * Ends the tab of a page without data if only members with another secret have answered: this
-   * page has the wrong one. The secret of an invitation is right in any case.
+   * Fails the tab with `WrongSecret` if it has no data and only members with a different secret
+   * have answered. A page that joins by invitation is exempt, because its secret is known to be
+   * right.
    */
   #checkSecret(): void {
     if (this.#options.join !== undefined || !this.started.empty) return

@@ -20,22 +20,27 @@ import { sessionsOfOthers } from './session-marks.ts'
 import { reportWait, SCRIPT_ADVICE, type WaitReason } from './start-wait.ts'
 
 /**
- * How long a worker whose script runs may take to answer its first call, in milliseconds. One that
- * does not is not the replica's.
+ * How long a running worker may take to answer its first call, in milliseconds. If it does not
+ * answer, its script is not the replica's.
  */
 const ANSWER_MS = 15_000
 
 type Calls = Omit<ReplicaService, 'hello' | 'start' | 'leave'>
 
-/** The page's side of its worker. */
+/**
+ * The page's handle on the Web Worker that runs its replica. It starts the worker, calls it through
+ * Comlink, forwards its events, and detects its death.
+ */
 export class WorkerHost {
   readonly #worker: Worker
   readonly #service: Comlink.Remote<Answering<ReplicaService>>
   /**
-   * Calls the worker. Ports and channels that are arguments, or parts of one, are transferred to it
-   * before the call returns. A call rejects with the KeeperError of the worker, or when that dies,
-   * which Comlink does not notice by itself. Callers need not handle this: without the worker, many
-   * a call has no use any more.
+   * A proxy for the worker's methods. Ports and data channels among the arguments, or their
+   * properties, are transferred before the call returns.
+   *
+   * A call rejects with the worker's KeeperError, or when the worker dies, which Comlink does not
+   * detect by itself. Callers may ignore the rejection, because many calls are pointless once the
+   * worker is gone.
    */
   readonly replica: Calls = new Proxy({} as Calls, {
     get:
@@ -50,7 +55,7 @@ export class WorkerHost {
   readonly #events = new MessageChannel()
   readonly #life = new Lifetime()
   #files: ReturnType<typeof filesBehind> | null = null
-  /** Why it died. Null while it is alive, and where `leave` or `terminate` has ended it. */
+  /** Why the worker died. Null while it is alive, and after `leave` or `terminate` has ended it. */
   #cause: KeeperError | null = null
   #ondeath: ((error: KeeperError) => void) | null = null
 
@@ -69,11 +74,13 @@ export class WorkerHost {
   }
 
   /**
-   * Starts a worker and its replica. It waits however long the script takes to load, a busy machine
-   * to run it, or another tab to finish before; `late` is called with the reason. `reading` is
-   * called while this browser's data is read, and at the end if it was called before. Rejects with
-   * `WorkerFailed`, `UpdateNeeded`, `Aborted`, or why the replica could not start; then it has
-   * terminated the worker. Events come when `onevent` is set.
+   * Starts a worker and its replica. There is no timeout for loading the script, for a busy
+   * machine, or for another tab that is opening first; `late` is called with the reason for the
+   * wait. `reading` reports progress while the stored data is read and, if it has reported any,
+   * once more at the end. Events are queued until `onevent` is set.
+   *
+   * On failure it terminates the worker, and rejects with `WorkerFailed`, `UpdateNeeded`,
+   * `Aborted`, or the error that kept the replica from starting.
    */
   static async start(
     make: () => Worker,
@@ -104,14 +111,14 @@ export class WorkerHost {
     worker.addEventListener('message', receive)
     const abort = () => host.died(abortedBySignal(signal))
     signal?.addEventListener('abort', abort)
-    // It may have aborted before, as while keys were derived.
+    // The signal may have aborted already, for example while keys were being derived.
     if (signal?.aborted) abort()
     try {
       await host.#settle(host.#service.hello(BUILD))
       clearTimeout(timer)
       waits = 'storage'
       const { port2 } = host.#events
-      // There is no deadline here: storage has its own.
+      // No timeout is needed here, because the storage has its own.
       const terms = { ...options, formerSessions: sessionsOfOthers() }
       const started = await host.#settle(host.#service.start(terms, Comlink.transfer(port2, [port2])))
       if (read > 0) reading(read, true)
@@ -127,7 +134,7 @@ export class WorkerHost {
     }
   }
 
-  /** The files of this browser. */
+  /** Resolves with this browser's store of task files, which lives in the worker. */
   async files(): Promise<FileKeeper> {
     const { filesBehind } = await backgroundChunk()
     if (this.#files !== null) return this.#files
@@ -139,28 +146,29 @@ export class WorkerHost {
   }
 
   /**
-   * The page is being left. `sent` resolves when the worker has sent all that others need to
-   * continue without it. Where the page is `persisted`, the worker then ends, and other calls
-   * reject with `Closed`; `ended` resolves when another worker may have its replica.
+   * Tells the worker that the page is being left. `sent` resolves when the worker has sent
+   * everything that the other members need to continue without it. If the page is `persisted` (in
+   * the back/forward cache), the worker then stops, and other calls reject with `Closed`. `ended`
+   * resolves when another worker may take over the replica.
    */
   leave(
     session: string | null,
     persisted: boolean,
   ): { readonly sent: Promise<unknown>; readonly ended: Promise<void> } {
     const left = this.#service.leave(session, persisted)
-    // The worker answers calls in order: this one after `leave` has sent everything.
+    // The worker answers calls in order, so it answers this one after `leave` has sent everything.
     const sent = this.#service.hello(BUILD)
     if (!persisted) return { sent, ended: left.then(() => undefined) }
     this.#abandon(new KeeperError('Closed', 'The replica of this page has ended.'))
     if (suspendsWorkers()) {
-      // This thread can learn nothing from the worker before it is stopped. What that has not sent
-      // by now is missing as after a crash.
+      // The worker will be suspended before this thread can hear from it, so busy-wait briefly and
+      // terminate it. Whatever it has not sent by then is lost, as in a crash.
       for (const until = performance.now() + SUSPEND_HOLD_MS; performance.now() < until; );
       this.#worker.terminate()
       return { sent: Promise.resolve(), ended: Promise.resolve() }
     }
-    // The browser may freeze the page and its worker before the worker is done. It continues when
-    // the page is shown again.
+    // The browser may freeze the page and its worker before the worker is done. The worker
+    // continues when the page is shown again, so the timeout starts then.
     const late = new Promise((resolve) => {
       addEventListener('pageshow', () => setTimeout(resolve, WORKER_EXIT_MS), { once: true })
     })
@@ -175,7 +183,10 @@ export class WorkerHost {
     this.#ondeath?.(error)
   }
 
-  /** The lock of its replica is free: the worker is gone. */
+  /**
+   * Reports that the worker is gone, which the page detects when the replica's Web Lock becomes
+   * free.
+   */
   vanished(): void {
     const why = "the browser ended it, or the site's storage was cleared under this page. Reload it."
     this.died(new KeeperError('WorkerFailed', `The replica's worker is gone: ${why}`))
@@ -190,7 +201,10 @@ export class WorkerHost {
     if (this.#cause !== null) listener(this.#cause)
   }
 
-  /** Events wait until this is set, because a page may have to find its ensemble first. */
+  /**
+   * The listener for the worker's events. They are queued until it is set, because a page may have
+   * to find its ensemble first.
+   */
   set onevent(listener: (event: WorkerEvent) => void) {
     this.#events.port1.onmessage = ({ data }: MessageEvent<WorkerEvent>) => {
       if (!this.#life.isOver) listener(data)
@@ -221,7 +235,10 @@ export class WorkerHost {
   }
 }
 
-/** Has Comlink transfer the ports and channels that an argument is or has. */
+/**
+ * Marks the ports and data channels in an argument, or the argument itself, for transfer by
+ * Comlink.
+ */
 function withPorts(arg: unknown): unknown {
   if (typeof arg !== 'object' || arg === null) return arg
   const ports = [arg, ...Object.values(arg)].filter(
@@ -230,7 +247,7 @@ function withPorts(arg: unknown): unknown {
   return ports.length > 0 ? Comlink.transfer(arg, ports) : arg
 }
 
-/** The worker's script never ran. */
+/** The error for a worker whose script never ran. */
 export class WorkerUnreachable extends KeeperError {
   constructor(why: string, cause?: unknown) {
     super('WorkerFailed', `The replica's worker failed. ${why}`, { cause })
@@ -242,7 +259,7 @@ const NO_ANSWER = `Its script runs, and has not answered within ${ANSWER_MS / 10
 const workerFailed = (why: string, cause?: unknown): KeeperError =>
   new KeeperError('WorkerFailed', `The replica's worker failed. ${why}`, { cause })
 
-/** The code of the notice that reports why the worker died. */
+/** Returns the notice code for the error that killed the worker. */
 export const noticeCode = (error: KeeperError): KeeperEvents['notice']['code'] =>
   error.code === 'StorageFailed' || error.code === 'UpdateNeeded' || error.code === 'WrongSecret'
     ? error.code
