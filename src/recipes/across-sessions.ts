@@ -1,3 +1,5 @@
+// Helpers for recipes that outlive a session. When a keeper's session expires, it opens a new one
+// with a new client. These helpers run each attempt in one session, and restart it in the next.
 import type { Zxid } from '../base/zxid.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import type { RecipeContext } from './context.ts'
@@ -5,16 +7,16 @@ import { untilChange, type Watch } from './node-change.ts'
 import { sessionEnd, sessionIsOver } from './retry.ts'
 
 /**
- * The context with the client of the present session only. A recipe that uses it rejects when that
- * session is over, and does not go on in the next one.
+ * Returns a copy of the context that is pinned to the current session. A recipe that uses it
+ * rejects when that session ends, instead of continuing in the next one.
  */
 export const pinSession = <C extends RecipeContext>(context: C): C => ({ ...context, renewed: undefined })
 
 /**
- * Runs `work` in the present session and, whenever it fails because its session has ended, again in
- * the next one. Each time it gets a context with that session only. Otherwise settles as `work`
- * does. If no other session follows, rejects with the reason. `signal` ends only the wait for the
- * next session, not `work`.
+ * Runs `work` with a context that is pinned to the current session, and runs it again in the next
+ * session whenever it fails because its session has ended. Otherwise this settles like `work`. If
+ * no session follows, it rejects with the reason. `signal` aborts only the wait for the next
+ * session, not `work`.
  */
 export async function acrossSessions<C extends RecipeContext, T>(
   context: C,
@@ -32,9 +34,9 @@ export async function acrossSessions<C extends RecipeContext, T>(
 }
 
 /**
- * As `acrossSessions`, for a stream of events. `events` is called once for each session, and must
- * begin with the state at that time, because changes may have been missed. The stream ends without
- * an error when the signal aborts.
+ * Like `acrossSessions`, for a stream of events. `events` is called once for each session, and must
+ * start with the current state, because changes may have been missed. The stream ends without an
+ * error when the signal aborts.
  */
 export async function* eventsAcrossSessions<C extends RecipeContext, T>(
   context: C,
@@ -54,21 +56,18 @@ export async function* eventsAcrossSessions<C extends RecipeContext, T>(
   }
 }
 
-/**
- * What a recipe watches, and the zxid of its last change; null for something that does not exist.
- */
+/** A watched value, and the zxid of its last change. `zxid` is null if the value does not exist. */
 export interface WatchedState<T> {
   readonly value: T
   readonly zxid: Zxid | null
 }
 
 /**
- * Yields a value now, and again after each change, in one session after another. If changes come
- * faster than the reader takes them, it gets only the newest value. Ends without an error when the
- * signal aborts.
+ * Yields a value now and after each change, across sessions. A slow consumer skips values and gets
+ * only the newest. Ends without an error when the signal aborts.
  *
- * `read` reads the state. `isCurrent` must set `watch` for its next change, and resolve with false
- * if the state has changed already.
+ * `read` reads the state. `isCurrent` must set `watch` for the next change, and resolve with false
+ * if the state has already changed.
  */
 export async function* valuesAcrossSessions<T>(
   context: RecipeContext,
@@ -89,9 +88,9 @@ export async function* valuesAcrossSessions<T>(
 }
 
 /**
- * Call this after a step in `session` has failed with `error`. If it failed because the session has
- * ended, this resolves as soon as there is another session; it rejects with the reason if there
- * will be none, or with Aborted. After any other error it rejects with that.
+ * Call this after a step in `session` has failed with `error`. If the cause was the end of the
+ * session, this resolves when there is a new session, and rejects if none follows or the signal
+ * aborts. Any other error is rethrown.
  */
 export async function untilNextSession(
   context: RecipeContext,

@@ -6,7 +6,10 @@ import type { LossPolicy } from './hold.ts'
 /** The options of calls that take a signal and nothing else. */
 export const SIGNAL: typeof CALL_OPTIONS = CALL_OPTIONS
 
-/** Checks options that may have a signal. Throws BadArguments, before anything has begun. */
+/**
+ * Checks options that may include a signal, and returns them. Call it before starting any work.
+ * Throws BadArguments.
+ */
 export function checkWait<T extends { readonly signal?: AbortSignal | undefined }>(
   options: T,
   known: WrongNames<T>,
@@ -16,21 +19,21 @@ export function checkWait<T extends { readonly signal?: AbortSignal | undefined 
 }
 
 /**
- * Throws BadArguments unless it is a function. Call this before anything is locked or taken for the
- * callback.
+ * Throws BadArguments unless `callback` is a function. Call this before acquiring a lock or taking
+ * an item for the callback.
  */
 export function checkCallback(callback: unknown, argument = 'callback'): void {
   if (typeof callback !== 'function') throw refuse(argument, 'must be a function')
 }
 
-/** Throws BadArguments unless it is a whole number within these bounds. */
+/** Throws BadArguments unless `value` is an integer within these bounds. */
 export function checkWhole(value: number, argument: string, min: number, max: number = Number.MAX_SAFE_INTEGER): void {
   if (Number.isSafeInteger(value) && value >= min && value <= max) return
   const bounds = max === Number.MAX_SAFE_INTEGER ? `, ${min} or more` : ` from ${min} to ${max}`
   throw refuse(argument, `must be a whole number${bounds}`)
 }
 
-/** The policy, by default `suspended`, which is safe. Throws BadArguments. */
+/** Returns the loss policy. The default is `suspended`, the safe one. Throws BadArguments. */
 export function checkLossPolicy(policy: LossPolicy | undefined): LossPolicy {
   if (policy === undefined || policy === 'suspended' || policy === 'lost') return policy ?? 'suspended'
   throw refuse('lossPolicy', 'must be "suspended" or "lost"')

@@ -5,8 +5,8 @@ export class AsyncMutex {
   #last: Promise<unknown> = Promise.resolve()
 
   /**
-   * Settles as the step does, or rejects when the signal aborts. A step that has not begun by then
-   * never does.
+   * Queues the step and settles like it, or rejects when the signal aborts. A step that has not
+   * started by then never runs.
    */
   run<T>(step: () => Promise<T>, signal?: AbortSignal): Promise<T> {
     const done = this.#last.then(() => {

@@ -25,8 +25,9 @@ import { settleOutcome, untilAnswered } from './retry.ts'
 export const BARRIERS_ROOT = '/tk/barriers'
 
 /**
- * A barrier that makes pages wait from `close` to `open`. If it is opened and closed again, pages
- * that already waited go on. Curator: DistributedBarrier.
+ * A barrier that blocks pages from `close` until `open`. Pages that were waiting when it opened
+ * continue, even if it is closed again immediately. Get one from `keeper.barrier`. Curator:
+ * DistributedBarrier.
  */
 export class Barrier extends Opaque {
   readonly #context: RecipeContext
@@ -44,14 +45,15 @@ export class Barrier extends Opaque {
     await ensureNode(this.#context.client, this.#path)
   }
 
-  /** Opens the barrier: all pages that wait go on. Idempotent. */
+  /** Opens the barrier, which releases all waiting pages. Idempotent. */
   open(): Promise<void> {
     return deleteNode(this.#context.client, this.#path)
   }
 
   /**
-   * Resolves when the barrier is open, or was opened since the call. Rejects with Timeout, Aborted,
-   * SessionExpired or Closed.
+   * Resolves when the barrier is open, or has been open at any time since the call.
+   *
+   * @throws {@link KeeperError} `Timeout`, `Aborted`, `SessionExpired` or `Closed`.
    */
   async wait(options: WaitOptions = {}): Promise<void> {
     const { client, clock } = this.#context
@@ -67,22 +69,24 @@ export class Barrier extends Opaque {
   }
 }
 
-/** This page's part in one round of a DoubleBarrier. */
+/** This page's participation in one round of a {@link DoubleBarrier}. */
 export interface Attendance {
-  /** The number of the round, from 1. Some numbers stay unused. */
+  /** The number of the round, starting at 1. Numbers may be skipped. */
   readonly round: number
   /**
-   * Leaves the round. Resolves when all others have left too, or their sessions are over.
-   * Idempotent. Rejects with Timeout, Aborted, SessionExpired or Closed; this page leaves all the
-   * same.
+   * Leaves the round. Resolves when all other pages have left too, or their sessions have ended.
+   * Idempotent.
+   *
+   * @throws {@link KeeperError} `Timeout`, `Aborted`, `SessionExpired` or `Closed`. This page
+   * leaves the round even then.
    */
   leave(options?: WaitOptions): Promise<void>
 }
 
 /**
- * Lets pages begin and end something together. A round begins for all when `members` pages have
- * entered, and ends for all when they have left. Any further page waits for the next round.
- * Curator: DistributedDoubleBarrier.
+ * Lets pages start and finish something together. A round starts when `members` pages have entered,
+ * and ends when all of them have left. Additional pages wait for the next round. Get one from
+ * `keeper.doubleBarrier`. Curator: DistributedDoubleBarrier.
  */
 export class DoubleBarrier extends Opaque {
   readonly #context: RecipeContext
@@ -101,11 +105,13 @@ export class DoubleBarrier extends Opaque {
   }
 
   /**
-   * Resolves when the round begins. Rejects with Timeout, Aborted, SessionExpired or Closed; this
-   * page is taken out of the round then.
+   * Enters the next round, and resolves when it starts.
+   *
+   * @throws {@link KeeperError} `Timeout`, `Aborted`, `SessionExpired` or `Closed`. This page is
+   * then removed from the round.
    */
   async enter(options: WaitOptions = {}): Promise<Attendance> {
-    // The page takes part by a node that lasts for one session only.
+    // Pin the session, because the page participates through an ephemeral node.
     return new DoubleBarrier(pinSession(this.#context), this.#name, this.#members).#enter(options)
   }
 
@@ -135,7 +141,8 @@ export class DoubleBarrier extends Opaque {
   }
 
   /**
-   * Joins the round that has not begun. The transaction is refused if the round begins meanwhile.
+   * Creates this page's node in the round that has not started yet. If the round starts meanwhile,
+   * the transaction fails and the page tries the next one.
    */
   async #join(signal: AbortSignal): Promise<{ readonly round: string; readonly own: string }> {
     const { client, random } = this.#context
@@ -151,7 +158,7 @@ export class DoubleBarrier extends Opaque {
         await client.multi(enter, { signal })
         return { round, own }
       } catch (error) {
-        // The round has begun, or was deleted when all had left.
+        // The round has started, or was deleted after all pages had left.
         if (hasCode(error, 'BadVersion', 'NoNode')) continue
         if (signal.aborted) {
           deleteIfCreated(client, round, name)
@@ -159,14 +166,16 @@ export class DoubleBarrier extends Opaque {
         }
         if (!hasCode(error, 'ConnectionLoss')) throw error
       }
-      // The reply is lost. If the node is there, this page takes part, even if the round has begun.
+      // The reply was lost. If the node exists, this page has joined, even if the round has since
+      // started.
       if ((await findCreated(client, round, name, signal)) !== null) return { round, own }
     }
   }
 
   /**
-   * The path of the latest round if it has not begun, else of a new one. Rounds are container
-   * nodes, which are deleted when all have left. Their numbers are not used again.
+   * Returns the path of the latest round if it has not started, and otherwise creates a new one.
+   * Rounds are container nodes, which are deleted when all pages have left. Their numbers are never
+   * reused.
    */
   async #openRound(signal: AbortSignal): Promise<string> {
     const { client } = this.#context
@@ -194,8 +203,8 @@ export class DoubleBarrier extends Opaque {
   }
 
   /**
-   * Begins the round if enough pages have entered, and writes the names of those that it admits.
-   * The transaction checks that they are still there, because one of them may be giving up.
+   * Starts the round if enough pages have entered, by writing the names of the admitted ones into
+   * its node. The transaction checks that their nodes still exist, because a page may be giving up.
    */
   async #begin(round: string, signal: AbortSignal): Promise<void> {
     const { client } = this.#context
@@ -243,7 +252,9 @@ export class DoubleBarrier extends Opaque {
   }
 }
 
-/** True if the round's data admits this node. Earlier releases write `begun`, and admit all. */
+/**
+ * True if the round's data lists this node. Older versions write `begun`, which admits everyone.
+ */
 function admits(data: Uint8Array | null, own: string): boolean {
   const names = data === null ? '' : fromUtf8(data)
   return names === 'begun' || names.split(',').some((name) => own.endsWith(`/${name}`))

@@ -18,23 +18,25 @@ const EVENTS_OPTIONS: WrongNames<{ signal?: AbortSignal; buffer?: number }> = {
   buffer: 'bufferSize highWaterMark max',
 }
 
+/** A node in a {@link Cache}. */
 export interface CachedNode {
+  /** The node's full path. */
   readonly path: string
-  /** Null: the node has no data. */
+  /** The node's data, or null if it has none. */
   readonly data: Uint8Array | null
-  /** Read together with the data, so what it says of the node's children may be old. */
+  /** The node's stat when its data was read. The fields about its children may be outdated. */
   readonly stat: Stat
 }
 
 /**
- * What a cache reports.
+ * An event of a {@link Cache}.
  *
- * - `put`: a node is new or has changed. `previous` is what the cache had before, or null.
- * - `delete`: a node is gone.
- * - `stale`: the connection is lost, so the nodes may be old from now on.
- * - `ready`: the nodes are current, and every change was reported.
- * - `resync`: some changes were not reported, since a lost connection or because this reader is too
- *   slow. Read the nodes again, and `stale`, which says whether they are current.
+ * - `put`: a node was created or changed. `previous` is its earlier state in the cache, or null.
+ * - `delete`: a node was deleted.
+ * - `stale`: the connection is lost, so the nodes may be outdated from now on.
+ * - `ready`: the nodes are up to date, and every change was reported.
+ * - `resync`: some changes were not reported, because the connection was lost or this consumer is
+ *   too slow. Read `nodes` again, and check `stale` to see whether they are up to date.
  */
 export type CacheEvent =
   | { readonly type: 'put'; readonly node: CachedNode; readonly previous: CachedNode | null }
@@ -42,21 +44,31 @@ export type CacheEvent =
   | { readonly type: 'ready' | 'stale' | 'resync' }
 
 /**
- * A copy of a subtree in memory, kept current by one recursive watch. Reads of it never wait.
- * Several changes of one node may be reported as one. Of the changes that are read together,
- * deletions are reported first, then the others in the order of their zxids. Curator: CuratorCache.
+ * An in-memory copy of a subtree, kept up to date by one recursive watch. Reading it never waits.
+ * Several changes of one node may be reported as one. Among changes that are fetched together,
+ * deletions are reported first, then the others in zxid order. Get one from `keeper.cache`.
+ * Curator: CuratorCache.
  *
- * The cache has no node that this session may not read. Nodes below such a node appear when they
- * change. A change of an ACL raises no event, so the cache notices it only when it reads the node
- * again, for example after the node's next change.
+ * The cache omits nodes that this session may not read. Descendants of such a node appear only when
+ * they change. An ACL change raises no event, so the cache notices it only when it rereads the
+ * node, for example after the node's next change.
+ *
+ * @example
+ * ```ts
+ * await keeper.create('/config/theme', 'dark', { parents: true })
+ * const cache = await keeper.cache('/config').ready()
+ * console.log([...cache.nodes.keys()]) // ['/config', '/config/theme']
+ * await cache.close()
+ * ```
  */
 export class Cache extends Opaque implements AsyncDisposable {
+  /** The root of the cached subtree. */
   readonly path: string
   readonly #context: RecipeContext
-  /** The client of the present session. */
+  /** The client of the current session. */
   #client: ZnodeClient
   readonly #nodes = new Map<string, CachedNode>()
-  /** The paths of nodes that have changed and are not read again yet. */
+  /** The paths of changed nodes that have not been reread yet. */
   readonly #changed = new Set<string>()
   readonly #hasWork = new WakeSignal()
   readonly #stop = new AbortController()
@@ -64,14 +76,13 @@ export class Cache extends Opaque implements AsyncDisposable {
   readonly #running: Promise<void>
   readonly #becomesReady: Promise<void>
   #failure: unknown = null
-  /** All nodes were read once. */
+  /** True once the initial load is complete. */
   #isReady = false
   #stale = false
   #isDisconnected = false
   /**
-   * What must be read next. `changed`: the nodes in `#changed`. `missed`: the same, and these
-   * include all changes since the connection was lost. `all`: every node, because changes may be
-   * missing.
+   * What the next update reads. `changed`: the nodes in `#changed`. `missed`: the same, after a
+   * reconnect that replayed all missed changes. `all`: every node, because changes may be missing.
    */
   #toRead: 'changed' | 'missed' | 'all' = 'all'
   #zxid = 0 as Zxid
@@ -102,24 +113,26 @@ export class Cache extends Opaque implements AsyncDisposable {
     )
   }
 
-  /** The nodes by path. The map stays the same object, and changes. */
+  /** The cached nodes by path. This is always the same map, which is updated in place. */
   get nodes(): ReadonlyMap<string, CachedNode> {
     return this.#nodes
   }
 
-  /** The newest change that the nodes show. */
+  /** The zxid of the newest change that the cached nodes show. */
   get zxid(): Zxid {
     return this.#zxid
   }
 
-  /** Is the connection lost, or are the changes since then not read yet? */
+  /** True from the loss of the connection until the cache has caught up again. */
   get stale(): boolean {
     return this.#stale
   }
 
   /**
-   * Resolves when all nodes were read once. Before that, it may reject with Timeout or Aborted,
-   * with Closed after `close`, or with the error that has ended the `Keeper`.
+   * Resolves with this cache when the initial load is complete.
+   *
+   * @throws {@link KeeperError} `Timeout`, `Aborted`, `Closed` after `close`, or the error that
+   * ended the keeper, if one of these comes first.
    */
   async ready(options: WaitOptions = {}): Promise<this> {
     using wait = waitSignal(this.#context.clock, options)
@@ -128,10 +141,13 @@ export class Cache extends Opaque implements AsyncDisposable {
   }
 
   /**
-   * Begins with a `put` for every node that was read already, and with `ready` if that is all of
-   * them. Then come the changes. Besides those first events, `buffer` more may wait for the reader
-   * (default 4096); if there are too many, it gets one `resync` in place of all that wait. Ends by
-   * `break`, `signal` or `close`; throws when the `Keeper` has ended.
+   * Returns an iterator over the cache's events. It starts with a `put` for every node that is
+   * already cached, followed by `ready` if the initial load is complete, and then yields the
+   * changes.
+   *
+   * Beyond those initial events, up to `buffer` events (default 4096) wait for a slow consumer. On
+   * overflow, one `resync` replaces all of them. The iteration ends with `break`, `signal` or
+   * `close`, and throws when the keeper has ended.
    */
   events(options: { readonly signal?: AbortSignal; readonly buffer?: number } = {}): AsyncIterableIterator<CacheEvent> {
     const { signal, buffer = 4096 } = checkWait(options, EVENTS_OPTIONS)
@@ -156,8 +172,11 @@ export class Cache extends Opaque implements AsyncDisposable {
   }
 
   /**
-   * Resolves with the nodes as soon as `condition` returns true for them. Rejects with what
-   * `condition` throws; or, until it returns true, for the reasons that `ready` names.
+   * Resolves with the nodes as soon as `condition` returns true for them. If `condition` throws,
+   * this rejects with its error.
+   *
+   * @throws {@link KeeperError} `Timeout`, `Aborted`, `Closed` after `close`, or the error that
+   * ended the keeper.
    */
   async until(
     condition: (nodes: ReadonlyMap<string, CachedNode>) => boolean,
@@ -175,7 +194,7 @@ export class Cache extends Opaque implements AsyncDisposable {
     throw wait.signal.aborted ? abortError(wait.signal) : new KeeperError('Closed', undefined, { path: this.path })
   }
 
-  /** Ends the cache, its watch and all readers. Idempotent. */
+  /** Stops updating the cache, and ends its watch and all event iterators. Idempotent. */
   async close(): Promise<void> {
     this.#stop.abort()
     this.#hasWork.wake()
@@ -183,13 +202,14 @@ export class Cache extends Opaque implements AsyncDisposable {
     for (const reader of this.#readers) reader.end(null)
   }
 
+  /** Calls `close`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
 
   /**
-   * Keeps the copy current in one session. All nodes are read first, since changes may have been
-   * missed.
+   * Keeps the cache up to date during one session. It starts by reading all nodes, because changes
+   * may have been missed.
    */
   async #run(client: ZnodeClient, ready: () => void): Promise<void> {
     const { signal } = this.#stop
@@ -211,15 +231,15 @@ export class Cache extends Opaque implements AsyncDisposable {
   }
 
   /**
-   * Reads the nodes that may have changed. If the cache was not current before, reports that it is
-   * now.
+   * Reads the nodes that may have changed. If the cache was loading or stale, this then emits
+   * `ready` or `resync`.
    */
   async #update(ready: () => void): Promise<void> {
     const covered = this.#toRead
     this.#toRead = 'changed'
     if (covered === 'all') await this.#readAll()
     else await this.#read([...this.#changed])
-    // Before the report: its readers must not find the cache stale any more.
+    // Update `stale` before emitting the event, so that its consumers see the new value.
     if (covered !== 'changed') this.#stale = this.#isDisconnected
     if (!this.#isReady) {
       this.#isReady = true
@@ -248,10 +268,7 @@ export class Cache extends Opaque implements AsyncDisposable {
     }
   }
 
-  /**
-   * Reads the whole subtree, one level after the other, and removes nodes that do not exist any
-   * more.
-   */
+  /** Reads the whole subtree breadth-first, and drops the nodes that no longer exist. */
   async #readAll(): Promise<void> {
     this.#changed.clear()
     const found = new Set<string>()
@@ -272,10 +289,7 @@ export class Cache extends Opaque implements AsyncDisposable {
     await this.#read([...this.#nodes.keys()].filter((path) => !found.has(path)))
   }
 
-  /**
-   * Reads these nodes again. Reports those that are gone, then those that have changed, in the
-   * order of their zxids.
-   */
+  /** Rereads these nodes. Reports the deleted ones first, then the changed ones in zxid order. */
   async #read(paths: readonly string[]): Promise<void> {
     for (const path of paths) this.#changed.delete(path)
     const nodes = new Map<string, Omit<CachedNode, 'path'> | null>()
@@ -310,7 +324,7 @@ export class Cache extends Opaque implements AsyncDisposable {
   }
 }
 
-/** What `reading` resolves with, or `none` if the session may not read the node. */
+/** Resolves like `reading`, or with `none` if the session may not read the node. */
 const unlessForbidden = <T>(reading: Promise<T>, none: T): Promise<T> =>
   reading.catch((error: unknown) => {
     if (hasCode(error, 'NoAuth')) return none

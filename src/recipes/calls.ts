@@ -1,17 +1,21 @@
+// RPC support for services.ts. A service's payload is stored as JSON in a znode, together with the
+// names of its functions. The calls themselves are messages between pages (see `Calls`).
 import { warn } from '../client/known-options.ts'
 import type { ServiceInstance } from './services.ts'
 
 /** The functions of an offered object, by name. */
 export type Functions = ReadonlyMap<string, (...args: never[]) => unknown>
 
-/** What services with functions need of the connections between pages. */
+/** The RPC layer that services with functions need. The keeper provides it. */
 export interface Calls {
   /**
-   * Lets other pages call these functions by this id: the service's name and the instance's.
-   * Returns what ends it; calls that run then go on.
+   * Lets other pages call these functions under `id`, which is `service/instance`. Returns a
+   * function that withdraws the offer; calls that are running then still finish.
    */
   offer(id: string, functions: Functions): () => void
-  /** See `Services.get`. `watch`: the instances of the service, now and after each change. */
+  /**
+   * Implements `Services.get`. `watch` yields the service's instances, now and after each change.
+   */
   get(
     service: string,
     watch: (signal: AbortSignal) => AsyncIterable<readonly ServiceInstance[]>,
@@ -23,8 +27,9 @@ export interface Calls {
 const NAMES = 'tabkeeper:functions'
 
 /**
- * The functions that the object itself has, bound to it. Not `then`, because the object would be
- * taken for a promise, and not `toJSON`, which is for this page. Warns of other functions.
+ * Returns the object's own functions, bound to it. It skips `then`, which would make the remote
+ * object look like a promise, and `toJSON`, which is for local use. It warns about functions that
+ * cannot be called remotely, such as class methods and those of nested objects.
  */
 export function functionsOf(payload: unknown): Functions {
   if (typeof payload !== 'object' || payload === null) return new Map()
@@ -37,7 +42,8 @@ export function functionsOf(payload: unknown): Functions {
   const left: string[] = []
   JSON.stringify(payload, function (this: unknown, name, value) {
     if (typeof value === 'function' && !(this === payload && functions.has(name))) left.push(name)
-    // The prototypes of plain objects and of arrays have `toLocaleString` themselves.
+    // Find class methods. The prototypes of plain objects and arrays are skipped; they are
+    // recognized by their own `toLocaleString`.
     const shared = typeof value === 'object' && value !== null ? Object.getPrototypeOf(value) : null
     if (shared !== null && !Object.hasOwn(shared, 'toLocaleString'))
       left.push(...Object.getOwnPropertyNames(shared).filter((one) => one !== 'constructor'))
@@ -52,7 +58,10 @@ export function functionsOf(payload: unknown): Functions {
 export const withNames = (json: string, functions: Functions): string =>
   functions.size === 0 ? json : JSON.stringify({ ...JSON.parse(json), [NAMES]: [...functions.keys()] })
 
-/** Reads what `withNames` has given, or what any page has written. */
+/**
+ * Splits a parsed offer into its payload and function names: the inverse of `withNames`. It accepts
+ * any value, because any page may have written it.
+ */
 export function splitNames(value: unknown): { readonly payload: unknown; readonly functions: readonly string[] } {
   if (typeof value !== 'object' || value === null || !Object.hasOwn(value, NAMES))
     return { payload: value, functions: [] }

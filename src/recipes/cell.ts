@@ -18,11 +18,15 @@ import { settleOutcome, untilAnswered } from './retry.ts'
 
 export const CELLS_ROOT = '/tk/cells'
 
-/** A value as it was at `zxid`. `version` counts the writes since its node was created. */
+/** The value of a {@link Cell}, with its version. */
 export interface Versioned<T> {
+  /** The stored value. */
   readonly value: T
+  /** The number of writes since the cell's node was created. Pass it as `ifVersion`. */
   readonly version: number
+  /** The zxid of the write that stored this value. */
   readonly zxid: Zxid
+  /** The path of the cell's node. */
   readonly path: string
 }
 
@@ -31,23 +35,29 @@ interface Node {
   readonly stat: Stat
 }
 
+/** The options of `Cell.set`. */
 export interface SetOptions {
   /**
-   * Write only over this version; `null`: only where there is no value. Left out, or −1 as in
-   * ZooKeeper: in any case.
+   * Writes only if the cell has this version (compare-and-swap). `null` writes only if the cell has
+   * no value. −1 writes unconditionally, as in ZooKeeper.
+   *
+   * @defaultValue -1
    */
   readonly ifVersion?: number | null
+  /** Aborts the call with `Aborted`. The value may still be written. */
   readonly signal?: AbortSignal
 }
 
 const SET_OPTIONS: WrongNames<SetOptions> = { ...SIGNAL, ifVersion: 'version expectedVersion' }
 
-/** The values that a session changes now. */
+/**
+ * The cells that each session is updating, by path, with a mutex and the number of pending calls.
+ */
 const changing = new WeakMap<ZnodeClient, Map<string, { readonly mutex: AsyncMutex; calls: number }>>()
 
 /**
- * Changes of one value by one session run one after the other. If they ran at once, all but one
- * would be refused and would begin again.
+ * Serializes one session's updates of one cell. If they ran concurrently, all but one would fail
+ * with BadVersion and have to retry.
  */
 async function inTurn<T>(client: ZnodeClient, path: string, step: () => Promise<T>, signal: AbortSignal): Promise<T> {
   const paths = changing.get(client) ?? new Map()
@@ -63,10 +73,20 @@ async function inTurn<T>(client: ZnodeClient, path: string, step: () => Promise<
 }
 
 /**
- * A value that all pages share, stored as JSON. Every write is applied once or not at all, even if
- * its reply is lost. Curator: SharedValue, DistributedAtomicValue, modeled nodes.
+ * A value that all pages share, stored as JSON. Every write is applied at most once, even if its
+ * reply is lost. Get one from `keeper.cell`. Curator: SharedValue, DistributedAtomicValue, modeled
+ * nodes.
+ *
+ * @example
+ * ```ts
+ * const tags = keeper.cell<string[]>('tags')
+ * await tags.set(['red'])
+ * const { value } = await tags.update((current = []) => [...current, 'blue'])
+ * console.log(value) // ['red', 'blue']
+ * ```
  */
 export class Cell<T> extends Opaque {
+  /** The path of the node that stores the value. */
   readonly path: string
   readonly #context: RecipeContext
   readonly #writer: ExactlyOnceWriter
@@ -80,7 +100,8 @@ export class Cell<T> extends Opaque {
   }
 
   /**
-   * The value as this replica sees it now. Null: there is none, or what is stored is not JSON.
+   * Reads the value from the connected replica, so it may be slightly stale. Resolves with null if
+   * there is no value, or the stored data is not JSON.
    */
   async get(options: WaitOptions = {}): Promise<Versioned<T> | null> {
     using wait = waitSignal(this.#context.clock, options)
@@ -88,9 +109,11 @@ export class Cell<T> extends Opaque {
   }
 
   /**
-   * Writes the value. Rejects with BadVersion (there is another version, or no value), NodeExists
-   * (`ifVersion: null`, and there is a value) or BadArguments; or with Aborted or SessionExpired,
-   * after which the value may have been written all the same.
+   * Writes the value, and resolves with its new version.
+   *
+   * @throws {@link KeeperError} `BadVersion` if `ifVersion` does not match, `NodeExists` if it is
+   * null and there is a value, or `BadArguments`. After `Aborted` or `SessionExpired`, the value
+   * may have been written anyway.
    */
   async set(value: T, options: SetOptions = {}): Promise<Versioned<T>> {
     const { ifVersion, signal } = checkWait(options, SET_OPTIONS)
@@ -110,9 +133,12 @@ export class Cell<T> extends Opaque {
   }
 
   /**
-   * Replaces the value by what `change` makes of it. If another page was faster, `change` is called
-   * again with the newer value. The result is written once; with Timeout, Aborted or
-   * SessionExpired, once or not at all. Rejects with what `change` throws.
+   * Atomically replaces the value with the result of `change`. If another page writes first,
+   * `change` is called again with the newer value. The result is written exactly once. If `change`
+   * throws, this rejects with its error.
+   *
+   * @throws {@link KeeperError} `Timeout`, `Aborted` or `SessionExpired`. The result was then
+   * written once or not at all.
    */
   async update(change: (current: T | undefined) => T, options: WaitOptions = {}): Promise<Versioned<T>> {
     checkCallback(change, 'change')
@@ -122,9 +148,11 @@ export class Cell<T> extends Opaque {
   }
 
   /**
-   * Removes the value. Idempotent without `ifVersion`. With it, rejects with BadVersion if there is
-   * another version, as there is after a first call. The node stays, so that its versions go on
-   * counting and no old one fits again.
+   * Removes the value. The node remains, so that versions keep increasing and an old version never
+   * matches again. Idempotent without `ifVersion`.
+   *
+   * @throws {@link KeeperError} `BadVersion` if `ifVersion` does not match, which includes a second
+   * call with the same version.
    */
   async delete(ifVersion = -1): Promise<void> {
     checkVersion(ifVersion, 'ifVersion')
@@ -136,9 +164,9 @@ export class Cell<T> extends Opaque {
   }
 
   /**
-   * The value now, then after each change; null as for `get`. If changes come faster than the
-   * reader takes them, it gets only the newest. Ends by `break` or `signal`; throws when the
-   * `Keeper` has ended.
+   * Yields the current value, and then the value after each change; null means the same as in
+   * `get`. A slow consumer gets only the newest value. The iteration ends with `break` or `signal`,
+   * and throws when the keeper has ended.
    */
   async *watch(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<Versioned<T> | null, void, undefined> {
     const { signal } = checkWait(options, SIGNAL)
@@ -156,8 +184,8 @@ export class Cell<T> extends Opaque {
     const { client, clock, random } = this.#context
     for (let attempt = 0; ; attempt++) {
       signal.throwIfAborted()
-      // A replica that is behind gives an old version, with which the write is refused. So after a
-      // refusal the replica must catch up first.
+      // A lagging replica returns an old version, with which the write fails. So sync before a
+      // retry.
       if (attempt > 0) await settleOutcome(client, this.path, signal)
       const before = await this.#read(signal)
       const value = change(before === null ? undefined : (fromJson(before.data) as T | undefined))
@@ -178,7 +206,7 @@ export class Cell<T> extends Opaque {
     return untilAnswered(client, (call) => dataOrNull(client, this.path, call), signal)
   }
 
-  /** Writes the value only if there is none: no node, or one that was emptied. */
+  /** Writes the value only if there is none: the node is missing, or `delete` has emptied it. */
   async #setFirst(value: T, text: string, signal?: AbortSignal): Promise<Versioned<T>> {
     for (;;) {
       const before = await this.#read(signal)

@@ -8,14 +8,14 @@ export type Random = (into: Uint8Array<ArrayBuffer>) => unknown
 /** What every recipe needs: a session, a clock and random numbers. */
 export interface RecipeContext {
   /**
-   * The client of the present session. Another one takes its place when another session follows, so
-   * a recipe reads this once for all steps that belong to one session.
+   * The client of the current session. It is replaced with each new session, so a recipe reads it
+   * once for all steps that must share a session.
    */
   readonly client: ZnodeClient
   /**
-   * Resolves when there is a session, also after the one of `client` has expired. Rejects with the
-   * reason if there will be none, or with Aborted. Without this function no other session follows.
-   * See `across-sessions.ts`.
+   * Resolves when there is a live session, which is the next one if that of `client` has expired.
+   * Rejects with the reason if none follows, or with Aborted. If this is undefined, the context is
+   * pinned to one session (see `pinSession`).
    */
   readonly renewed?: ((signal?: AbortSignal) => Promise<void>) | undefined
   readonly clock: Clock
@@ -23,8 +23,8 @@ export interface RecipeContext {
 }
 
 /**
- * 96 random bits in hexadecimal. They are part of a node's name, so that the node is found again
- * after a lost reply.
+ * Returns 96 random bits in hexadecimal. Recipes put them into a node's name, to find the node
+ * again after a lost reply.
  */
 export function nonce(random: Random): string {
   const bytes = new Uint8Array(12)
@@ -32,7 +32,7 @@ export function nonce(random: Random): string {
   return toHex(bytes)
 }
 
-/** A random number: 0 ≤ x < 1. */
+/** Returns a random number, 0 ≤ x < 1. */
 export function randomFraction(random: Random): number {
   const bytes = new Uint8Array(4)
   random(bytes)

@@ -15,8 +15,14 @@ export const COUNTERS_ROOT = '/tk/counters'
 const IDS_ROOT = '/tk/ids'
 
 /**
- * A whole number that all pages add to. Each `add` counts once, whatever happens to its reply.
- * Curator: DistributedAtomicLong; kazoo: Counter.
+ * An integer that all pages can add to atomically. Each `add` counts exactly once, even if its
+ * reply is lost. Get one from `keeper.counter`. Curator: DistributedAtomicLong; kazoo: Counter.
+ *
+ * @example
+ * ```ts
+ * const visits = keeper.counter('visits')
+ * console.log(await visits.add(1)) // 1
+ * ```
  */
 export class Counter extends Opaque {
   readonly #cell: Cell<number>
@@ -27,15 +33,19 @@ export class Counter extends Opaque {
     this.#cell = new Cell(context, name, root)
   }
 
-  /** The value as this replica sees it now; 0 before the first `add`. */
+  /**
+   * Reads the value from the connected replica, so it may be slightly stale. It is 0 before the
+   * first `add`.
+   */
   async get(): Promise<number> {
     return (await this.#cell.get())?.value ?? 0
   }
 
   /**
-   * Resolves with the sum after this addition. Rejects with BadArguments if `delta` or the sum is
-   * no safe integer, and with Timeout, Aborted or SessionExpired; after these the call may have
-   * counted all the same.
+   * Adds `delta`, which may be negative, and resolves with the new value.
+   *
+   * @throws {@link KeeperError} `BadArguments` if `delta` or the sum is not a safe integer. After
+   * `Timeout`, `Aborted` or `SessionExpired`, the addition may have been applied anyway.
    */
   async add(delta: number, options: WaitOptions = {}): Promise<number> {
     checkInteger('delta', delta)
@@ -43,7 +53,7 @@ export class Counter extends Opaque {
     return value
   }
 
-  /** The value now, then after each change; see `Cell.watch`. */
+  /** Yields the current value, and then the value after each change, like {@link Cell.watch}. */
   async *watch(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<number, void, undefined> {
     for await (const now of this.#cell.watch(options)) yield now?.value ?? 0
   }
@@ -55,9 +65,9 @@ function checkInteger(argument: string, value: number): number {
 }
 
 /**
- * Gives out numbers, each only once among all pages. A page takes them from a counter in blocks,
- * with one write for each block. Numbers that a page has taken and not used when it closes are
- * never given out.
+ * Generates numbers that are unique among all pages. A page reserves them from a counter in blocks,
+ * with one write for each block. Numbers that a page has not used when it closes are skipped. Get
+ * one from `keeper.ids`.
  */
 export class IdGenerator extends Opaque {
   readonly #counter: Counter
@@ -77,8 +87,10 @@ export class IdGenerator extends Opaque {
   }
 
   /**
-   * Resolves with the next number. They begin at 1 and ascend within this object; of two pages, the
-   * one that asks later may get the smaller number.
+   * Resolves with the next number. Numbers start at 1 and increase within this object. Across pages
+   * they are not ordered: a later call may get a smaller number.
+   *
+   * @throws {@link KeeperError} `Timeout`, `Aborted` or `SessionExpired`.
    */
   async next(options: WaitOptions = {}): Promise<number> {
     using wait = waitSignal(this.#clock, options)

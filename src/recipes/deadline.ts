@@ -7,18 +7,22 @@ import type { WrongNames } from '../client/known-options.ts'
 import { checkWait, SIGNAL } from './arguments.ts'
 import { type Random, randomFraction } from './context.ts'
 
+/** The options of a call that may wait. */
 export interface WaitOptions {
-  /** Ends the wait with a KeeperError `Aborted`. */
+  /** Aborts the wait, which then rejects with the code `Aborted`. */
   readonly signal?: AbortSignal | undefined
-  /** In milliseconds. After this time the wait ends with a KeeperError `Timeout`. */
+  /**
+   * The longest wait, in milliseconds. After it, the call rejects with the code `Timeout`.
+   *
+   * @defaultValue No limit.
+   */
   readonly timeout?: number | undefined
 }
 
 export const WAIT: WrongNames<WaitOptions> = { ...SIGNAL, timeout: 'timeoutMs ms deadline wait' }
 
 /**
- * The longest time of a timer in browsers and Node, in milliseconds. With a longer one it fires at
- * once.
+ * The longest timer delay in browsers and Node, in milliseconds. A longer timer fires immediately.
  */
 const TIMER_MAX = 2 ** 31 - 1
 
@@ -35,8 +39,8 @@ export function after(clock: Clock, ms: number, then: () => void): () => void {
 }
 
 /**
- * A signal that aborts when the time is over or the caller's signal aborts. Its reason is the
- * KeeperError to reject with. Dispose the result when the wait is over: `using wait = …`.
+ * Combines the options `timeout` and `signal` into one signal, whose reason is the KeeperError to
+ * reject with. Dispose of the result when the wait is over: `using wait = …`.
  */
 export function waitSignal(
   clock: Clock,
@@ -48,9 +52,9 @@ export function waitSignal(
 }
 
 /**
- * Calls `end` with the KeeperError to reject with, when the time is over or the caller's signal
- * aborts. If the signal has aborted already, that happens before this returns. Call the returned
- * function when the wait is over, also after `end`.
+ * Calls `end` with the KeeperError to reject with, when the timeout expires or the caller's signal
+ * aborts. If the signal has already aborted, `end` is called synchronously. Call the returned
+ * function when the wait is over, even after `end`.
  *
  * Unlike `waitSignal`, this creates no AbortSignal, because there may be thousands of such waits.
  */
@@ -75,9 +79,9 @@ export function limitWait(clock: Clock, options: WaitOptions, end: (reason: Keep
 }
 
 /**
- * Waits a short time before the next attempt: at random up to 5 milliseconds, doubled for each
- * earlier attempt, up to half a second. So clients that were refused at the same time do not
- * collide again. `attempt` counts from 0.
+ * Waits before a retry, with exponential backoff and jitter, so that clients that conflicted do not
+ * collide again. The delay is random, at most 5 milliseconds for `attempt` 0. That limit doubles
+ * with each attempt, up to half a second.
  */
 export function pause(clock: Clock, random: Random, attempt: number, signal?: AbortSignal): Promise<void> {
   const longest = backoff(5, attempt, 500)

@@ -19,39 +19,48 @@ import { sessionIsOver, untilAnswered } from './retry.ts'
 
 export const ELECTIONS_ROOT = '/tk/elections'
 
+/** The leader of an {@link Election}. */
 export interface Leader {
-  /** The id that the leader has given itself. */
+  /** The id with which the leader entered the election. */
   readonly id: string
-  /** Higher for each new leader of this election. */
+  /** A number that is higher for each new leader of this election. */
   readonly epoch: Zxid
 }
 
 /**
- * The term of a leader. It may end at any time: watch `signal`, and put `guard()` into each `multi`
- * that only the leader may do.
+ * This page's term as the leader. It may end at any time, so watch `signal`, and add `guard()` to
+ * each `multi` that only the leader may perform.
  */
 export interface Leadership extends Leader {
+  /** The fencing token of this term, for systems outside of the ensemble. */
   readonly token: FencingToken
-  /** Aborts, with a LockLostError as reason, when the term has ended or is lost: see LossPolicy. */
+  /** Aborts with a {@link LockLostError} when the term ends or is lost. See {@link LossPolicy}. */
   readonly signal: AbortSignal
   /**
-   * An operation for a `multi`: the whole transaction is refused (NoNode) once another candidate
-   * may lead.
+   * Returns an operation for a `multi`. It makes the whole transaction fail with `NoNode` once
+   * another candidate may be the leader.
    */
   guard(): Op
   /** Ends the term, so that the next candidate leads. Idempotent. */
   resign(): Promise<void>
 }
 
+/** The options of `Election.lead`. */
 export interface LeadOptions {
   /**
-   * Be a candidate again after each term, also after one that ended with its session, until
-   * `signal` aborts. Default false.
+   * Becomes a candidate again after each term, even one that ended with its session, until `signal`
+   * aborts.
+   *
+   * @defaultValue false
    */
   readonly rejoin?: boolean
-  /** Ends the candidacy, and the term if this candidate leads. */
+  /** Withdraws the candidate, and ends its term if it is the leader. */
   readonly signal?: AbortSignal
-  /** When the signal of the leadership aborts. Default `suspended`. */
+  /**
+   * When the leadership's `signal` aborts after the connection is lost.
+   *
+   * @defaultValue `'suspended'`
+   */
   readonly lossPolicy?: LossPolicy
 }
 
@@ -64,8 +73,8 @@ interface First {
 }
 
 /**
- * An election among pages: at any time at most one of the candidates leads. ZooKeeper: the leader
- * election recipe; Curator: LeaderSelector.
+ * A leader election among pages: at most one candidate leads at a time. Get one from
+ * `keeper.election`. ZooKeeper: the leader election recipe; Curator: LeaderSelector.
  */
 export class Election extends Opaque {
   readonly #context: RecipeContext
@@ -81,13 +90,23 @@ export class Election extends Opaque {
   }
 
   /**
-   * Waits until this candidate leads, then runs `fn`. The term ends when the promise of `fn`
-   * settles, and `fn` should end when the signal of its leadership aborts. If the session ends
-   * while the candidate waits, it is a candidate again in the next session.
+   * Waits until this candidate is the leader, then runs `fn`. The term ends when the promise of
+   * `fn` settles, and `fn` should return when the leadership's `signal` aborts. If the session ends
+   * while the candidate waits, it enters the election again in the next session.
    *
-   * Resolves with the result of `fn`; with `rejoin`, with that of the term in which `signal`
-   * aborts. Rejects as `fn` does, or with Aborted, SessionExpired or Closed; without `rejoin` also
-   * with NoNode, if another client has deleted the node that waits.
+   * Resolves with the result of `fn`, or rejects with its error. With `rejoin`, the result is that
+   * of the term during which `signal` aborts.
+   *
+   * @throws {@link KeeperError} `Aborted`, `SessionExpired` or `Closed`. Without `rejoin`, also
+   * `NoNode` if another client has deleted the waiting candidate's node.
+   *
+   * @example
+   * ```ts
+   * await keeper.election('reporter').lead(async (leadership) => {
+   *   // The guard makes this write fail if another page leads by now.
+   *   await keeper.multi([leadership.guard(), { op: 'create', path: '/report', data: 'done' }])
+   * })
+   * ```
    */
   async lead<T>(fn: (leadership: Leadership) => T | PromiseLike<T>, options: LeadOptions = {}): Promise<T> {
     checkCallback(fn)
@@ -108,9 +127,9 @@ export class Election extends Opaque {
         )
         if (!rejoin || options.signal?.aborted) return result
       } catch (error) {
-        // A candidate tries again if its session has ended while it waited. With `rejoin` it also
-        // does so if another client has deleted its node while it waited, and after a lost term:
-        // `fn` may then have thrown the error of its signal. All other errors are for the caller.
+        // Retry if the session ended while the candidate waited. With `rejoin`, also retry if
+        // another client deleted the waiting node, or after a lost term, in which `fn` may have
+        // thrown the error of its signal. All other errors go to the caller.
         const lostSession = term === null && sessionIsOver(error)
         const mayRejoin = rejoin && (term === null ? hasCode(error, 'NoNode') : (term as AbortSignal).aborted)
         if (options.signal?.aborted || !(lostSession || mayRejoin)) throw error
@@ -146,7 +165,7 @@ export class Election extends Opaque {
           resign: hold.release,
         })
       } finally {
-        // Not awaited any more once the signal aborts: there may be no connection.
+        // Stop waiting for the release once the signal aborts, because there may be no connection.
         await unlessAborted(hold.release(), wait.signal).catch((error: unknown) => {
           if (!wait.signal.aborted) throw error
         })
@@ -157,15 +176,18 @@ export class Election extends Opaque {
     }
   }
 
-  /** The present leader as this replica sees it, or null. */
+  /**
+   * Resolves with the current leader as the connected replica sees it, or with null if there is
+   * none.
+   */
   async leader(): Promise<Leader | null> {
     return (await this.#first(this.#context.client))?.leader ?? null
   }
 
   /**
-   * The present leader, then each change; null while there is none. If changes come faster than the
-   * reader takes them, it gets only the newest. Ends by `break` or `signal`; throws when the
-   * `Keeper` has ended.
+   * Yields the current leader, and then each new one; null while there is none. A slow consumer
+   * gets only the newest. The iteration ends with `break` or `signal`, and throws when the keeper
+   * has ended.
    */
   async *observe(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<Leader | null, void, undefined> {
     const { signal } = checkWait(options, SIGNAL)

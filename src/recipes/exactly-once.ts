@@ -10,15 +10,15 @@ import { settleOutcome, untilAnswered } from './retry.ts'
 const MARKS_ROOT = '/tk/marks'
 
 /**
- * Marks that no write uses now, by session. They are used again, so that a session has only as many
- * marks as it has writes at the same time.
+ * The unused marks of each session. They are reused, so that a session has only as many marks as it
+ * has concurrent writes.
  */
 const idle = new WeakMap<ZnodeClient, Mark[]>()
 
 /**
- * Applies each write once, whatever happens to its reply. Each write is a `multi` that also writes
- * a serial number into a *mark*, an ephemeral node of this session. After a lost reply the mark
- * shows whether the write was applied. (A compare-and-set that is simply repeated takes its own
+ * Applies each write exactly once, even if its reply is lost. Each write is a `multi` that also
+ * stores a serial number in a *mark*, an ephemeral node of this session. After a lost reply, the
+ * mark shows whether the write was applied. (Simply retrying a compare-and-set mistakes its own
  * first success for another client's change: Curator's DistributedAtomicLong may add twice.)
  */
 export class ExactlyOnceWriter {
@@ -30,10 +30,10 @@ export class ExactlyOnceWriter {
   }
 
   /**
-   * Applies all operations once, or none. Resolves with the transaction's zxid. Rejects as `multi`
-   * does, but never with ConnectionLoss; the first of the error's `results` is that of the mark. If
-   * the session ends (SessionExpired, Closed) or the signal aborts, the outcome is unknown. Calls
-   * run one after the other.
+   * Applies all operations once, or none, and resolves with the transaction's zxid. Rejects like
+   * `multi`, but never with ConnectionLoss; the first of the error's `results` belongs to the mark.
+   * If the session ends (SessionExpired, Closed) or the signal aborts, the outcome is unknown.
+   * Calls run one at a time.
    */
   commit(ops: readonly Op[], signal?: AbortSignal): Promise<Zxid> {
     return this.#mutex.run(async () => {
@@ -54,7 +54,7 @@ class Mark {
   readonly #client: ZnodeClient
   readonly #path: string
   #serial = 0
-  /** Does the mark's node exist? Null: unknown, because a reply is missing. */
+  /** Whether the mark's node exists. Null if the outcome of the last write is unknown. */
   #exists: boolean | null = false
 
   constructor(client: ZnodeClient, path: string) {
@@ -75,7 +75,8 @@ class Mark {
       const mark: Op = existed
         ? { op: 'setData', path: this.#path, data: serial }
         : { op: 'create', path: this.#path, data: serial, mode: 'ephemeral' }
-      // Unknown until the reply is there, also if the signal ends the wait.
+      // The outcome is unknown until the reply arrives, and stays unknown if the signal aborts
+      // first.
       this.#exists = null
       try {
         const [first] = await this.#client.multi([mark, ...ops], signal === undefined ? {} : { signal })

@@ -1,6 +1,6 @@
 /**
- * FNV-1a over the UTF-16 code units, then mixed so that similar texts have very different hashes.
- * An integer from 0 to 2^32 − 1.
+ * Hashes a string to an integer from 0 to 2^32 − 1: FNV-1a over the UTF-16 code units, plus a final
+ * mixing step so that similar strings get very different hashes.
  */
 export function fnv1a(text: string): number {
   let h = 0x811c9dc5

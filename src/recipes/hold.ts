@@ -7,16 +7,24 @@ import { deleteEphemeral } from './nodes.ts'
 import { untilAnswered } from './retry.ts'
 
 /**
- * Why a lock is not held any more. `suspended`: the connection was interrupted. `lost`: the session
- * is over. `revoked`: another client has taken the lock away. `released`: by `release()`.
+ * Why a lock is no longer held.
+ *
+ * - `suspended`: the connection was interrupted.
+ * - `lost`: the session has ended.
+ * - `revoked`: another client has taken the lock away.
+ * - `released`: this page has called `release()`.
  */
 export type LossCause = 'suspended' | 'lost' | 'revoked' | 'released'
 
-/** The reason of a hold's `signal` once it has aborted. */
+/** The abort reason of the `signal` of a {@link Hold} or a {@link Leadership}. */
 export class LockLostError extends Error {
+  /** Always `'LockLostError'`. */
   override readonly name = 'LockLostError'
+  /** Always `'LockLost'`. */
   readonly code = 'LockLost'
+  /** Why the lock is no longer held. */
   readonly loss: LossCause
+  /** Creates the error. `what` names the lock in the message. */
   constructor(what: string, loss: LossCause) {
     super(`${what} is not held any more: ${loss}`)
     this.loss = loss
@@ -24,40 +32,53 @@ export class LockLostError extends Error {
 }
 
 /**
- * When a hold's `signal` aborts. `suspended`: as soon as the connection is interrupted, which is
- * safe. `lost`: only when the session is over; rely on `guard()` then.
+ * When the `signal` of a {@link Hold} aborts after the connection is lost.
+ *
+ * - `suspended`: as soon as the connection is interrupted. This is the safe choice.
+ * - `lost`: only when the session has ended. Protect your writes with `guard()`.
  */
 export type LossPolicy = 'suspended' | 'lost'
 
 /**
- * Proves a hold to systems outside of the ensemble. A holder's `zxid` is higher than those of all
- * earlier holders with which it could not share. So where a lock is only used exclusively, such a
- * system can refuse a request with a lower `zxid` than it has seen. (Holders that share a lock may
- * have different ones, or the same.) The node at `path` exists for as long as the hold.
+ * A fencing token, which lets a system outside of the ensemble refuse a stale lock holder. If a
+ * lock is only used exclusively, such a system should refuse any request with a lower `zxid` than
+ * it has already seen.
  */
 export interface FencingToken {
+  /**
+   * Higher than that of every earlier holder that could not share the lock with this one. Holders
+   * that share a lock may have the same value or different ones.
+   */
   readonly zxid: Zxid
+  /** The path of the holder's node, which exists for as long as the lock is held. */
   readonly path: string
+  /** The version of that node when the lock was acquired. */
   readonly version: number
 }
 
 /**
- * A lock, or permits of a semaphore, that this page holds. The hold ends by `release`, with its
- * session, or when another client deletes its node.
+ * A lock, or permits of a semaphore, that this page holds. The hold ends with `release`, with its
+ * session, or when another client deletes its node. `await using` releases it.
  */
 export interface Hold extends AsyncDisposable {
+  /** The name of the lock or semaphore. */
   readonly name: string
+  /** The mode in which the lock is held. Permits of a semaphore are always `shared`. */
   readonly mode: LockMode
+  /** The fencing token of this hold, for systems outside of the ensemble. */
   readonly token: FencingToken
-  /** Aborts, with a LockLostError as reason, when the lock is released or lost: see LossPolicy. */
+  /**
+   * Aborts with a {@link LockLostError} when the lock is released or lost. See {@link LossPolicy}.
+   */
   readonly signal: AbortSignal
   /**
-   * Aborts when another page asks for the lock by `locks.revoke`, with that page's reason. Finish
-   * and release the lock then, before it is taken away.
+   * Aborts when another page requests the lock with `locks.revoke`, with that page's `reason`.
+   * Finish your work and release the lock then, before it is taken away.
    */
   readonly asked: AbortSignal
   /**
-   * An operation for a `multi`: the whole transaction is refused (NoNode) once this hold is over.
+   * Returns an operation for a `multi`. It makes the whole transaction fail with `NoNode` once the
+   * lock is no longer held.
    */
   guard(): Op
   /** Releases the lock. Resolves when its node is deleted. Idempotent. */
@@ -65,12 +86,12 @@ export interface Hold extends AsyncDisposable {
 }
 
 /**
- * Makes the hold for a lock or permits that this session has; `path` is the node that proves it.
- * Rejects with NoNode if the node is gone or belongs to another session. If the connection is
- * interrupted before this resolves, the lock is not lost, because the caller has no hold yet.
+ * Creates the Hold for a lock or permits that this session has acquired; `path` is its node.
+ * Rejects with NoNode if the node is gone or belongs to another session. A disconnect before this
+ * resolves does not lose the lock, because the caller has no hold yet.
  *
- * `fence` becomes the token's `zxid`, and must be higher than those of all earlier holders.
- * Default: the zxid of the node's creation.
+ * `fence` becomes the token's `zxid`, and must be higher than those of all earlier holders. The
+ * default is the zxid of the node's creation.
  */
 export async function openHold(
   client: ZnodeClient,
@@ -87,8 +108,8 @@ export async function openHold(
   }
   const asked = new AbortController()
   /**
-   * Reads the node and watches it. A page that asks for the lock writes into the node; a page that
-   * takes the lock away deletes it.
+   * Reads the node and watches it. Another page writes into the node to request the lock, and
+   * deletes the node to take the lock away.
    */
   const look = async (until?: AbortSignal): Promise<Stat> => {
     const read = (options: CallOptions) => client.getData(path, { ...options, watch: changed })
@@ -135,17 +156,21 @@ export async function openHold(
   }
 }
 
-/** Several locks that are held together. The set is over as soon as one of them is lost. */
+/**
+ * Several locks that are held together, from `locks.acquireAll`. Losing one of them aborts the
+ * set's `signal`. `await using` releases them.
+ */
 export interface HoldSet extends AsyncDisposable {
-  /** In the order in which the locks were taken. */
+  /** The individual holds, in the order in which the locks were acquired. */
   readonly holds: readonly Hold[]
-  /** Aborts as soon as any one of the holds does, with the same reason. */
+  /** Aborts as soon as the signal of any hold does, with the same reason. */
   readonly signal: AbortSignal
   /**
-   * The guards of all holds. Put them into a `multi`: it is refused (NoNode) once one hold is over.
+   * Returns the guards of all holds. A `multi` that includes them fails with `NoNode` once any of
+   * the locks is no longer held.
    */
   guards(): readonly Op[]
-  /** Releases all of them. Idempotent. */
+  /** Releases all locks. Idempotent. */
   release(): Promise<void>
 }
 

@@ -2,19 +2,25 @@ import { fromUtf8, textOrEmpty } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
 import { warnOnce } from '../client/known-options.ts'
 
-/** Data as calls return it: by itself, or as the field `data` of what they return. */
+/** A node's data, or a result such as that of `getData` that has it in the field `data`. */
 type Read = Uint8Array | null | undefined | { readonly data: Uint8Array | null }
 
 const dataOf = (read: Read): Uint8Array | null => (read && 'data' in read ? read.data : (read ?? null))
 
-/** Of these JSON writes only fields that a program has added. */
+/**
+ * Matches the type tags of built-in objects whose content `JSON.stringify` drops. It writes only
+ * the fields that a program has added to them.
+ */
 const EMPTIED = /(Map|Set|Error|DOMException|RegExp|Promise|ArrayBuffer|Blob|File|FormData|Headers|URLSearchParams)]$/
 
 /**
- * The value as JSON, to write into a node: `keeper.setData('/settings', toJson({ theme: 'dark'
- * }))`. Throws BadArguments for what JSON cannot hold, and for a Set, a Map, bytes, an error and
- * the like, which would arrive as `{}`: give an array or a plain object instead. NaN and
- * Infinity become null, with a warning.
+ * Serializes a value as JSON, for a node's data: `keeper.setData('/settings', toJson(settings))`.
+ * NaN and Infinity become null, with a console warning. `argument` names the value in error
+ * messages.
+ *
+ * @throws {@link KeeperError} `BadArguments` if JSON cannot represent the value. That includes a
+ * Set, a Map, bytes, an Error and similar objects, which would not survive the round trip: pass an
+ * array or a plain object instead.
  */
 export function toJson(value: unknown, argument = 'value'): string {
   const fail = (why: string, cause?: unknown): never => {
@@ -39,7 +45,7 @@ export function toJson(value: unknown, argument = 'value'): string {
   return text ?? fail('')
 }
 
-/** Parses what another page may have written. Undefined: there is nothing, or it is no JSON. */
+/** Parses data that any page may have written. Returns undefined if it is missing or not JSON. */
 export function fromJson(bytes: Uint8Array | null): unknown {
   try {
     return JSON.parse(textOrEmpty(bytes))
@@ -49,8 +55,10 @@ export function fromJson(bytes: Uint8Array | null): unknown {
 }
 
 /**
- * The text in a node's data, empty where there is none: `textOf(await
- * keeper.getData('/greeting'))`. Throws MarshallingError if the data are no text.
+ * Decodes a node's data as UTF-8: `textOf(await keeper.getData('/greeting'))`. Returns an empty
+ * string if there is no data.
+ *
+ * @throws {@link KeeperError} `MarshallingError` if the data is not valid UTF-8.
  */
 export function textOf(read: Read): string {
   const data = dataOf(read)
@@ -62,8 +70,10 @@ export function textOf(read: Read): string {
 }
 
 /**
- * The value in a node's data, which are JSON: `jsonOf(await keeper.getData('/settings'))`.
- * Undefined where there are no data. Throws MarshallingError if they are no JSON.
+ * Parses a node's data as JSON: `jsonOf(await keeper.getData('/settings'))`. Returns undefined if
+ * there is no data.
+ *
+ * @throws {@link KeeperError} `MarshallingError` if the data is not JSON.
  */
 export function jsonOf<T = unknown>(read: Read): T | undefined {
   const text = textOf(read)

@@ -8,16 +8,17 @@ import { type WaitOptions, waitSignal } from './deadline.ts'
 export const LATCHES_ROOT = '/tk/latches'
 
 /**
- * What is stored: how many counts are missing (`left`; null: all of them), and how often the latch
- * was reset while it was open (`past`). A number alone is `left`, with a `past` of 0.
+ * The stored state of a latch. `left` is the remaining count, or null for the full count. `past` is
+ * how often the latch was reset while open, so that a waiter notices an opening that it has missed.
+ * A plain number is `left`, with a `past` of 0.
  */
 type Stored = number | { readonly left: number | null; readonly past: number }
 
 const parts = (stored: Stored | undefined) => (typeof stored === 'object' ? stored : { left: stored ?? null, past: 0 })
 
 /**
- * A latch that opens when it was counted down `count` times, and stays open until `reset`. Each
- * `countDown` counts once, whatever happens to its reply.
+ * A latch that opens after `count` calls of `countDown`, and stays open until `reset`. Each call
+ * counts exactly once, even if its reply is lost. Get one from `keeper.latch`.
  */
 export class CountdownLatch extends Opaque {
   readonly #context: RecipeContext
@@ -33,14 +34,19 @@ export class CountdownLatch extends Opaque {
     this.#cell = new Cell(context, name, LATCHES_ROOT)
   }
 
-  /** How many counts are missing, as this replica sees it now; 0: the latch is open. */
+  /**
+   * Resolves with the remaining count as the connected replica sees it. 0 means that the latch is
+   * open.
+   */
   async remaining(): Promise<number> {
     return parts((await this.#cell.get())?.value).left ?? this.#count
   }
 
   /**
-   * Counts down by one, and resolves with how many counts are still missing. Rejects with Timeout,
-   * Aborted or SessionExpired; the call may have counted all the same.
+   * Decrements the count, and resolves with the remaining count.
+   *
+   * @throws {@link KeeperError} `Timeout`, `Aborted` or `SessionExpired`. The call may have counted
+   * anyway.
    */
   async countDown(options: WaitOptions = {}): Promise<number> {
     const { value } = await this.#cell.update((stored) => {
@@ -52,8 +58,9 @@ export class CountdownLatch extends Opaque {
   }
 
   /**
-   * Resolves when the latch is open, or was open at some time since the call. Rejects with Timeout
-   * or Aborted, or when the `Keeper` has ended.
+   * Resolves when the latch is open, or has been open at any time since the call.
+   *
+   * @throws {@link KeeperError} `Timeout`, `Aborted`, or the error that ended the keeper.
    */
   async wait(options: WaitOptions = {}): Promise<void> {
     using wait = waitSignal(this.#context.clock, options)
@@ -66,7 +73,7 @@ export class CountdownLatch extends Opaque {
     throw abortError(wait.signal)
   }
 
-  /** Closes the latch again, with its whole count. */
+  /** Closes the latch again, and restores its full count. */
   async reset(): Promise<void> {
     await this.#cell.update((stored) => {
       const { left, past } = parts(stored)

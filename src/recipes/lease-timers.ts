@@ -1,6 +1,7 @@
-/*
- * The leader's wall clock may be set, so a holder also measures its lease with its own timer. It
- * keeps an ephemeral child of the lease's node, which says whether that timer has fired.
+/**
+ * A lease (lease.ts) expires by the leader's wall clock, but that clock can jump. So the holder
+ * also times its lease locally, and records in an ephemeral child of the lease's node whether that
+ * timer has fired. Other pages use both to decide whether the lease has expired.
  */
 import type { Op, Stat } from '../client/api.ts'
 import type { RecipeContext } from './context.ts'
@@ -8,20 +9,26 @@ import { fromJson } from './json.ts'
 import type { NodeData } from './nodes.ts'
 import { untilAnswered } from './retry.ts'
 
-/** So many milliseconds after a lease's end by the leader's clock, the holder's timer may be late. */
+/** How late the holder's timer may be, in milliseconds after the expiry by the leader's clock. */
 const TIMER_LATE_MAX = 2000
-/** Browsers fire longer timers immediately. Such a lease has none. */
+/** Browsers fire longer timers immediately, so a longer lease gets no timer. */
 const TIMER_MAX: number = 2 ** 31 - 1
 
 interface TimerState {
-  /** The version of the lease's node. The previous release takes leases without writing a timer. */
+  /**
+   * The version of the lease's node that this timer belongs to. Older Tabkeeper versions acquire
+   * leases without replacing the timer.
+   */
   readonly version: number
   readonly hasFired: boolean
 }
 
 export const timerPath = (lease: string): string => `${lease}/timer`
 
-/** Replaces the timer's node, in the transaction that takes this version of the lease. */
+/**
+ * Returns the operations that replace the timer node, for the transaction that writes this version
+ * of the lease.
+ */
 export function timerOps(lease: string, version: number, duration: number, old: NodeData | null): Op[] {
   const path = timerPath(lease)
   const data = JSON.stringify({ version, hasFired: false } satisfies TimerState)
@@ -29,7 +36,7 @@ export function timerOps(lease: string, version: number, duration: number, old: 
   return duration > TIMER_MAX ? remove : [...remove, { op: 'create', path, data, mode: 'ephemeral' }]
 }
 
-/** The timers of one page's leases, and what it has seen of other leases. */
+/** Runs the timers of this page's leases, and decides whether any lease has expired. */
 export class LeaseTimers {
   readonly #context: RecipeContext
   readonly #running = new Map<string, AbortController>()
@@ -40,7 +47,7 @@ export class LeaseTimers {
     this.#context = context
   }
 
-  /** Call it after the transaction with `timerOps` has committed. */
+  /** Starts the local timer. Call it after the transaction with `timerOps` has committed. */
   start(lease: string, version: number, duration: number): void {
     const { client, clock } = this.#context
     this.#running.get(lease)?.abort()
@@ -54,7 +61,8 @@ export class LeaseTimers {
         { op: 'check', path: lease, version },
         { op: 'setData', path: timerPath(lease), data },
       ]
-      // It fails if the lease was renewed, released or taken, or if the session has ended.
+      // A failure is harmless: the lease was renewed, released or taken over, or the session has
+      // ended.
       untilAnswered(client, () => client.multi(ops)).catch(() => undefined)
     })
     over.signal.addEventListener('abort', () => {
@@ -69,7 +77,9 @@ export class LeaseTimers {
     )
   }
 
-  /** `now`: the leader's clock. `timer`: the node at `timerPath`. */
+  /**
+   * True if the lease has expired. `now` is the leader's time, and `timer` the node at `timerPath`.
+   */
   isOver(lease: string, { mtime, version }: Stat, duration: number, timer: NodeData | null, now: number): boolean {
     const state = fromJson(timer?.data ?? null) as Partial<TimerState> | null | undefined
     const late = now - (mtime + duration)
@@ -79,7 +89,8 @@ export class LeaseTimers {
       this.#seen.delete(lease)
       return late >= 0
     }
-    // The clock was set back and the holder is gone, so the lease lasts its duration from now.
+    // The clock was set back and the holder is gone, so count the duration from when this page
+    // first saw the lease.
     const at = this.#context.clock.now()
     const seen = this.#seen.get(lease)
     if (seen?.version === version) return at - seen.at >= duration

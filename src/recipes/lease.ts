@@ -19,56 +19,62 @@ interface Terms {
   readonly duration: number
 }
 
-/** A lease and its renewals share this, so that each of them can release the lease. */
+/** State that a lease shares with its renewals, so that any of these objects can release it. */
 interface LeaseState {
   /** The node's version after the last renewal. */
   version: number
   released: boolean
 }
 
+/** The options of `leases.obtain`. */
 export interface LeaseOptions extends WaitOptions {
-  /** The name by which a page can renew the lease, also after a reload. Default: random. */
+  /**
+   * The holder's name. A page that passes the same name can renew the lease, even after a reload.
+   *
+   * @defaultValue A random name.
+   */
   readonly holder?: string
 }
 
 const LEASE_OPTIONS: WrongNames<LeaseOptions> = { ...WAIT, holder: 'owner id' }
 
-/** A right that lasts for a certain time, and not only as long as a session. */
+/** A lock that lasts for a fixed time, independently of any session. */
 export interface Lease {
+  /** The name of the holder. */
   readonly holder: string
   /**
-   * Milliseconds since 1970, by the leader's clock. No other holder gets the lease before, unless
-   * it is released.
+   * The expiry time, in milliseconds since 1970 by the leader's clock. No other holder gets the
+   * lease before then, unless it is released.
    */
   readonly until: number
   /**
-   * An operation for a `multi`: the whole transaction is refused (BadVersion) once the lease was
-   * renewed, released, or taken by another holder.
+   * Returns an operation for a `multi`. It makes the whole transaction fail with `BadVersion` once
+   * the lease was renewed, released, or taken by another holder.
    */
   guard(): Op
   /**
-   * Extends the lease: it lasts for its whole duration from now on. Null: its time was over and
-   * another holder has it, or it was released.
+   * Extends the lease to its full duration from now, and resolves with the renewed lease. Resolves
+   * with null if the lease was released, or has expired and another holder has it.
    */
   renew(): Promise<Lease | null>
-  /** Gives the lease back, with all its renewals. Idempotent. */
+  /** Releases the lease, including all its renewals. Idempotent. */
   release(): Promise<void>
 }
 
 /**
- * Leases that outlive pages: a page that was reloaded gets its own again by `holder`. Times are
- * those of the leader's clock, as written into the log. If that clock is set, the holder's own
- * timer counts instead, as long as its session lasts. kazoo: NonBlockingLease, which trusts the
- * clock of each client.
+ * Time-limited locks that outlive pages, available as `keeper.leases`. A reloaded page gets its
+ * lease back by passing the same `holder`. Times come from the leader's clock, as recorded in the
+ * log. If that clock jumps, the holder's own timer decides instead, as long as its session lasts.
+ * kazoo: NonBlockingLease, which trusts the clock of each client.
  */
 export interface Leases {
   /**
-   * Takes the lease for `duration` milliseconds from now on, also if `holder` has it already. Does
-   * not wait: null means that another holder has it. Without `holder` the name is random, so that
-   * only the result of this call can renew the lease.
+   * Acquires the lease for `duration` milliseconds from now, or renews it if `holder` already has
+   * it. It does not wait, and resolves with null if another holder has the lease. Without `holder`
+   * the name is random, so only the returned object can renew the lease.
    *
-   * Rejects with BadArguments, Timeout, Aborted or SessionExpired. After the last three the lease
-   * may be taken all the same, until its time is over.
+   * @throws {@link KeeperError} `BadArguments`. After `Timeout`, `Aborted` or `SessionExpired`, the
+   * lease may have been acquired anyway, and then lasts until it expires.
    */
   obtain(name: string, duration: number, options?: LeaseOptions): Promise<Lease | null>
 }
@@ -99,8 +105,8 @@ export class LeaseRecipe implements Leases {
     const { signal } = wait
     await ensureNode(client, LEASES_ROOT, 'persistent', signal)
     for (;;) {
-      // This write gives the time by the leader's clock. The read after it shows all earlier
-      // writes.
+      // This empty write returns the leader's time as its `mtime`. It also ensures that the
+      // following reads see all earlier writes.
       const { mtime: now } = await untilAnswered(client, (call) => client.setData(LEASES_ROOT, null, call), signal)
       const read = (at: string) => untilAnswered(client, (call) => dataOrNull(client, at, call), signal)
       const [found, timer] = await Promise.all([read(path), read(timerPath(path))])
@@ -142,8 +148,8 @@ export class LeaseRecipe implements Leases {
       release: async () => {
         state.released = true
         try {
-          // The node is not deleted, so that its version goes on counting. Else the guard of an old
-          // lease could fit again.
+          // Empty the node instead of deleting it, so that its version keeps increasing. Otherwise
+          // the guard of an old lease could match again.
           await this.#writer.commit([{ op: 'setData', path, data: null, version: state.version }])
         } catch (error) {
           if (!hasCode(error, 'BadVersion')) throw error

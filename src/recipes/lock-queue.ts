@@ -1,3 +1,5 @@
+// ZooKeeper's lock recipe, shared by locks, elections and semaphores. A queue is a znode, and each
+// request (a contender) is an ephemeral sequential child of it. The first contenders hold the lock.
 import { hasCode, KeeperError } from '../base/errors.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { abortError } from '../client/abort.ts'
@@ -7,7 +9,9 @@ import { untilGone } from './node-change.ts'
 import { deleteIfCreated, ensureNode, findCreated } from './nodes.ts'
 import { untilAnswered } from './retry.ts'
 
-/** `exclusive`: one holder at a time. `shared`: holders of this mode hold the lock together. */
+/**
+ * How a lock is held: `exclusive` by one holder at a time, or `shared` by any number of holders.
+ */
 export type LockMode = 'exclusive' | 'shared'
 
 /**
@@ -29,7 +33,7 @@ export interface Contender {
 const CONTENDER =
   /(?:^(exclusive|shared)-[0-9a-f]+-|(__lock__|__WRIT__|(?:^|-)lock-)|(?:__rlock__|__READ__))(-?[0-9]{10,11})$/
 
-/** The contenders among a queue's children, the first one first. */
+/** Returns the contenders among a queue's children, in queue order. */
 export function sortContenders(children: readonly string[]): readonly Contender[] {
   const contenders: Contender[] = []
   for (const name of children) {
@@ -43,10 +47,10 @@ export function sortContenders(children: readonly string[]): readonly Contender[
 }
 
 /**
- * The contender that must leave before the one at index `own` holds the lock; null if it holds it.
- * An exclusive contender waits for the one directly before it, a shared one for the nearest
- * exclusive one before it. So a contender that leaves wakes only those that wait for it (no herd
- * effect), and writers do not starve.
+ * Returns the contender that the one at index `own` must wait for, or null if it holds the lock. An
+ * exclusive contender waits for its predecessor, a shared one for the nearest exclusive contender
+ * before it. So a contender that leaves wakes only those that wait for it (no herd effect), and
+ * writers do not starve.
  */
 export function blockerOf(contenders: readonly Contender[], own: number): Contender | null {
   const mode = contenders[own]?.mode
@@ -118,17 +122,17 @@ export async function untilGranted(client: ZnodeClient, path: string, signal: Ab
 }
 
 export interface QueuePosition {
-  /** The path of the contender that this one waits for; null if this one holds the lock. */
+  /** The path of the contender to wait for, or null if this contender holds the lock. */
   readonly blocker: string | null
   /**
-   * The latest change of the queue. A contender that holds the lock can use it as a fencing number:
-   * earlier holders had to leave the queue first, so theirs are lower. (The zxid at which its node
-   * was created is not enough: a node that has stolen the lock is younger than those that waited.)
+   * The zxid of the queue's latest change. A holder can use it as its fencing token: earlier
+   * holders had to leave the queue first, so theirs are lower. (The zxid of the node's creation
+   * would not do, because a node that stole the lock is newer than those that were waiting.)
    */
   readonly zxid: Zxid
 }
 
-/** Rejects with NoNode if the contender's node was deleted. */
+/** Reads the position of the contender at `path`. Rejects with NoNode if its node was deleted. */
 export async function positionOf(client: ZnodeClient, path: string, signal?: AbortSignal): Promise<QueuePosition> {
   const cut = path.lastIndexOf('/')
   const queue = path.slice(0, cut)
@@ -141,9 +145,9 @@ export async function positionOf(client: ZnodeClient, path: string, signal?: Abo
 }
 
 /**
- * Takes the lock away from its holders: one transaction deletes their nodes, and creates one of
- * this session that is first in the queue. Resolves with the path of the new node. Its sequence
- * number is negative: the server's begin at 0.
+ * Takes the lock away from its holders: one transaction deletes their nodes, and creates a node of
+ * this session at the head of the queue. Resolves with the path of the new node. Its sequence
+ * number is negative, so that it sorts before the server's numbers, which start at 0.
  */
 export async function stealLock(
   client: ZnodeClient,
@@ -155,7 +159,7 @@ export async function stealLock(
   try {
     await ensureNode(client, queue, 'container', signal)
     for (;;) {
-      // After a lost reply the node of an earlier attempt may be there.
+      // After a lost reply, the node of an earlier attempt may exist.
       const own = await findCreated(client, queue, prefix, signal)
       if (own !== null) return own
       try {
@@ -190,14 +194,16 @@ export async function stealLock(
 }
 
 /**
- * Operations that refuse a transaction if there may be a holder that is not among `contenders`:
+ * Returns operations that make a transaction fail if the lock may have gained a holder that is not
+ * among `contenders`:
  *
  * - If the holder is exclusive, there can be no other.
- * - If a contender waits, those after it wait, too. So the transaction checks that it still exists.
- * - Otherwise there are only shared holders, or none, and a new one could hold the lock at once. So
- *   no node may have been created in the queue since its children were read. The transaction
- *   creates a node, `probe`, and deletes the one with the next sequence number, which is the number
- *   of nodes that were `created` before. If that is not the probe, the deletion fails.
+ * - If a contender is waiting, all later ones wait too. So it is enough to check that it still
+ *   exists.
+ * - Otherwise there are only shared holders or none, and a new contender could hold the lock
+ *   immediately. So no node may have been created in the queue since its children were read. To
+ *   check that, the transaction creates the sequential node `probe`, and deletes it under the
+ *   sequence number `created`. If another node took that number, the deletion fails.
  */
 function noNewHolder(queue: string, contenders: readonly Contender[], created: number, probe: string): readonly Op[] {
   const waiting = contenders[countHolders(contenders)]
@@ -209,7 +215,10 @@ function noNewHolder(queue: string, contenders: readonly Contender[], created: n
   ]
 }
 
-/** Asks a holder for the lock, by writing `reason` into its node. False: the node is gone. */
+/**
+ * Asks a holder to release the lock, by writing `reason` into its node. Resolves with false if the
+ * node is gone.
+ */
 export async function requestRelease(
   client: ZnodeClient,
   path: string,

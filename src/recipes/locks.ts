@@ -26,27 +26,46 @@ import { untilAnswered } from './retry.ts'
 /** Each lock of the application is a queue of nodes below this one. */
 export const LOCKS_ROOT = '/tk/locks'
 
+/** The options of `locks.acquire` and `locks.acquireAll`. */
 export interface AcquireOptions {
   /**
-   * `shared` holders hold the lock together. Locks are given in the order of arrival, so that
-   * neither mode starves. Default `exclusive`.
+   * Whether to hold the lock alone, or together with other `shared` holders. Requests are granted
+   * in the order of arrival, so neither mode starves.
+   *
+   * @defaultValue `'exclusive'`
    */
   readonly mode?: LockMode
-  /** In milliseconds. After this time the wait ends with `Timeout`. */
+  /**
+   * The longest wait, in milliseconds. After it, the call rejects with `Timeout`.
+   *
+   * @defaultValue No limit.
+   */
   readonly timeout?: number
-  /** Ends the wait with `Aborted`. It does not end a hold. */
+  /** Aborts the wait with `Aborted`. It does not release a lock that is already held. */
   readonly signal?: AbortSignal
-  /** When the hold's `signal` aborts. Default `suspended`. */
+  /**
+   * When the hold's `signal` aborts after the connection is lost.
+   *
+   * @defaultValue `'suspended'`
+   */
   readonly lossPolicy?: LossPolicy
   /**
-   * Take the lock away from its holders, before all others that wait: the holders' `signal` aborts,
-   * and their guard is refused. Only with the mode `exclusive`, and not with `ifAvailable`.
+   * Takes the lock away from its holders, ahead of all waiting requests. The holders' `signal`
+   * aborts, and their guards fail. Requires the mode `exclusive`, and cannot be combined with
+   * `ifAvailable`.
+   *
+   * @defaultValue false
    */
   readonly steal?: boolean
 }
 
+/** The options of `locks.request`. */
 export interface LockOptions extends AcquireOptions {
-  /** Do not wait: the callback gets null if the lock is not free. */
+  /**
+   * Does not wait: the callback gets null if the lock is not free.
+   *
+   * @defaultValue false
+   */
   readonly ifAvailable?: boolean
 }
 
@@ -58,11 +77,21 @@ const ACQUIRE_OPTIONS: WrongNames<AcquireOptions> = {
 }
 const LOCK_OPTIONS: WrongNames<LockOptions> = { ...ACQUIRE_OPTIONS, ifAvailable: 'noWait tryOnce nowait' }
 
+/** The options of `locks.revoke`. */
 export interface RevokeOptions {
-  /** The holders get it as the reason of `hold.asked`. Default "revoked". */
+  /**
+   * The abort reason of the holders' `hold.asked` signal.
+   *
+   * @defaultValue `'revoked'`
+   */
   readonly reason?: string
-  /** How long the holders may take to finish and release the lock, in milliseconds. Default 0. */
+  /**
+   * How long the holders may take to finish and release the lock, in milliseconds.
+   *
+   * @defaultValue 0
+   */
   readonly grace?: number
+  /** Aborts the call with `Aborted`. The holders may then keep the lock. */
   readonly signal?: AbortSignal
 }
 
@@ -72,21 +101,25 @@ const REVOKE_OPTIONS: WrongNames<RevokeOptions> = {
   grace: 'timeout delay patience',
 }
 
+/** A held or pending lock request, as `locks.query` reports it. */
 export interface LockInfo {
+  /** The name of the lock. */
   readonly name: string
+  /** The requested mode. */
   readonly mode: LockMode
+  /** The session that made the request. */
   readonly session: SessionId
-  /** The session in hexadecimal, under the name that `navigator.locks.query` uses. */
+  /** The session id in hexadecimal, under the name that `navigator.locks.query` uses. */
   readonly clientId: string
-  /** When the lock was asked for: milliseconds since 1970, by the leader's clock. */
+  /** When the lock was requested, in milliseconds since 1970 by the leader's clock. */
   readonly since: number
 }
 
 /**
- * Locks by name, as `navigator.locks`, but for all pages of the ensemble. They are not reentrant.
- * Protect what you change by the hold's `guard()` or `token`. Its `signal` alone is not enough: it
- * only lets this page stop early when the lock is lost. ZooKeeper: the lock and read-write lock
- * recipes.
+ * Named locks like `navigator.locks`, but across all pages of the ensemble, available as
+ * `keeper.locks`. They are not reentrant. Protect your writes with the hold's `guard()` or fencing
+ * `token`. Its `signal` alone is not enough: it only lets this page stop early when the lock is
+ * lost. ZooKeeper: the lock and read-write lock recipes.
  */
 export class Locks extends Opaque {
   readonly #context: RecipeContext
@@ -100,17 +133,30 @@ export class Locks extends Opaque {
   }
 
   /**
-   * Waits for the lock, holds it until the callback's promise settles, and settles as that does.
-   * The wait rejects as that of `acquire`, but with the signal's own reason if `signal` aborts. If
-   * the lock is stolen or revoked while the callback runs, this rejects with an AbortError. Both
-   * are as in `navigator.locks`.
+   * Acquires the lock, runs the callback, and releases the lock when the callback's promise
+   * settles. Resolves with the callback's result, or rejects with its error.
+   *
+   * @throws {@link KeeperError} like {@link Locks.acquire}, except that an aborted `signal` rejects
+   * with its own reason, as in `navigator.locks`.
+   * @throws A `DOMException` named `AbortError` if the lock is stolen or revoked while the callback
+   * runs, as in `navigator.locks`.
+   *
+   * @example
+   * ```ts
+   * await keeper.locks.request('report', async (hold) => {
+   *   // The guard makes this write fail if the lock has been lost.
+   *   await keeper.multi([hold.guard(), { op: 'create', path: '/report', data: 'done' }])
+   * })
+   * ```
    */
   request<T>(name: string, callback: (hold: Hold) => T | PromiseLike<T>): Promise<T>
+  /** Runs the callback with the lock if it is free now, and otherwise with null. */
   request<T>(
     name: string,
     options: LockOptions & { readonly ifAvailable: true },
     callback: (hold: Hold | null) => T | PromiseLike<T>,
   ): Promise<T>
+  /** Acquires the lock with these options, runs the callback, and releases the lock. */
   request<T>(
     name: string,
     options: LockOptions & { readonly ifAvailable?: false },
@@ -127,7 +173,7 @@ export class Locks extends Opaque {
     const hold = await this.#acquire(name, checkWait(options, LOCK_OPTIONS)).catch((error: unknown) => {
       throw hasCode(error, 'Aborted') && options.signal?.aborted ? options.signal.reason : error
     })
-    // Null comes only with `ifAvailable`, and then the callback takes it.
+    // The hold is null only with `ifAvailable`, and that overload's callback accepts null.
     if (hold === null) return await (callback as (hold: Hold | null) => T | PromiseLike<T>)(null)
     const over = new AbortController()
     const takenAway = new Promise<never>((_, reject) => {
@@ -148,11 +194,12 @@ export class Locks extends Opaque {
   }
 
   /**
-   * Takes all of these locks, or none. All pages take them in the same order, so that two pages
-   * never wait for each other. `timeout` is for all of them together.
+   * Acquires all of these locks, or none. Every page acquires them in the same sorted order, which
+   * prevents deadlocks. `timeout` applies to the whole call.
    *
-   * Rejects as `acquire` does, and with NoNode if another page took one lock away while this page
-   * waited for the others. The locks that were taken are released then.
+   * @throws {@link KeeperError} like {@link Locks.acquire}, and `NoNode` if another page took one
+   * lock away while this page waited for the others. The locks that were already acquired are then
+   * released.
    */
   async acquireAll(names: readonly string[], options: AcquireOptions = {}): Promise<HoldSet> {
     if (!Array.isArray(names) || names.length === 0) throw refuse('names', 'must be an array with at least one name')
@@ -187,9 +234,11 @@ export class Locks extends Opaque {
   }
 
   /**
-   * Asks the holders to release the lock, gives them `grace` milliseconds, and then takes it away:
-   * from then on their guards are refused. Resolves when they do not hold it any more. Rejects with
-   * Aborted, BadArguments, or SessionExpired or Closed, after which they may still hold it.
+   * Asks the holders to release the lock, waits up to `grace` milliseconds, and then takes it away,
+   * so that their guards fail. Resolves when they no longer hold it.
+   *
+   * @throws {@link KeeperError} `BadArguments`, `Aborted`, `SessionExpired` or `Closed`. The
+   * holders may then still have the lock.
    */
   async revoke(name: string, options: RevokeOptions = {}): Promise<void> {
     const { client, clock } = this.#context
@@ -212,11 +261,23 @@ export class Locks extends Opaque {
   }
 
   /**
-   * Waits for the lock. Rejects with Timeout, Aborted, SessionExpired, Closed or BadArguments, and
-   * with NoNode if another client has deleted the node that waits.
+   * Waits for the lock, and resolves with a {@link Hold}, which you must release.
+   *
+   * @throws {@link KeeperError} `Timeout`, `Aborted`, `SessionExpired`, `Closed`, `BadArguments`,
+   * or `NoNode` if another client has deleted the waiting request's node.
+   *
+   * @example
+   * ```ts
+   * const hold = await keeper.locks.acquire('printer', { timeout: 5000 })
+   * try {
+   *   console.log('fencing token', hold.token.zxid)
+   * } finally {
+   *   await hold.release()
+   * }
+   * ```
    */
   async acquire(name: string, options: AcquireOptions = {}): Promise<Hold> {
-    // Null comes only with `ifAvailable`.
+    // The result is null only with `ifAvailable`.
     return (await this.#acquire(name, { ...checkWait(options, ACQUIRE_OPTIONS), ifAvailable: false })) as Hold
   }
 
@@ -252,8 +313,8 @@ export class Locks extends Opaque {
   }
 
   /**
-   * The holders and the waiting requests of one lock, or of all, in the order of the queues. The
-   * locks are read one after the other, and may have changed since.
+   * Lists the holders and the waiting requests of one lock, or of all locks, in queue order. The
+   * locks are read one after the other, so the result is not an atomic snapshot.
    */
   async query(name?: string): Promise<{ readonly held: readonly LockInfo[]; readonly pending: readonly LockInfo[] }> {
     const { client } = this.#context

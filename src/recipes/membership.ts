@@ -17,35 +17,54 @@ export const GROUPS_ROOT = '/tk/groups'
 
 const JOIN_OPTIONS: WrongNames<{ id?: string }> = { id: 'name memberId' }
 
+/** A member of a {@link Group}. */
 export interface Member {
+  /** The id with which the member joined. */
   readonly id: string
+  /** The member's data, or null if it has none. */
   readonly data: Uint8Array | null
-  /** In JSON it is `0x` and 16 hexadecimal digits, as in `inspect()`. */
+  /**
+   * The member's session. In JSON it appears as `0x` and 16 hexadecimal digits, as in `inspect()`.
+   */
   readonly session: SessionId
-  /** When its node was created: milliseconds since 1970, by the leader's clock. */
+  /** When the member's node was created, in milliseconds since 1970 by the leader's clock. */
   readonly since: number
 }
 
 /**
- * This page's own membership in a group. It lasts until `leave`, or until the `Keeper` ends: when a
- * session is over, the member joins again in the next one. Until then it is missing if another
- * client has deleted its node.
+ * This page's membership in a {@link Group}. It lasts until `leave`, or until the keeper ends: when
+ * a session ends, the member joins again in the next one. If another client deletes its node, the
+ * member is absent until the next session. `await using` leaves the group.
  */
 export interface Membership extends AsyncDisposable {
+  /** The member's id. */
   readonly id: string
   /**
-   * Replaces the member's data. Rejects with NoNode after `leave`, and if another client has
-   * deleted the member's node.
+   * Replaces the member's data.
+   *
+   * @throws {@link KeeperError} `NoNode` after `leave`, or if another client has deleted the
+   * member's node.
    */
   update(data: Data): Promise<void>
   /**
-   * Resolves when the member's node is deleted, or another `join` of this page with the same id
-   * still needs it. Idempotent.
+   * Leaves the group, and resolves when the member's node is deleted. The node remains if another
+   * `join` of this page with the same id still uses it. Idempotent.
    */
   leave(): Promise<void>
 }
 
-/** A group of members, each with one ephemeral node. Curator: GroupMember; kazoo: Party. */
+/**
+ * A group of members, each with one ephemeral node. Get one from `keeper.membership`. Curator:
+ * GroupMember; kazoo: Party.
+ *
+ * @example
+ * ```ts
+ * const editors = keeper.membership('editors')
+ * const me = await editors.join(null, { id: 'ada' })
+ * console.log((await editors.members()).map((member) => member.id)) // ['ada']
+ * await me.leave()
+ * ```
+ */
 export class Group extends Opaque {
   readonly #context: RecipeContext
   readonly #path: string
@@ -59,9 +78,10 @@ export class Group extends Opaque {
 
   /**
    * Joins the group, by default with a random id. If a page joins twice with the same id, both
-   * calls share one member: it has the data that were given last, and stays until both have left.
-   * Rejects with NodeExists if another session has a member with this id, perhaps an earlier
-   * session of this page that has not expired yet.
+   * calls share one member, which has the latest data and stays until both have left.
+   *
+   * @throws {@link KeeperError} `NodeExists` if another session has a member with this id. That may
+   * be an earlier session of this page that has not expired yet.
    */
   async join(data: Data = null, options: { readonly id?: string } = {}): Promise<Membership> {
     const id = checkOptions(options, JOIN_OPTIONS).id ?? nonce(this.#context.random)
@@ -80,7 +100,10 @@ export class Group extends Opaque {
     return this.#keep(id, path, data, node, client)
   }
 
-  /** Keeps a member whose first node exists: creates the node again in each later session. */
+  /**
+   * Returns the Membership for a node that was just created, and recreates the node in each later
+   * session.
+   */
   #keep(id: string, path: string, data: Data, firstNode: NamedEphemeral, firstClient: ZnodeClient): Membership {
     let current = data
     let node = firstNode
@@ -97,7 +120,7 @@ export class Group extends Opaque {
       await untilSessionEnds(client, stop.signal)
     }
     acrossSessions(this.#context, stay, stop.signal).catch((error: unknown) => {
-      // `leave` also ends a wait for the name, which is no failure.
+      // `leave` also aborts a wait for the id to become free, which is not a failure.
       if (!stop.signal.aborted) failure = error
     })
     const update = async (next: Data): Promise<void> => {
@@ -117,7 +140,9 @@ export class Group extends Opaque {
     return { id, update, leave, [Symbol.asyncDispose]: leave }
   }
 
-  /** All members as this replica sees them now, sorted by id as a URL would encode it. */
+  /**
+   * Resolves with all members as the connected replica sees them, sorted by their URL-encoded ids.
+   */
   async members(options: CallOptions = {}): Promise<readonly Member[]> {
     const { client } = this.#context
     checkWait(options, SIGNAL)
@@ -135,16 +160,15 @@ export class Group extends Opaque {
   }
 
   /**
-   * All members now, and again after every change. If changes come faster than the reader takes
-   * them, it gets only the newest list. Ends by `break` or `signal`; throws when the `Keeper` has
-   * ended.
+   * Yields the list of members now and after every change. A slow consumer gets only the newest
+   * list. The iteration ends with `break` or `signal`, and throws when the keeper has ended.
    */
   async *watch(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<readonly Member[], void, undefined> {
     const { signal } = checkWait(options, SIGNAL)
     yield* eventsAcrossSessions(this.#context, ({ client }) => this.#lists(client, options), signal)
   }
 
-  /** All members now, and again after every change, in one session. */
+  /** Yields the list of members now and after every change, during one session. */
   async *#lists(
     client: ZnodeClient,
     options: { readonly signal?: AbortSignal },

@@ -8,11 +8,11 @@ import { untilGone } from './node-change.ts'
 import { dataOrNull, ensureNode } from './nodes.ts'
 import { sessionIsOver, settleOutcome, untilAnswered } from './retry.ts'
 
-/** What the objects of one session that use the same path share. */
+/** The state that all NamedEphemeral objects of one session and path share. */
 interface Shared {
   /** The number of objects that have not released the node. */
   users: number
-  /** Creating and releasing the node happen one after the other. */
+  /** Serializes the creation and the release of the node. */
   readonly mutex: AsyncMutex
 }
 
@@ -27,19 +27,20 @@ function sharedAt(client: ZnodeClient, path: string): Shared {
 }
 
 /**
- * An ephemeral node of this session. The application may have chosen its name, so other sessions
- * may use the same path. A node of another session there is never changed or deleted.
+ * An ephemeral node of this session, for group members and presences. The application may have
+ * chosen its name, so other sessions may compete for the path. Another session's node is never
+ * changed or deleted.
  *
- * Objects of one session with the same path share the node. It has the data that were written last,
- * and is deleted when the last object has released it. So if a component leaves and joins again at
- * once, it keeps its node, whichever of the two calls comes first.
+ * Objects of one session with the same path share the node by reference counting. It has the data
+ * that was written last, and is deleted when the last object releases it. So a component that
+ * leaves and immediately rejoins keeps its node, whichever of the two calls comes first.
  */
 export class NamedEphemeral {
   readonly #client: ZnodeClient
   readonly #path: string
   readonly #parentMode: CreateMode
   readonly #shared: Shared
-  /** The node may have been created although no reply has said so. */
+  /** True if the node may have been created, although no reply has confirmed it. */
   #isUncertain = false
   #released: Promise<void> | null = null
 
@@ -52,8 +53,8 @@ export class NamedEphemeral {
   }
 
   /**
-   * Creates the node. False: another session has a node at this path. Call `release` in any case:
-   * if this rejects, the node may have been created all the same.
+   * Creates the node. Resolves with false if another session has a node at this path. Always call
+   * `release` afterwards: even if this rejects, the node may have been created.
    */
   create(data: Data, signal?: AbortSignal): Promise<boolean> {
     const client = this.#client
@@ -85,8 +86,8 @@ export class NamedEphemeral {
   }
 
   /**
-   * Creates the node as soon as there is no other one at this path. It gets what `data` returns at
-   * that time. If the other node is persistent, no session's end deletes it, so a warning names it.
+   * Waits until the path is free, and creates the node with the then current result of `data`. It
+   * warns if a persistent node blocks the path, because that does not go away with any session.
    */
   async createWhenFree(data: () => Data, signal: AbortSignal): Promise<void> {
     let written = data()
@@ -102,14 +103,12 @@ export class NamedEphemeral {
     }
   }
 
-  /** Does the node exist, and belong to this session? */
+  /** Resolves with true if the node exists and belongs to this session. */
   async isOurs(signal?: AbortSignal): Promise<boolean> {
     return (await this.#owner(signal)) === this.#client.sessionId
   }
 
-  /**
-   * Idempotent. Resolves when the node is deleted, or other objects of this session still use it.
-   */
+  /** Drops this object's reference, and deletes the node if it was the last one. Idempotent. */
   release(): Promise<void> {
     this.#released ??= this.#release()
     return this.#released
@@ -125,7 +124,7 @@ export class NamedEphemeral {
     })
   }
 
-  /** The session that the node belongs to; null if there is no node. */
+  /** Resolves with the session that owns the node, or with null if there is no node. */
   async #owner(signal?: AbortSignal): Promise<bigint | null> {
     const client = this.#client
     const found = await untilAnswered(client, (call) => dataOrNull(client, this.#path, call), signal)
@@ -156,7 +155,10 @@ async function deleteOwn(client: ZnodeClient, path: string): Promise<void> {
   }
 }
 
-/** Writes the data if the node belongs to this session. False: it does not, or there is none. */
+/**
+ * Writes the data if the node belongs to this session. Resolves with false if it does not, or is
+ * missing.
+ */
 export async function writeOwn(client: ZnodeClient, path: string, data: Data, signal?: AbortSignal): Promise<boolean> {
   for (;;) {
     const found = await untilAnswered(client, (options) => dataOrNull(client, path, options), signal)

@@ -6,22 +6,22 @@ import { sessionEnd, untilAnswered } from './retry.ts'
 /** A one-shot watch: the option `watch` of a read. */
 export type Watch = NonNullable<ReadOptions['watch']>
 
-/** A callback for one-shot watches, which several waits can use one after the other. */
+/** A reusable callback for one-shot watches. Successive waits point `wake` at themselves. */
 export class WatchCallback {
-  /** Ends the wait that uses the callback now. */
+  /** Ends the wait that currently uses the callback. */
   wake: () => void = () => {}
   readonly onEvent = (): void => this.wake()
 }
 
 /**
- * Callbacks that no wait uses now, by session. They are used again so that short waits leave few
- * watches behind: a one-shot watch stays armed until its node changes, also after the wait that set
- * it, but a client keeps the same callback only once for each node. If an event of an earlier wait
- * wakes the present one, that costs a read.
+ * The pool of unused callbacks of each session. A one-shot watch stays set until its node changes,
+ * even after its wait has ended, but a client registers the same callback only once per node. So
+ * reusing callbacks keeps short waits from piling up watches. An event for an earlier wait may wake
+ * the current one, which only costs a read.
  */
 const idle = new WeakMap<ZnodeClient, WatchCallback[]>()
 
-/** A callback for one wait. Give it back by `returnCallback` when the wait is over. */
+/** Takes a callback from the pool for one wait. Return it with `returnCallback` afterwards. */
 export const takeCallback = (client: ZnodeClient): WatchCallback => idle.get(client)?.pop() ?? new WatchCallback()
 
 export function returnCallback(client: ZnodeClient, callback: WatchCallback): void {
@@ -32,12 +32,12 @@ export function returnCallback(client: ZnodeClient, callback: WatchCallback): vo
 }
 
 /**
- * Waits for a change. `arm` must read what the caller waits for, with `watch`. If it resolves with
- * false, there is nothing to wait for.
+ * Waits for a change. `arm` must read the relevant node with `watch`, and resolve with false if
+ * there is nothing to wait for.
  *
- * This also resolves when the connection is back after a loss, and sometimes without any reason. So
- * the caller must read again what it waits for; `untilTrue` does that. Rejects with SessionExpired,
- * Closed or the signal's error, or as `arm` does.
+ * This also resolves after a reconnect, and sometimes spuriously, so the caller must check its
+ * condition again, as `untilTrue` does. Rejects with SessionExpired, Closed, the signal's error, or
+ * the error of `arm`.
  */
 export async function untilChange(
   client: ZnodeClient,
@@ -70,8 +70,8 @@ export async function untilChange(
 }
 
 /**
- * Resolves when `check` has resolved with true. `check` must read, with `watch`, what the answer
- * depends on. It is called now and again after each change. Rejects as `untilChange` does.
+ * Resolves once `check` resolves with true. `check` is called now and after each change, and must
+ * read the nodes that it depends on with `watch`. Rejects like `untilChange`.
  */
 export async function untilTrue(
   client: ZnodeClient,
@@ -88,5 +88,5 @@ export async function untilTrue(
 
 /** Resolves when the node does not exist. */
 export const untilGone = (client: ZnodeClient, path: string, signal?: AbortSignal): Promise<void> =>
-  // Not `exists`, which would leave a watch on the missing node.
+  // Use `getData`, because `exists` would leave a watch on the missing node.
   untilTrue(client, async (watch) => (await dataOrNull(client, path, { watch })) === null, signal)

@@ -10,9 +10,7 @@ export interface NodeData {
   readonly stat: Stat
 }
 
-/**
- * Creates a node that may already exist, and the nodes above it, which are persistent. Idempotent.
- */
+/** Creates a node unless it exists, and its missing ancestors as persistent nodes. Idempotent. */
 export async function ensureNode(
   client: ZnodeClient,
   path: string,
@@ -32,7 +30,8 @@ export async function ensureNode(
 }
 
 /**
- * `getData`, with null for a node that does not exist. A watch is set only on a node that exists.
+ * Like `getData`, but resolves with null for a missing node. A watch is set only if the node
+ * exists.
  */
 export async function dataOrNull(
   client: ZnodeClient,
@@ -47,7 +46,7 @@ export async function dataOrNull(
   }
 }
 
-/** The names of a node's children; none where the node does not exist. */
+/** Resolves with the names of a node's children, or with an empty list if the node is missing. */
 export async function childrenOf(client: ZnodeClient, path: string, signal?: AbortSignal): Promise<readonly string[]> {
   try {
     return (await untilAnswered(client, (options) => client.getChildren(path, options), signal)).children
@@ -57,7 +56,7 @@ export async function childrenOf(client: ZnodeClient, path: string, signal?: Abo
   }
 }
 
-/** Deletes a node. Idempotent: it also resolves where the node does not exist. */
+/** Deletes a node. Idempotent: it also resolves if the node does not exist. */
 export async function deleteNode(client: ZnodeClient, path: string, signal?: AbortSignal): Promise<void> {
   try {
     await untilAnswered(client, (options) => client.delete(path, options), signal)
@@ -79,9 +78,9 @@ export async function deleteEphemeral(client: ZnodeClient, path: string, signal?
 }
 
 /**
- * After the reply to a `create` was lost: finds out whether it has made its node. Resolves with the
- * path of the child of `parent` that has a name with `prefix` at its beginning. Null: there is
- * none, and that `create` will not make one any more.
+ * Finds out whether a `create` whose reply was lost has succeeded. Resolves with the path of the
+ * child of `parent` whose name starts with `prefix`. Null means that there is none, and that the
+ * `create` can no longer be applied.
  */
 export async function findCreated(
   client: ZnodeClient,
@@ -95,9 +94,9 @@ export async function findCreated(
 }
 
 /**
- * Call this when the caller of a `create` does not wait any more: it deletes the child if that was
- * created all the same. It returns at once, because there may be no connection. If the connection
- * does not come back, the child, which must be ephemeral, is deleted with its session.
+ * Cleans up after an aborted `create`: deletes the child if it was created anyway. This returns
+ * immediately, because there may be no connection. The child must be ephemeral, so that it is
+ * deleted with its session if the connection does not come back.
  */
 export function deleteIfCreated(client: ZnodeClient, parent: string, prefix: string): void {
   findCreated(client, parent, prefix)
@@ -106,18 +105,18 @@ export function deleteIfCreated(client: ZnodeClient, parent: string, prefix: str
 }
 
 /**
- * The number of nodes that are read together. The answers for BATCH_MIN nodes always fit into what
- * a member queues for one client (`linkQueueBytesMax`).
+ * The bounds of the number of nodes that are read together. The replies for BATCH_MIN nodes always
+ * fit into a replica's send queue for one client (`linkQueueBytesMax`).
  */
 const BATCH_MIN = 32
 const BATCH_MAX = 4096
 
 /**
- * Reads nodes in batches, and calls `take` for each one with its index in `paths`; with null for a
- * node that does not exist. After a lost connection it may be called twice for a node.
+ * Reads nodes in batches, and calls `take` with each node's index in `paths` and its content, or
+ * null for a missing node. After a lost connection, `take` may be called twice for a node.
  *
- * A server closes the connection of a client that asks for more than it queues for one connection,
- * and would do so at every attempt. So the batches become smaller after a lost connection.
+ * A server closes the connection if the replies overflow its send queue, and would do so on every
+ * retry. So the batches shrink after a lost connection.
  */
 export async function readNodes(
   client: ZnodeClient,
@@ -135,7 +134,8 @@ export async function readNodes(
       if (!signal?.aborted) take(from + i, node)
     }
     try {
-      // Not each call has the signal: it would get thousands of listeners, of which Node warns.
+      // The reads do not get the signal: it would have thousands of listeners, and Node warns about
+      // that.
       await unlessAborted(Promise.all(batch.map(read)), signal)
       from += batch.length
       size = Math.min(limit, size * 2)

@@ -20,9 +20,9 @@ const PARTITIONS_ROOT = '/tk/partitions'
 const SHARES_ROOT = '/tk/shares'
 
 /**
- * The member that an item belongs to, null if there are no members. Each pair of member and item
- * has a score, and the highest one wins (rendezvous hashing). So a member that comes or goes moves
- * only its own items.
+ * Returns the member that owns an item, or null if there are no members. Each pair of member and
+ * item has a score, and the highest one wins (rendezvous hashing). So when a member joins or
+ * leaves, only its own items move.
  */
 export function ownerOf(item: string, members: readonly string[]): string | null {
   let best: string | null = null
@@ -37,24 +37,28 @@ export function ownerOf(item: string, members: readonly string[]): string | null
   return best
 }
 
-/** An item that this page works on. */
+/** An item of a {@link Partition} that is assigned to this page. */
 export interface Share {
+  /** The name of the item. */
   readonly item: string
-  /**
-   * The lock of this item. A `multi` with its `guard()` is refused when the item belongs to another
-   * page.
-   */
+  /** The item's lock. A `multi` with its `guard()` fails once the item belongs to another page. */
   readonly hold: Hold
   /**
-   * Aborts when the item must go to another page, which waits until the work here has ended; when
-   * this page ends its part; and when the lock is lost.
+   * Aborts when the item is reassigned, when this page stops participating, or when the lock is
+   * lost. After a reassignment, the new owner waits until the work here has ended.
    */
   readonly signal: AbortSignal
 }
 
+/** The options of `Partition.run`. */
 export interface PartitionOptions {
+  /** Ends this page's participation. Its items move to the other pages. */
   readonly signal?: AbortSignal
-  /** The name of this page among the members. Default: random. */
+  /**
+   * The id of this page among the participants.
+   *
+   * @defaultValue A random id.
+   */
   readonly id?: string
 }
 
@@ -63,9 +67,10 @@ type Work = Parameters<Partition['run']>[0]
 const RUN_OPTIONS: WrongNames<PartitionOptions> = { ...SIGNAL, id: 'name memberId' }
 
 /**
- * Splits items among the pages that take part. Each item has a lock, so only one page at a time
- * works on it. When a page comes or goes, only the items that must move do so, and the work on all
- * others goes on. (Curator's and kazoo's SetPartitioner release everything at every change.)
+ * Distributes items among the participating pages. Each item has a lock, so only one page works on
+ * it at a time. When a page joins or leaves, only the affected items move, and work on all others
+ * continues. (Curator's and kazoo's SetPartitioner release everything at every change.) Get one
+ * from `keeper.partition`.
  */
 export class Partition extends Opaque {
   readonly #context: RecipeContext
@@ -88,13 +93,15 @@ export class Partition extends Opaque {
   }
 
   /**
-   * Takes part until `signal` aborts. Calls `work` for each item that this page gets. If `work` is
-   * done before its item goes to another page, it is called again only after the item has gone and
-   * come back, or after its lock was lost, for example because the connection was interrupted.
+   * Participates until `signal` aborts, and calls `work` for each item that is assigned to this
+   * page. If `work` returns early, the page keeps the item. `work` is then called again only if the
+   * item moves away and back, or its lock was lost, for example in a disconnect.
    *
-   * Resolves when all items are given back, for which it waits for a connection. Rejects as `work`
-   * does, with NodeExists if another session takes part with the same `id`, and when the `Keeper`
-   * has ended; this page does not take part any more then.
+   * Resolves when all items are released, which needs a connection. If `work` throws, this rejects
+   * with its error. After any rejection, the page no longer participates.
+   *
+   * @throws {@link KeeperError} `NodeExists` if another session participates with the same `id`, or
+   * the error that ended the keeper.
    */
   async run(work: (share: Share) => PromiseLike<void> | void, options: PartitionOptions = {}): Promise<void> {
     checkCallback(work, 'work')
@@ -109,7 +116,9 @@ export class Partition extends Opaque {
     const shares = new Map<string, { readonly giveAway: AbortController; readonly done: Promise<void> }>()
     const failures: unknown[] = []
     let members: readonly string[] = []
-    /** Begins work on the items that are this page's now, and ends it on those that are not. */
+    /**
+     * Starts work on the items that this page now owns, and aborts it on those that it does not.
+     */
     const review = (): void => {
       if (stop.signal.aborted) return
       for (const item of this.#items) {
@@ -145,8 +154,8 @@ export class Partition extends Opaque {
   }
 
   /**
-   * Works on an item until it goes to another page, or its lock is lost. If the session ends, the
-   * work begins anew in the next one.
+   * Works on an item until it is reassigned (`giveAway` aborts) or its lock is lost. If the session
+   * ends, the work restarts in the next one.
    */
   async #work(item: string, giveAway: AbortSignal, work: Work): Promise<void> {
     try {
@@ -157,8 +166,8 @@ export class Partition extends Opaque {
   }
 
   /**
-   * As `#work`, in one session. Keeps the lock until `work` has ended and the item must go, so that
-   * no other page does the work again.
+   * Like `#work`, in one session. It keeps the lock after `work` has returned, until the item is
+   * reassigned, so that no other page repeats the work.
    */
   async #workInSession(session: RecipeContext, item: string, giveAway: AbortSignal, work: Work): Promise<void> {
     let signal = giveAway
@@ -171,9 +180,9 @@ export class Partition extends Opaque {
       }
     } catch (error) {
       if (sessionIsOver(error)) throw error
-      // Another client has deleted the node that waited for the lock. `review` begins anew.
+      // Another client has deleted the waiting lock request. `review` starts over.
       if (signal === giveAway && hasCode(error, 'NoNode')) return
-      // `work` may end with the error of its signal.
+      // `work` may reject with its signal's abort error, which is not a failure.
       const isAbort =
         error === signal.reason || hasCode(error, 'Aborted') || (error as Partial<Error>)?.name === 'AbortError'
       if (!signal.aborted || !isAbort) throw error

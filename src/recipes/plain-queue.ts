@@ -17,8 +17,8 @@ import { untilAnswered } from './retry.ts'
 
 export const QUEUES_ROOT = '/tk/queues'
 /**
- * The locks of the takers. They have a root of their own, because an application's lock may have
- * any name, also that of a queue.
+ * The root of the consumers' locks. It is separate from the application's locks, which may have any
+ * name, including that of a queue.
  */
 const TAKERS_ROOT = '/tk/takers'
 
@@ -27,16 +27,19 @@ const ITEM = /^([0-9]{3})-[0-9a-f]+-(-?[0-9]{10,11})$/
 
 const PUT_OPTIONS: WrongNames<{ priority?: number }> = { priority: 'prio' }
 
+/** An item of a {@link PlainQueue}. */
 export interface QueueItem {
+  /** The data that was passed to `put`, or null. */
   readonly data: Uint8Array | null
-  /** From 0, which is taken first, to 999. */
+  /** The item's priority, from 0 (taken first) to 999 (taken last). */
   readonly priority: number
 }
 
 /**
- * A queue of bytes, first in, first out within a priority. It has no retries, results or limits:
- * for work use the task queue, `keeper.queue`. Pages that take items wait for a lock, so a new item
- * wakes only one of them. Curator: SimpleDistributedQueue, DistributedPriorityQueue; kazoo: Queue.
+ * A priority queue of bytes, first in, first out within a priority. It has no retries, results or
+ * limits; for those use the task queue, `keeper.queue`. Consumers wait for a lock, so a new item
+ * wakes only one of them. Get one from `keeper.plainQueue`. Curator: SimpleDistributedQueue,
+ * DistributedPriorityQueue; kazoo: Queue.
  */
 export class PlainQueue extends Opaque {
   readonly #context: RecipeContext
@@ -54,8 +57,10 @@ export class PlainQueue extends Opaque {
   }
 
   /**
-   * Adds an item once, whatever happens to the reply. `priority` is a whole number from 0 (first)
+   * Adds an item exactly once, even if the reply is lost. `priority` is an integer from 0 (first)
    * to 999 (last), by default 500.
+   *
+   * @throws {@link KeeperError} `BadArguments` for invalid data or an invalid priority.
    */
   async put(data: Data, options: { readonly priority?: number } = {}): Promise<void> {
     const { client, random } = this.#context
@@ -76,9 +81,11 @@ export class PlainQueue extends Opaque {
   }
 
   /**
-   * Waits for an item, takes the first one out of the queue and resolves with it. No other page
-   * gets it; if this page dies or its session ends at that moment, the item may be lost. Rejects
-   * with Timeout or Aborted, and has taken nothing then.
+   * Waits for an item, removes the first one from the queue, and resolves with it. Delivery is at
+   * most once: no other page gets the item, but it may be lost if this page dies or its session
+   * ends at that moment.
+   *
+   * @throws {@link KeeperError} `Timeout` or `Aborted`. No item was removed then.
    */
   take(options: WaitOptions = {}): Promise<QueueItem> {
     return this.#withFirst(options, async (hold, path, item) =>
@@ -87,12 +94,15 @@ export class PlainQueue extends Opaque {
   }
 
   /**
-   * Calls `work` with the first item, and takes it out of the queue when `work` has resolved. If
-   * `work` rejects or the page dies, the item stays for the next taker. One page works at a time.
-   * The signal of the hold aborts when the session is over, not when the connection is only
-   * interrupted. Stop when it aborts, because another page may work on the same item. Resolves with
-   * the result of `work`. Rejects as `work` does; with Timeout or Aborted if there was no item in
-   * time; or with NoNode if the item or the hold was gone when `work` had ended.
+   * Calls `work` with the first item, removes the item when `work` has resolved, and resolves with
+   * its result. Delivery is at least once: if the page dies, or `work` and so this call rejects,
+   * the item stays for the next consumer. One page works at a time.
+   *
+   * The hold's `signal` aborts when the session ends, but not during a mere disconnect. Stop when
+   * it aborts, because another page may be working on the same item.
+   *
+   * @throws {@link KeeperError} `Timeout` or `Aborted` while waiting for an item, or `NoNode` if
+   * the item or the lock was gone when `work` finished.
    */
   async process<T>(work: (item: QueueItem, hold: Hold) => PromiseLike<T> | T, options: WaitOptions = {}): Promise<T> {
     checkCallback(work, 'work')
@@ -104,7 +114,7 @@ export class PlainQueue extends Opaque {
     })
   }
 
-  /** The number of items, as this replica sees it now. */
+  /** Resolves with the number of items, as the connected replica sees it. */
   async size(): Promise<number> {
     return (await childrenOf(this.#context.client, this.#path)).length
   }
@@ -136,7 +146,7 @@ export class PlainQueue extends Opaque {
     }
   }
 
-  /** The path of the first item, once there is one. */
+  /** Waits for an item, and resolves with the path of the first one. */
   async #untilItem(client: ZnodeClient, signal: AbortSignal): Promise<string> {
     let first: string | null = null
     const hasItem = async (watch: Watch): Promise<boolean> => {
@@ -148,10 +158,11 @@ export class PlainQueue extends Opaque {
   }
 
   /**
-   * Takes the item out if this page still holds the queue. False: the item is gone already.
+   * Removes the item if this page still holds the consumers' lock. Resolves with false if the item
+   * is already gone.
    *
-   * No signal ends this wait, because the caller must learn the outcome. Otherwise the item could
-   * be gone from the queue although no page has it.
+   * This cannot be aborted, because the caller must learn the outcome. Otherwise the item could be
+   * removed without any page receiving it.
    */
   async #remove(hold: Hold, path: string): Promise<boolean> {
     try {
@@ -159,14 +170,14 @@ export class PlainQueue extends Opaque {
       return true
     } catch (error) {
       if (!hasCode(error, 'NoNode')) throw error
-      // The results: the writer's mark, the guard, the delete.
+      // `results` lists the ExactlyOnceWriter's own operation, the guard, and the delete.
       if (error.results?.[1] !== 'NoNode') return false
       throw new KeeperError('NoNode', 'this page does not hold the queue any more', { path: hold.token.path })
     }
   }
 }
 
-/** The name of the item that is taken next; null if there is none. */
+/** Returns the name of the next item to take, or null if there is none. */
 function firstOf(names: readonly string[]): string | null {
   let best: string | null = null
   let key: readonly [number, number] = [0, 0]

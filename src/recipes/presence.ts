@@ -8,31 +8,33 @@ import { NamedEphemeral, writeOwn } from './named-ephemeral.ts'
 import { untilChange } from './node-change.ts'
 import { dataOrNull } from './nodes.ts'
 
-/** An ephemeral node that exists until `close`: each new session of the page creates it again. */
+/**
+ * An ephemeral node that exists until `close`: each new session of the page creates it again. Get
+ * one from `keeper.presence`. `await using` closes it.
+ */
 export interface Presence extends AsyncDisposable {
+  /** The path of the node. */
   readonly path: string
   /**
-   * Aborts when the node is not kept any more: by `close` or the caller's own signal, or because
-   * the `Keeper` has ended. Its reason says why.
+   * Aborts when the node is no longer maintained: after `close`, when the caller's own signal
+   * aborts, or when the keeper has ended. Its reason is the cause.
    */
   readonly signal: AbortSignal
   /**
-   * Replaces the node's data. Resolves when they are written. If this session has no node at the
-   * moment, the call does not wait for one: the node is created with them later.
+   * Replaces the node's data, and resolves when it is written. If this session has no node at the
+   * moment, the call does not wait, and the node is later created with this data.
    */
   update(data: Data): Promise<void>
-  /**
-   * Resolves when the node is deleted, or another Presence of this page still needs it. Idempotent.
-   */
+  /** Deletes the node, unless another `Presence` of this page still uses it. Idempotent. */
   close(): Promise<void>
 }
 
 /**
- * Keeps an ephemeral node at `path`, and resolves when it exists. If another client deletes the
- * node, it is created again. If another session has a node there, perhaps an earlier session of
- * this page, this waits until that node is gone, because it will be deleted with its session.
- * (Curator's PersistentNode writes into it instead.) This also waits for a persistent node at the
- * path, which stays until a client deletes it, and says so in the console.
+ * Maintains an ephemeral node at `path`, and resolves when it exists. If another client deletes the
+ * node, it is recreated. If another session has a node there, perhaps an earlier session of this
+ * page, this waits until that node is gone, because it will be deleted with its session. (Curator's
+ * PersistentNode writes into it instead.) For a persistent node at the path, this warns in the
+ * console and waits until a client deletes it.
  */
 export async function keepPresent(
   context: RecipeContext,
@@ -62,7 +64,7 @@ export async function keepPresent(
   try {
     await node.createWhenFree(() => current, stop.signal)
   } catch (error) {
-    // The node may have been created all the same. Not awaited: there may be no connection.
+    // The node may have been created anyway. Not awaited, because there may be no connection.
     node.release().catch(() => {})
     throw error
   }

@@ -3,11 +3,12 @@ import { abortError } from '../client/abort.ts'
 import type { CallOptions, ZnodeClient } from '../client/api.ts'
 
 /**
- * Does the error say that the session is over, so that no call of this client will succeed again?
+ * True if the error means that the session has ended, so that no call of this client will succeed
+ * again.
  */
 export const sessionIsOver = (error: unknown): boolean => hasCode(error, 'SessionExpired', 'Closed', 'AuthFailed')
 
-/** The error that says why a client's session is over; null while it is not. */
+/** Returns the error for a client whose session has ended, or null while the session is alive. */
 export function sessionEnd({ state }: Pick<ZnodeClient, 'state'>): KeeperError | null {
   if (state === 'lost') return new KeeperError('SessionExpired')
   return state === 'closed' ? new KeeperError('Closed') : null
@@ -37,9 +38,9 @@ export async function untilConnected(client: ZnodeClient, signal?: AbortSignal):
 }
 
 /**
- * Runs an idempotent step, and repeats it after each ConnectionLoss as soon as the client is
- * connected again. The step must pass its options on to the client's calls, so that the signal also
- * ends them while there is no connection. What the step has written may still be applied then.
+ * Runs an idempotent step, and retries it after each ConnectionLoss once the client has
+ * reconnected. The step must pass `options` to the client's calls, so that the signal can abort
+ * them while there is no connection. An aborted write may still be applied.
  */
 export async function untilAnswered<T>(
   client: ZnodeClient,
@@ -59,10 +60,10 @@ export async function untilAnswered<T>(
 }
 
 /**
- * Call this after a write whose outcome is unknown, or before a read that must not be old. When it
- * has resolved, a read of this session shows whether the write was applied, and it will not be
- * applied later. (If the request is still on its way over the old connection, the server refuses
- * it, because the session has moved to the new one.)
+ * Calls `sync`, with retries. Use it after a write with an unknown outcome, or before a read that
+ * must not be stale. Afterwards, a read of this session shows whether the write was applied, and it
+ * cannot be applied later. (If the request is still in transit on the old connection, the server
+ * refuses it, because the session has moved to the new one.)
  */
 export const settleOutcome = (client: ZnodeClient, path: string, signal?: AbortSignal): Promise<void> =>
   untilAnswered(client, (options) => client.sync(path, options), signal)

@@ -19,13 +19,20 @@ import { settleOutcome, untilAnswered } from './retry.ts'
 
 export const SEMAPHORES_ROOT = '/tk/semaphores'
 
+/** The options of `Semaphore.request` and `Semaphore.acquire`. */
 export interface PermitOptions extends Omit<AcquireOptions, 'mode' | 'steal'> {
   /**
-   * How many permits to take, by default 1. The call gets all of them or none, so that two calls
-   * never block each other with half of what they need.
+   * How many permits to acquire. The call gets all of them or none, so two calls never deadlock
+   * with half of what they need.
+   *
+   * @defaultValue 1
    */
   readonly permits?: number
-  /** Do not wait: the callback gets null if the permits are not free now. */
+  /**
+   * Does not wait: the callback gets null if the permits are not free now.
+   *
+   * @defaultValue false
+   */
   readonly ifAvailable?: boolean
 }
 
@@ -38,18 +45,16 @@ const ACQUIRE_OPTIONS: WrongNames<Omit<PermitOptions, 'ifAvailable'>> = {
 const PERMIT_OPTIONS: WrongNames<PermitOptions> = { ...ACQUIRE_OPTIONS, ifAvailable: 'noWait tryOnce nowait' }
 
 /**
- * Permits that are held are a node `leases/<permits>-<nonce>`. Requests wait in a queue below
- * `line`.
+ * Held permits are an ephemeral node `leases/<permits>-<nonce>`, called a lease in this file.
+ * Requests wait in a lock queue below `line`. Only the first request watches the leases. When
+ * enough permits are free, one transaction replaces its queue node with a lease. The transaction
+ * fails if the queue node is gone, so no permit is granted twice.
  */
 const LEASE = /^([0-9]{1,6})-[0-9a-f]+$/
 
 /**
- * Gives out a limited number of permits. Requests wait in a queue and are served in its order.
- * Curator: InterProcessSemaphoreV2.
- *
- * Only the first request in the queue looks at the permits that are held. When enough are free, one
- * transaction replaces its node in the queue by a lease. The transaction is refused if that node is
- * gone, so no permit is given twice.
+ * A counting semaphore across all pages. Requests are served in the order of arrival. Get one from
+ * `keeper.semaphore`. Curator: InterProcessSemaphoreV2.
  */
 export class Semaphore extends Opaque {
   readonly #context: RecipeContext
@@ -68,8 +73,11 @@ export class Semaphore extends Opaque {
   }
 
   /**
-   * Takes permits, holds them until the callback's promise settles, and settles as it does. With
-   * `ifAvailable` the callback may get null. Rejects as `acquire` does.
+   * Acquires permits, runs the callback, and releases them when the callback's promise settles.
+   * Resolves with the callback's result, or rejects with its error. With `ifAvailable`, the
+   * callback may get null.
+   *
+   * @throws {@link KeeperError} like {@link Semaphore.acquire}.
    */
   async request<T>(options: PermitOptions, callback: (hold: Hold | null) => T | PromiseLike<T>): Promise<T> {
     checkCallback(callback)
@@ -83,23 +91,26 @@ export class Semaphore extends Opaque {
   }
 
   /**
-   * Waits for permits. Rejects with Timeout, Aborted, SessionExpired, Closed or BadArguments, and
-   * with NoNode if another client has deleted the node that waits. BadArguments also means that
-   * other pages use this semaphore with another number of permits: the number of the first page
-   * counts for as long as the semaphore is in use.
+   * Waits for permits, and resolves with a {@link Hold}, which you must release.
+   *
+   * @throws {@link KeeperError} `Timeout`, `Aborted`, `SessionExpired`, `Closed`, or `NoNode` if
+   * another client has deleted the waiting request's node. `BadArguments` for invalid options, or
+   * if other pages are using this semaphore with a different total of permits: the first page's
+   * total applies while the semaphore is in use.
    */
   async acquire(options: Omit<PermitOptions, 'ifAvailable'> = {}): Promise<Hold> {
-    // Null comes only with `ifAvailable`.
+    // The result is null only with `ifAvailable`.
     return (await this.#acquire({ ...checkWait(options, ACQUIRE_OPTIONS), ifAvailable: false })) as Hold
   }
 
-  /** How many permits are held, as this replica sees it now. */
+  /** Resolves with the number of held permits, as the connected replica sees it. */
   async used(): Promise<number> {
     return sum(await childrenOf(this.#context.client, `${this.#path}/leases`))
   }
 
   #acquire(options: PermitOptions): Promise<Hold | null> {
-    // The node in the queue and the lease that replaces it belong to one session.
+    // Pin the session, because the queue node and the lease that replaces it must belong to the
+    // same one.
     return new Semaphore(pinSession(this.#context), this.#name, this.#max).#enter(options)
   }
 
@@ -132,9 +143,9 @@ export class Semaphore extends Opaque {
   }
 
   /**
-   * Creates the semaphore's nodes, and makes sure that all pages use the same number of permits: it
-   * is written while the semaphore is not in use, and otherwise another number is refused. Resolves
-   * with the version of the node that has this number.
+   * Creates the semaphore's nodes, and ensures that all pages use the same total of permits. It
+   * stores this page's total if the semaphore is unused, and otherwise throws if the totals differ.
+   * Resolves with the version of the node that stores the total.
    */
   async #agree(signal: AbortSignal): Promise<number> {
     const { client } = this.#context
@@ -175,11 +186,10 @@ export class Semaphore extends Opaque {
   }
 
   /**
-   * Waits until the permits are free, and replaces the node in the queue by a lease, in one
-   * transaction. The transaction also writes the semaphore's number of permits over the version
-   * that was read. So it is refused if another page has changed this number meanwhile, and a change
-   * that another page is about to make is refused. After a lost reply, the lease's node shows
-   * whether the transaction was applied.
+   * Waits until the permits are free, and replaces the queue node with a lease in one transaction.
+   * The transaction also rewrites the total of permits, conditional on the version that was read.
+   * So it conflicts with any concurrent change of the total, and one of the two fails. After a lost
+   * reply, the lease's node shows whether the transaction was applied.
    */
   async #replaceByLease(waiting: string, lease: string, permits: number, signal: AbortSignal): Promise<void> {
     const { client } = this.#context

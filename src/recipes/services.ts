@@ -16,19 +16,24 @@ import { keepPresent, type Presence } from './presence.ts'
 
 export const SERVICES_ROOT = '/tk/services'
 
-/** One offer of a service. `payload` is the JSON value that the page gave to `offer`. */
+/** One page's offer of a service. */
 export interface ServiceInstance {
+  /** The id of the instance, unique within its service. */
   readonly id: string
+  /** The JSON value that the page passed to `offer`. */
   readonly payload: unknown
-  /** When its node was created: milliseconds since 1970, by the leader's clock. */
+  /** When the instance's node was created, in milliseconds since 1970 by the leader's clock. */
   readonly since: number
-  /** The page that offers it. In JSON it is `0x` and 16 hexadecimal digits. */
+  /** The session of the offering page. In JSON it appears as `0x` and 16 hexadecimal digits. */
   readonly session: SessionId
-  /** The names of the functions that `get` returns. Left out if there are none. */
+  /** The names of the functions that can be called through `get`. Absent if there are none. */
   readonly functions?: readonly string[]
 }
 
-/** What `Services.get` returns for an offered object: its functions answer with promises. */
+/**
+ * The RPC proxy that `Services.get` returns for an offered object: every function returns a
+ * promise.
+ */
 export type RemoteService<T> = {
   readonly [K in keyof T]: T[K] extends (...args: infer A) => infer R ? (...args: A) => Promise<Awaited<R>> : T[K]
 }
@@ -37,24 +42,35 @@ export type RemoteService<T> = {
 type AnyService = Record<string, any>
 
 /**
- * How a provider chooses an instance: `roundRobin` takes one after the other, `sticky` the same one
- * until it is gone or down.
+ * How a {@link ServiceProvider} chooses an instance. `roundRobin` takes each in turn, `random`
+ * takes any, and `sticky` keeps the same one until it is gone or marked as down.
  */
 export type Strategy = 'roundRobin' | 'random' | 'sticky'
 
 const STRATEGIES: readonly string[] = ['roundRobin', 'random', 'sticky'] satisfies Strategy[]
 
+/** The options of `services.provider`. */
 export interface ProviderOptions {
-  /** Default `roundRobin`. */
+  /**
+   * The load-balancing strategy.
+   *
+   * @defaultValue `'roundRobin'`
+   */
   readonly strategy?: Strategy
   /**
-   * After this number of `failed` calls within `downFor` milliseconds an instance is down. It is
-   * not chosen then, unless all instances are down. Default 2.
+   * How many `failed` calls within `downFor` milliseconds mark an instance as down. It is then not
+   * chosen, unless all instances are down.
+   *
+   * @defaultValue 2
    */
   readonly failures?: number
-  /** How long an instance stays down after its last failure, in milliseconds. Default 30 000. */
+  /**
+   * How long an instance stays down after its last failure, in milliseconds.
+   *
+   * @defaultValue 30000
+   */
   readonly downFor?: number
-  /** Ends the updates of the provider's list, as its `close` does. */
+  /** Stops updating the provider's list of instances, like `close`. */
   readonly signal?: AbortSignal
 }
 
@@ -69,13 +85,16 @@ const PROVIDER_OPTIONS: WrongNames<ProviderOptions> = {
 /** The options of a provider, checked and with their defaults. */
 type ProviderTerms = Required<Omit<ProviderOptions, 'signal'>> & { readonly signal: AbortSignal | undefined }
 
-/** The services that pages offer each other, by name. Curator: ServiceDiscovery. */
+/**
+ * Service discovery and RPC between pages, available as `keeper.services`. Curator:
+ * ServiceDiscovery.
+ */
 export class Services extends Opaque {
   readonly #context: RecipeContext
   readonly #calls: () => Promise<Calls>
 
   /**
-   * `calls`: loads what services with functions need.
+   * `calls` loads the RPC layer, which only services with functions need.
    * @internal
    */
   constructor(context: RecipeContext, calls: () => Promise<Calls> = noCalls) {
@@ -85,12 +104,14 @@ export class Services extends Opaque {
   }
 
   /**
-   * Offers an instance of the service until the result is closed or `signal` aborts; each new
-   * session of the page offers it again. If another session offers an instance with this id, this
-   * waits until that one is gone.
+   * Offers an instance of the service until the result is closed or `signal` aborts. Each new
+   * session of the page offers it again. `id` is random by default. If another session offers an
+   * instance with the same id, this waits until that one is gone.
    *
-   * `payload` is stored as JSON. Other pages can call the functions that it has itself: see `get`.
-   * A warning names the methods of its class and of nested objects, which they cannot call.
+   * `payload` is stored as JSON, and other pages can call its own functions through `get`. They
+   * cannot call methods of its class or of nested objects; a console warning lists those.
+   *
+   * @throws {@link KeeperError} `BadArguments` if JSON cannot represent the payload, or `Aborted`.
    */
   async offer(
     service: string,
@@ -115,13 +136,16 @@ export class Services extends Opaque {
   }
 
   /**
-   * Waits until a page offers the service, and returns what it offers. Functions run in that page:
-   * arguments and results are copied, as the messages of a channel, and an AbortSignal among the
-   * arguments aborts there, too. A call rejects with what the function throws, or with
-   * `ConnectionLoss` if the page is gone, or its answer may be lost; then `get` finds another one.
-   * One second after an abort it rejects with the signal's reason; there is no other time limit for
-   * calls. Values are also copied if this page offers the service. Rejects with `Timeout` or
-   * `Aborted`.
+   * Waits until a page offers the service, and resolves with a proxy of its payload. Functions run
+   * in the offering page. Arguments and results are copied like the messages of a channel, even if
+   * this page offers the service itself. An `AbortSignal` among the arguments also aborts in the
+   * offering page.
+   *
+   * A remote call rejects with the error that the function throws, or with `ConnectionLoss` if the
+   * page is gone or its reply may be lost; call `get` again to find another instance. One second
+   * after an abort, a call rejects with the signal's reason. Calls have no other time limit.
+   *
+   * @throws {@link KeeperError} `Timeout` or `Aborted` while waiting for an offer.
    */
   async get<T extends object = AnyService>(service: string, options: WaitOptions = {}): Promise<RemoteService<T>> {
     toNodeName('service', service)
@@ -131,14 +155,17 @@ export class Services extends Opaque {
     return (await unlessAborted(found, wait.signal)) as RemoteService<T>
   }
 
-  /** All instances of the service as this replica sees them now, sorted as by `Group.members`. */
+  /**
+   * Resolves with all instances of the service as the connected replica sees them, sorted by their
+   * URL-encoded ids.
+   */
   async instances(service: string): Promise<readonly ServiceInstance[]> {
     return (await this.#group(service).members()).map(instance)
   }
 
   /**
-   * All instances now, and again after every change. Ends by `break` or `signal`; throws when the
-   * `Keeper` has ended.
+   * Yields the list of instances now and after every change. The iteration ends with `break` or
+   * `signal`, and throws when the keeper has ended.
    */
   async *watch(
     service: string,
@@ -148,8 +175,9 @@ export class Services extends Opaque {
   }
 
   /**
-   * Resolves with an object that chooses among the service's instances, when it has read them.
-   * Rejects with Aborted if `signal` aborts before.
+   * Creates a load balancer over the service's instances, and resolves when it has read them.
+   *
+   * @throws {@link KeeperError} `BadArguments`, or `Aborted` if `signal` aborts first.
    */
   async provider(service: string, options: ProviderOptions = {}): Promise<ServiceProvider> {
     const { strategy = 'roundRobin', failures = 2, downFor = 30_000, signal } = checkWait(options, PROVIDER_OPTIONS)
@@ -175,8 +203,8 @@ const noCalls = (): Promise<never> =>
   Promise.reject(new KeeperError('Unsupported', 'Functions need a Keeper: this client has no way to other pages.'))
 
 /**
- * Chooses among the instances of one service, of which it keeps a current list. See
- * `Services.provider`.
+ * A client-side load balancer: it keeps an up-to-date list of one service's instances, and chooses
+ * among them. Get one from {@link Services.provider}.
  */
 export class ServiceProvider extends Opaque implements AsyncDisposable {
   readonly #context: RecipeContext
@@ -203,7 +231,11 @@ export class ServiceProvider extends Opaque implements AsyncDisposable {
     if (signal?.aborted) stop()
   }
 
-  /** Keeps the list of instances current. Resolves when the first list is there. */
+  /**
+   * Keeps the list of instances up to date. Resolves when the first list has arrived.
+   *
+   * @hidden
+   */
   follow(watch: (signal: AbortSignal) => AsyncIterable<readonly ServiceInstance[]>): Promise<void> {
     return new Promise((resolve, reject) => {
       const read = async (): Promise<void> => {
@@ -213,8 +245,8 @@ export class ServiceProvider extends Opaque implements AsyncDisposable {
           resolve()
         }
       }
-      // Without an error, the loop ends only by the signal. If the caller still waits for the first
-      // list, its wait ends with this error.
+      // The loop ends without an error only if the signal aborts. Reject then, in case the caller
+      // is still waiting for the first list.
       const ended = (): void => reject(abortError(this.#stop.signal))
       this.#following = read().then(ended, (error: unknown) => {
         this.#failure = error
@@ -224,8 +256,9 @@ export class ServiceProvider extends Opaque implements AsyncDisposable {
   }
 
   /**
-   * The instance to use for the next request; null if there is none. Throws the error that has
-   * ended the `Keeper`.
+   * Returns the instance to use for the next request, or null if there is none.
+   *
+   * @throws {@link KeeperError} with the error that ended the keeper, once it has ended.
    */
   pick(): ServiceInstance | null {
     if (this.#failure !== null) throw this.#failure
@@ -247,19 +280,23 @@ export class ServiceProvider extends Opaque implements AsyncDisposable {
     }
   }
 
-  /** Reports that the instance did not answer, or answered with an error: see `failures`. */
+  /**
+   * Reports that a request to the instance failed. Repeated failures mark it as down: see
+   * {@link ProviderOptions.failures}.
+   */
   failed(chosen: Pick<ServiceInstance, 'id'>): void {
     const now = this.#context.clock.now()
     const recent = (this.#failures.get(chosen.id) ?? []).filter((at) => now - at < this.#downFor)
     this.#failures.set(chosen.id, [...recent, now].slice(-this.#failuresMax))
   }
 
-  /** Ends the list's updates. Idempotent. */
+  /** Stops updating the list of instances. Idempotent. */
   async close(): Promise<void> {
     this.#stop.abort()
     await this.#following
   }
 
+  /** Calls `close`, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }

@@ -1,6 +1,6 @@
 /**
- * Wakes a loop that waits for something to do. If it is rung while the loop is busy, the next
- * `wait` resolves at once; several rings count as one.
+ * Wakes a loop that waits for work. If `wake` is called while the loop is busy, the next `wait`
+ * resolves immediately. Several such calls count as one.
  */
 export class WakeSignal {
   #hasRung = false
@@ -11,7 +11,7 @@ export class WakeSignal {
     this.#wake?.()
   }
 
-  /** Resolves at the next ring, or at once if it rang since the last wait. */
+  /** Resolves at the next `wake`, or immediately if there was one since the last wait. */
   async wait(): Promise<void> {
     if (!this.#hasRung) {
       await new Promise<void>((resolve) => {
