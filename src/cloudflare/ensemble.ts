@@ -11,14 +11,18 @@ import { ATTACHMENT_HEADER, dismiss } from './worker.ts'
 
 const CLOSING = 2
 const DAY = 24 * 3_600_000
-/** Without `keepDays`, only records of ensembles expire, and that can wait. */
+/**
+ * The sweep interval without `keepDays`. Only the records of ensembles expire then, which is not
+ * urgent.
+ */
 const SWEEP_DAYS = 30
 /** The runtime answers this without waking the object, and without charge. */
 const PING = '{"type":"ping","links":true}'
 
 /**
- * The Durable Object that serves one route. Export it from your Worker, and bind it as `ENSEMBLES`.
- * It hibernates while its connections are idle.
+ * The Durable Object that runs the signaling server for one route, the hash of an ensemble's name.
+ * Export it from your Worker, and bind it as `ENSEMBLES`. It hibernates while its connections are
+ * idle.
  */
 export class Ensemble {
   readonly #state: ObjectState
@@ -28,7 +32,11 @@ export class Ensemble {
   readonly #connections = new Map<ObjectSocket, ObjectConnection>()
   #hasAlarm = false
 
-  /** Only the runtime calls this. */
+  /**
+   * Only Cloudflare's runtime calls this.
+   *
+   * @hidden
+   */
   constructor(state: object, env: WorkerEnvironment) {
     const { limits } = settingsOf(env)
     this.#state = state as ObjectState
@@ -75,7 +83,7 @@ export class Ensemble {
   webSocketClose(socket: ObjectSocket): void {
     const connection = this.#connections.get(socket)
     if (connection !== undefined) connection.close(CLOSE.normal, '')
-    // The close has woken the object, so the socket was not resumed.
+    // This close event has woken the object from hibernation, so the socket has no connection here.
     else if (socket.readyState === CLOSING) socket.close(CLOSE.normal, '')
   }
 
@@ -115,7 +123,9 @@ export class Ensemble {
     return connection.save()
   }
 
-  /** Why there is no place for one more connection from this address. Null: there is one. */
+  /**
+   * Returns the reason for refusing another connection from this address, or null if there is room.
+   */
   #crowded(address: string): string | null {
     const { connectionsMax, connectionsPerAddress } = this.#limits
     const all = [...this.#connections.values()]

@@ -6,6 +6,9 @@ export { Ensemble } from './ensemble.ts'
 export type { WorkerEnvironment } from './platform.ts'
 export { deleteEnsemble, type SignalWorker, type SignalWorkerOptions, signalWorker } from './worker.ts'
 
-/** The Worker without `authorize`: `export { default, Ensemble } from 'tabkeeper/cloudflare'`. */
+/**
+ * A ready-made Worker without `authorize`: `export { default, Ensemble } from
+ * 'tabkeeper/cloudflare'`.
+ */
 const worker: SignalWorker = signalWorker()
 export default worker

@@ -4,20 +4,22 @@ import { MiB } from '../server/limits.ts'
 import { CLOSE, type Line } from '../server/line.ts'
 import type { ObjectSocket } from './platform.ts'
 
-/** What survives with a socket while its object hibernates. */
+/** The state that is attached to a socket, so that it survives the Durable Object's hibernation. */
 export interface Attachment {
   readonly address: string
   readonly access: Access
   readonly state?: ClientState
 }
 
-/** A paused connection is closed if it sends more than this. Pages have smaller windows. */
+/**
+ * A paused connection is closed if it queues more bytes than this. A page's send window is smaller.
+ */
 const QUEUED_BYTES_MAX = 8 * MiB
 const OPEN = 1
 
 /**
- * Connects a WebSocket of a Durable Object with the hub. The runtime cannot pause a socket, so
- * messages wait here instead.
+ * Connects a Durable Object's WebSocket to the Hub, the core of the signaling server. The runtime
+ * cannot pause a socket, so the messages of a paused connection are queued here instead.
  */
 export class ObjectConnection implements Line {
   readonly address: string
@@ -66,7 +68,7 @@ export class ObjectConnection implements Line {
     if (this.#socket.readyState === OPEN) this.#socket.send(message)
   }
 
-  /** The runtime does not tell. */
+  /** Always 0, because the runtime does not expose the size of the send buffer. */
   unsentBytes(): number {
     return 0
   }
@@ -79,7 +81,7 @@ export class ObjectConnection implements Line {
     } catch {
       // The runtime has closed it already.
     }
-    // The hub does not expect this event within its own call.
+    // Notify asynchronously, because the hub may be the caller and does not expect reentrancy.
     queueMicrotask(() => {
       this.#client.closed()
       this.#onclosed()

@@ -1,6 +1,9 @@
-// The parts of Cloudflare's runtime that are used, so that applications need no package of types.
+// Types for the parts of Cloudflare's runtime that are used, so that applications need no types
+// package.
 
-/** The bindings of the Worker. Options are variables, such as `TABKEEPER_ORIGIN`. */
+/**
+ * The bindings of the Worker. Its settings are environment variables, such as `TABKEEPER_ORIGIN`.
+ */
 export interface WorkerEnvironment {
   /** The Durable Object namespace of the class `Ensemble`. */
   readonly ENSEMBLES: {
@@ -44,7 +47,7 @@ declare const WebSocketRequestResponsePair: new (request: string, response: stri
 export const autoResponse = (request: string, response: string): object =>
   new WebSocketRequestResponsePair(request, response)
 
-/** Returns the answer to an upgrade, and the server's end of its WebSocket. */
+/** Returns the response to a WebSocket upgrade, and the server's end of the socket. */
 export function upgrade(): readonly [Response, ObjectSocket] {
   const pair = new WebSocketPair()
   return [new Response(null, { status: 101, webSocket: pair[0] } as ResponseInit), pair[1]]

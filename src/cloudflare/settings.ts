@@ -3,13 +3,16 @@ import { DEFAULT_LIMITS, type Limits, MiB, variableOf } from '../server/limits.t
 import type { WorkerEnvironment } from './platform.ts'
 
 export interface Settings {
-  /** These apply to each route, because each has an object of its own. */
+  /** The limits apply per route (ensemble name), because each route has its own Durable Object. */
   readonly limits: Limits & { readonly connectionsPerMinute: number; readonly foundingTopicsMax: number }
   readonly origins: readonly string[] | null
   readonly token: string | null
 }
 
-/** Anyone who knows a Worker's address can use it, and an object has 128 MB of memory. */
+/**
+ * Lower than in Node, because anyone who knows a Worker's URL can use it, and an object has 128 MB
+ * of memory.
+ */
 const DEFAULTS: Settings['limits'] = {
   ...DEFAULT_LIMITS,
   connectionsMax: 1000,

@@ -2,7 +2,7 @@ import { BatchingStore, isWrite, writesOf } from '../server/batching-store.ts'
 import { type KeyRange, type StoreEntry, type Swap, textOf } from '../server/store.ts'
 import type { ObjectStorage, SqlValue } from './platform.ts'
 
-/** Reading a row costs money, so the first page of a range is small. */
+/** Page sizes for range reads, in rows. Each row read is billed, so the first page is small. */
 const PAGE = { first: 4, most: 64 } as const
 
 /**
@@ -41,7 +41,10 @@ export class SqlStore extends BatchingStore {
     }
   }
 
-  /** Deletes the database if it is empty. Otherwise SQLite uses the free pages again. */
+  /**
+   * Deletes the database if it is empty. Otherwise nothing is needed, because SQLite reuses free
+   * pages.
+   */
   async purge(): Promise<void> {
     if (!this.#hasTable || this.#rows('SELECT 1 FROM tabkeeper LIMIT 1').length > 0) return
     this.#hasTable = false

@@ -8,11 +8,15 @@ import type { Attachment } from './object-connection.ts'
 import { upgrade, type WorkerEnvironment } from './platform.ts'
 import { settingsOf } from './settings.ts'
 
+/** The options of {@link signalWorker}. */
 export interface SignalWorkerOptions<Env = WorkerEnvironment> {
   /**
-   * Decides whether a request may connect, after its origin and token were accepted. `true` or an
-   * owner and a quota accept it. Anything else refuses it, and so does a rejection. `route` is
-   * `routeOf` the ensemble's name. A quota counts only the logs of that route.
+   * Decides whether a request may connect, after its origin and token were accepted. Return `true`
+   * or an {@link Authorization} with an owner or a quota to accept it. Any other result refuses it,
+   * and so does an error. `route` is the result of {@link routeOf} for the ensemble's name. A quota
+   * counts only the logs of that route.
+   *
+   * @defaultValue Every request is accepted.
    */
   readonly authorize?: (
     request: Request,
@@ -21,19 +25,33 @@ export interface SignalWorkerOptions<Env = WorkerEnvironment> {
   ) => boolean | Authorization | Promise<boolean | Authorization>
 }
 
-/** A Worker's default export. A Worker of your own can call `fetch` for some of its paths. */
+/**
+ * A signaling server, for use as a Worker's default export. Your own Worker can also call `fetch`
+ * for some of its paths.
+ */
 export interface SignalWorker<Env = WorkerEnvironment> {
+  /**
+   * Handles a WebSocket upgrade, or a health check at a path that ends with `/health`.
+   *
+   * @throws `KeeperError` with the code `BadArguments` if the binding `ENSEMBLES` is missing or a
+   * variable is invalid.
+   */
   fetch(request: Request, env: Env): Promise<Response>
 }
 
-/** The header in which the Worker tells the object who connects. */
+/**
+ * The header in which the Worker passes a client's address and authorization to the Durable Object.
+ */
 export const ATTACHMENT_HEADER = 'x-tabkeeper-attachment'
-/** The rates of all addresses are forgotten when there are this many. */
+/** The rate limits of all addresses are reset when this many addresses are tracked. */
 const ADDRESSES_MAX = 10_000
 
 /**
- * Makes a signaling server for Cloudflare Workers, which keeps logs as `tabkeeper signal --keep`
- * does. Its limits are variables of the Worker. Throws BadArguments.
+ * Creates a signaling server for Cloudflare Workers, which stores logs like `tabkeeper signal
+ * --keep`. Set its limits as environment variables of the Worker.
+ *
+ * @throws `KeeperError` with the code `BadArguments` for an unknown option, or if `authorize` is
+ * not a function.
  */
 export function signalWorker<Env extends WorkerEnvironment = WorkerEnvironment>(
   options: SignalWorkerOptions<Env> = {},
@@ -44,7 +62,7 @@ export function signalWorker<Env extends WorkerEnvironment = WorkerEnvironment>(
     const why = path === 'authorize' ? 'must be a function' : 'is no option: set a variable, such as TABKEEPER_ORIGIN'
     throw new KeeperError('BadArguments', `${path} ${why}`, { path })
   }
-  // Each instance of the Worker counts for itself.
+  // Rate limits are per instance of the Worker, and not global.
   const rates = new Map<string, RateLimit>()
   const mayConnect = (address: string, perMinute: number): boolean => {
     if (rates.size >= ADDRESSES_MAX) rates.clear()
@@ -76,13 +94,20 @@ export function signalWorker<Env extends WorkerEnvironment = WorkerEnvironment>(
   }
 }
 
-/** Deletes the logs of all ensembles with this name, and resolves with their number. */
+/**
+ * Deletes the stored logs of all ensembles with this name, and resolves with their number.
+ *
+ * @throws `KeeperError` with the code `BadArguments` if `name` is not a string.
+ */
 export async function deleteEnsemble(env: WorkerEnvironment, name: string): Promise<number> {
   if (typeof name !== 'string') throw new KeeperError('BadArguments', 'name must be a string', { path: 'name' })
   return (await callObject(env, await routeOf(name), { method: 'DELETE' })).json()
 }
 
-/** Browsers hide the HTTP status from pages, so a page gets a WebSocket that closes with the reason. */
+/**
+ * Refuses a request. Browsers hide the HTTP status of a failed upgrade, so a page instead gets a
+ * WebSocket that closes with the reason.
+ */
 export function dismiss(request: Request, status: number, reason: string): Response {
   if (!isUpgrade(request) || !request.headers.has('origin')) return refuse(status, reason)
   const [response, socket] = upgrade()
@@ -98,7 +123,7 @@ const isUpgrade = ({ headers }: Request): boolean => headers.get('upgrade')?.toL
 
 const refuse = (status: number, reason: string): Response => new Response(`${reason}\n`, { status })
 
-/** Compares digests, so that the time tells nothing of the token. */
+/** Compares digests, so that the timing reveals nothing about the token. */
 async function isSame(given: string, token: string): Promise<boolean> {
   const digest = async (text: string): Promise<Uint8Array> =>
     new Uint8Array(await crypto.subtle.digest('SHA-256', utf8(text)))

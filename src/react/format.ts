@@ -1,12 +1,17 @@
 import { KeeperError, toJson } from '../index.ts'
 
-/** How a value is written into a node: as JSON (the default), as plain text, or as bytes. */
+/** How a value is stored in a node: as JSON (the default), as plain text, or as bytes. */
 export type Format = 'json' | 'text' | 'bytes'
 
 const FORMATS: readonly unknown[] = ['json', 'text', 'bytes']
 
+/** The options of hooks that read or write the data of nodes. */
 export interface FormatOptions<F extends Format = Format> {
-  /** The format of the value, by default `json`. It must be the same on all pages. */
+  /**
+   * The format of the value. All pages must use the same one.
+   *
+   * @defaultValue `'json'`
+   */
   readonly as?: F
 }
 
@@ -15,7 +20,7 @@ export function checkFormat({ as = 'json' }: FormatOptions): Format {
   throw new KeeperError('BadArguments', "as must be 'json', 'text' or 'bytes'", { path: 'as' })
 }
 
-/** The data for a value. Throws BadArguments if the format cannot hold it. */
+/** Encodes a value as a node's data. Throws BadArguments if the format cannot represent it. */
 export function encode(value: unknown, as: Format): string | Uint8Array {
   if (as === 'json') return toJson(value)
   if (as === 'text' && typeof value === 'string') return value
@@ -28,7 +33,7 @@ export function encode(value: unknown, as: Format): string | Uint8Array {
 }
 
 /**
- * The value in a node's data; undefined if there is none. Throws MarshallingError for data of
+ * Decodes a node's data; returns undefined if there is none. Throws MarshallingError for data in
  * another format.
  */
 export function decode(data: Uint8Array | null, as: Format, path: string): unknown {
@@ -44,7 +49,9 @@ export function decode(data: Uint8Array | null, as: Format, path: string): unkno
   }
 }
 
-/** As `decode`, for a list: undefined also for data of another format. */
+/**
+ * Like `decode`, but returns undefined for data in another format. Used for the entries of lists.
+ */
 export function decodeOrNothing(data: Uint8Array | null, as: Format): unknown {
   try {
     return decode(data, as, '')

@@ -1,6 +1,6 @@
 'use client'
-// `tabkeeper/react`. A server may render these components. They open nothing before they run in a
-// browser.
+// The entry point `tabkeeper/react`. Its components support server-side rendering: they open
+// nothing until they run in a browser.
 export type { Format, FormatOptions } from './format.ts'
 export type { KeeperStatus } from './open-keeper.ts'
 export { KeeperProvider, type KeeperProviderProps, useKeeper, useKeeperState } from './provider.ts'

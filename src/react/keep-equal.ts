@@ -8,9 +8,9 @@ export const isSameBytes = (one: unknown, other: unknown): boolean =>
   one.every((byte, at) => byte === other[at])
 
 /**
- * Returns `next`, with every plain object, array and Uint8Array that equals its counterpart in
- * `previous` replaced by that counterpart. So components that show an unchanged part need not
- * render again.
+ * Structural sharing: returns `next`, with every plain object, array and Uint8Array that equals its
+ * counterpart in `previous` replaced by that counterpart. Components that show an unchanged part
+ * then need not re-render.
  */
 export function keepEqual<T>(previous: unknown, next: T): T {
   if (Object.is(previous, next)) return next

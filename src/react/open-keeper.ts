@@ -4,17 +4,17 @@ import { Source, SourceMap, type Standing } from './source.ts'
 type Notice = KeeperEvents['notice']
 
 /**
- * The state of the provider's keeper. `isPending`: it is not open yet. `error`: why it could not be
- * opened.
+ * The result of {@link useKeeperState}. `isPending` is true until the keeper is open, and `error`
+ * is the reason if it could not be opened.
  */
 export interface KeeperStatus extends Standing {
-  /** Null until it is open. */
+  /** The keeper, or null until it is open. */
   readonly keeper: Keeper | null
-  /** The state of its session; `connecting` until it is open. */
+  /** The state of the keeper's session; `connecting` until the keeper is open. */
   readonly state: ClientState
   /**
-   * The latest notice, for example why the keeper waits. Null again each time that the keeper
-   * connects.
+   * The latest notice, for example about why the keeper is waiting. It is reset to null whenever
+   * the keeper connects.
    */
   readonly notice: Notice | null
 }
@@ -28,14 +28,15 @@ export const OPENING: KeeperStatus = Object.freeze({
 })
 
 /**
- * The state of a keeper that the application has opened. So hooks have it from the first render on.
+ * Returns the status of a keeper that the application has opened itself, so that hooks have that
+ * keeper from the first render.
  */
 export const givenStatus = (keeper: Keeper): KeeperStatus =>
   Object.freeze({ keeper, state: keeper.state, notice: null, isPending: false, error: null })
 
 /**
- * Opens a keeper, and calls `onNotice` with each of its notices, also later. `isGiven`: the
- * application has opened the keeper, and closes it itself. Then `onNotice` is not called.
+ * Opens a keeper, and passes all its notices to `onNotice`, also after it is open. `isGiven` means
+ * that the application has opened the keeper and closes it itself; `onNotice` is then not called.
  */
 export interface Opener {
   readonly isGiven: boolean
@@ -44,7 +45,7 @@ export interface Opener {
 
 /** A keeper that stays open as long as a provider or a hook uses it. */
 export class OpenKeeper extends Source<KeeperStatus> {
-  /** Resolves when the keeper is open; rejects with the reason if it could not be opened. */
+  /** Resolves when the keeper is open, or rejects with the reason if it could not be opened. */
   readonly opened: Promise<Keeper>
   readonly #opener: Opener
   #resolve!: (keeper: Keeper) => void
@@ -71,7 +72,7 @@ export class OpenKeeper extends Source<KeeperStatus> {
       throw error
     }
     const close = (): void => {
-      // An error while it closes does not matter: the session ends all the same.
+      // An error during `close` does not matter, because the session ends anyway.
       if (!isGiven) keeper.close().catch(() => undefined)
     }
     if (signal.aborted) return close()
@@ -91,10 +92,12 @@ export class OpenKeeper extends Source<KeeperStatus> {
 /** The keepers of this page. Providers with equal options share one. */
 export const keepers = new SourceMap()
 
-/** What a provider gives to the hooks below it: which keeper they use, and how to open it. */
+/**
+ * The React context that a provider passes to its hooks: which keeper to use, and how to open it.
+ */
 export interface Scope {
   readonly key: string
-  /** The keeper's state before its source has started. */
+  /** The status to show before the OpenKeeper has started. */
   readonly first: KeeperStatus
   readonly make: () => OpenKeeper
   readonly throwOnError: boolean

@@ -1,7 +1,9 @@
 const ids = new WeakMap<object, number>()
 let last = 0
 
-/** A number for each object, by which a text can name it. */
+/**
+ * Returns a unique, stable number for an object, so that a string key can refer to its identity.
+ */
 export function idOf(object: object): number {
   const id = ids.get(object) ?? ++last
   ids.set(object, id)
@@ -15,9 +17,10 @@ function replacer(_name: string, value: unknown): unknown {
 }
 
 /**
- * A text that is the same for equal options, even if a component makes a new object in every
- * render. Functions do not count, because the newest ones are called (except for `worker`: see
- * `openerOf`). An object with methods, such as a Signaling, is equal only to itself.
+ * Returns a string key that is the same for equal options, even if a component creates a new object
+ * in every render. Functions are ignored, because the provider always calls the latest ones (except
+ * for `worker`: see `openerOf`). An object with methods, such as a Signaling, is compared by
+ * identity.
  */
 export function optionKey(options: object): string {
   const named = Object.entries(options)

@@ -7,18 +7,23 @@ import { ScopeContext, usePart, useScope, useSource } from './use-source.ts'
 type JoinOptions = Omit<KeeperOpenOptions, 'ensemble' | 'role' | 'secret' | 'create' | 'server'>
 
 interface ProviderProps {
+  /** The components that may use the hooks. */
   readonly children?: ReactNode
   /**
-   * `true`: the provider and its hooks throw their errors while they render, so that the nearest
-   * error boundary shows them. Default `false`: each hook returns its error in the field `error`.
+   * If true, the provider and its hooks throw their errors during rendering, so that the nearest
+   * error boundary shows them. Otherwise each hook returns its error in the field `error`.
+   *
+   * @defaultValue false
    */
   readonly throwOnError?: boolean
 }
 
 /**
- * Which keeper the components below use. Either the provider opens it, with the options of
- * `Keeper.open` or with an `invitation` and those of `Keeper.join`, and closes it when it unmounts.
- * Or the application has opened it and gives it as `keeper`; then the application also closes it.
+ * The props of {@link KeeperProvider}, in one of three forms:
+ *
+ * - The options of `Keeper.open`. The provider opens the keeper, and closes it when it unmounts.
+ * - An `invitation` and the options of `Keeper.join`. The provider opens and closes the keeper too.
+ * - A `keeper` that the application has opened, and must close itself.
  */
 export type KeeperProviderProps = ProviderProps &
   (
@@ -28,13 +33,16 @@ export type KeeperProviderProps = ProviderProps &
   )
 
 type Options = Partial<KeeperOpenOptions> & { readonly invitation?: string | undefined }
-/** The newest props of a provider that is mounted. */
+/** A ref to the latest props of a mounted provider. */
 type Latest = { readonly current: Options }
 
-/** The mounted providers by the key of their keeper. All of them get its notices. */
+/** The mounted providers, by the key of their keeper. All of them receive that keeper's notices. */
 const providers = new Map<string, Set<Latest>>()
 
-/** Calls this listener of all mounted providers with the key. False: there is none. */
+/**
+ * Calls the named callback prop of all mounted providers with this key. Returns false if none has
+ * it.
+ */
 function notify<K extends 'onNotice' | 'onProgress' | 'onCopy'>(
   key: string,
   name: K,
@@ -46,9 +54,9 @@ function notify<K extends 'onNotice' | 'onProgress' | 'onCopy'>(
 }
 
 /**
- * Opens a keeper with the options of a provider. Components make new functions in every render, so
- * the keeper gets functions that call the newest ones of the mounted providers. Only `worker` is
- * passed on as it is.
+ * Returns an Opener for a provider's options. Components create new callbacks in every render, so
+ * the keeper gets wrappers that call the latest ones of the mounted providers. Only `worker` is
+ * passed on unchanged.
  */
 function openerOf(key: string, { invitation, ...options }: Options, latest: Latest): Opener {
   const { iceServers, signal } = options
@@ -60,7 +68,7 @@ function openerOf(key: string, { invitation, ...options }: Options, latest: Late
       onNotice: (notice) => {
         onNotice(notice)
         const hasListener = notify(key, 'onNotice', notice)
-        // As `Keeper.open` does without a listener.
+        // Warn in the console, as `Keeper.open` does when it has no listener.
         if (!hasListener && isOpening) console.warn(`tabkeeper: ${notice.message}`)
       },
       onProgress: (progress) => void notify(key, 'onProgress', progress),
@@ -83,9 +91,10 @@ function openerOf(key: string, { invitation, ...options }: Options, latest: Late
 }
 
 /**
- * Opens a keeper for the components below, and closes it when it unmounts. StrictMode and hot
- * reloads do not open a second one, and providers of a page with equal options share one. When the
- * options change, another keeper is opened. On a server it renders its children and opens nothing.
+ * Opens a keeper for the components below it, and closes the keeper when it unmounts. StrictMode
+ * and hot reloads do not open a second keeper, and providers with equal options share one within a
+ * page. When the options change, a new keeper is opened. In server-side rendering, it renders its
+ * children and opens nothing.
  */
 export function KeeperProvider(props: KeeperProviderProps): ReactElement {
   const { children, throwOnError = false, keeper, ...options } = props
@@ -118,8 +127,8 @@ const errorOf = ({ error }: KeeperStatus): Error | null => error
 const keeperIn = ({ keeper }: KeeperStatus): Keeper | null => keeper
 
 /**
- * The provider's keeper, for what no hook does; null until it is open. The component does not
- * render again when only the keeper's state changes.
+ * Returns the provider's keeper, or null until it is open. Use it for anything that has no hook.
+ * The component does not re-render when only the keeper's state changes.
  */
 export function useKeeper(): Keeper | null {
   const { key, first, make } = useScope()
@@ -127,8 +136,8 @@ export function useKeeper(): Keeper | null {
 }
 
 /**
- * The state of the provider's keeper: that of its session, why it waits, or why it could not be
- * opened.
+ * Returns the status of the provider's keeper: the state of its session, why it is waiting, or why
+ * it could not be opened.
  */
 export function useKeeperState(): KeeperStatus {
   const scope = useScope()

@@ -1,16 +1,16 @@
 import { type ErrorCode, type Keeper, KeeperError, type WatchEventType } from '../index.ts'
 
 /**
- * Is it a KeeperError with one of these codes? (This module may import nothing but the library's
- * public names.)
+ * True for a KeeperError with one of these codes. (The library has the same helper, but this module
+ * may import only public names.)
  */
 export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): error is KeeperError =>
   error instanceof KeeperError && codes.includes(error.code)
 
 /**
- * Runs a step. If it fails because the connection or the session was lost, repeats it as soon as
- * the keeper is connected again. `once`: do not repeat a write that may have been applied. Without
- * it, the step must be idempotent, or create only what ends with its session.
+ * Runs a step, and retries it after a lost connection or session once the keeper is connected
+ * again. With `once`, a write that may have been applied is not retried. Without it, the step must
+ * be idempotent, or create only nodes that end with their session.
  */
 export async function acrossSessions<T>(
   keeper: Keeper,
@@ -28,7 +28,10 @@ export async function acrossSessions<T>(
   }
 }
 
-/** Resolves with false if the signal has aborted, or the keeper has ended for good. */
+/**
+ * Resolves with true when the keeper is connected, or with false if the signal aborts or the keeper
+ * has ended permanently.
+ */
 function untilConnected(keeper: Keeper, signal: AbortSignal): Promise<boolean> {
   const over = new AbortController()
   return new Promise<boolean>((resolve) => {
@@ -36,7 +39,7 @@ function untilConnected(keeper: Keeper, signal: AbortSignal): Promise<boolean> {
       const { state } = keeper
       if (state === 'connected') resolve(true)
       else if (state === 'closed' || signal.aborted) resolve(false)
-      // If the keeper asks for another session, its state changes again at once.
+      // `lost` is final unless the keeper opens a new session, which changes the state immediately.
       else if (state === 'lost') setTimeout(() => keeper.state === 'lost' && resolve(false))
     }
     keeper.addEventListener('state', look, { signal: over.signal })
@@ -46,9 +49,9 @@ function untilConnected(keeper: Keeper, signal: AbortSignal): Promise<boolean> {
 }
 
 /**
- * Calls `read` now, and again after each change of the node, until the signal aborts. `read` must
- * resolve with the zxid of the newest change that it has seen; it is not called again for that one.
- * `ignore`: a type of change that does not matter to it.
+ * Calls `read` now and after each change of the node, until the signal aborts. `read` must resolve
+ * with the zxid of the newest change that it has seen, so that events up to that zxid can be
+ * skipped. Events of the type `ignore` are skipped too.
  */
 export async function followNode(
   keeper: Keeper,
@@ -57,8 +60,8 @@ export async function followNode(
   { ignore, signal }: { readonly ignore: WatchEventType; readonly signal: AbortSignal },
 ): Promise<void> {
   const readAgain = (): Promise<number> => acrossSessions(keeper, signal, read)
-  // Read first without a watch: while there is no connection, this page's own copy can be read, but
-  // not watched.
+  // Read before setting the watch: without a connection, this page's replica can be read but not
+  // watched.
   await readAgain()
   const notices = await acrossSessions(keeper, signal, () => keeper.watch(path, { signal }))
   let newest = await readAgain()

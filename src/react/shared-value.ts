@@ -6,32 +6,32 @@ import { acrossSessions, followNode, hasCode } from './reading.ts'
 import { asError, Source, type Standing } from './source.ts'
 
 export interface ValueState extends Standing {
-  /** Undefined: there is no value, it is not known yet, or the data have another format. */
+  /** Undefined if there is no value, it is not loaded yet, or the data has another format. */
   readonly value: unknown
-  /** Changes of this page are not written yet. */
+  /** True while this page has changes that are not written yet. */
   readonly isSaving: boolean
 }
 
 export const NO_VALUE: ValueState = Object.freeze({ value: undefined, isSaving: false, isPending: true, error: null })
 
-/** Makes a new value from the present one. It may be called more than once. */
+/** Computes a new value from the current one. It may be called more than once. */
 type Change = (current: unknown) => unknown
 
-/** The value of a node as it was read or written last. */
+/** The node's value as it was last read or written. */
 interface Known {
   readonly value: unknown
   readonly version: number
   readonly zxid: number
-  /** Why the node's data could not be read as a value; else null. */
+  /** The error if the node's data could not be decoded, otherwise null. */
   readonly error: Error | null
 }
 
 const knownFrom = (value: unknown, { version, mzxid }: Stat): Known => ({ value, version, zxid: mzxid, error: null })
 
 /**
- * The value of one znode. A change shows at once, so that a page can use it for an input field. It
- * is then written over the version that it was made from. If another page has written meanwhile,
- * the change is made again from the newer value.
+ * The store behind `useValue`: the value of one znode, with optimistic updates. A change shows
+ * immediately, so that it can back an input field, and is then written with compare-and-swap. If
+ * another page has written meanwhile, the change is reapplied to the newer value.
  */
 export class SharedValue extends Source<ValueState> {
   readonly #scope: Scope
@@ -40,10 +40,10 @@ export class SharedValue extends Source<ValueState> {
   /** `follow` sets these two before anything can be written. */
   #signal!: AbortSignal
   #keeper!: Promise<Keeper>
-  /** Null: there is no node. Undefined: nothing is known yet. */
+  /** Null if the node does not exist, and undefined before the first read. */
   #known: Known | null | undefined
   #failure: Error | null = null
-  /** Changes that show already, but are not written yet. */
+  /** The optimistic changes, which are shown but not written yet. */
   #changes: readonly Change[] = []
   #saving: Promise<void> | null = null
 
@@ -66,7 +66,8 @@ export class SharedValue extends Source<ValueState> {
   }
 
   /**
-   * Resolves when this change and all earlier ones are written or refused; the state says which.
+   * Applies a change. Resolves when it and all earlier ones are written or have failed; a failure
+   * appears in the state's `error`.
    */
   write(change: Change): Promise<void> {
     this.#changes = [...this.#changes, change]
@@ -89,7 +90,8 @@ export class SharedValue extends Source<ValueState> {
       this.#changes = this.#changes.slice(changes.length)
       this.#render()
     }
-    // Now, not in a later microtask: a change that is made before it would not be written.
+    // Reset this synchronously. In a later microtask, a change made in between would never be
+    // written.
     this.#saving = null
   }
 
@@ -126,7 +128,10 @@ export class SharedValue extends Source<ValueState> {
     }
   }
 
-  /** Shows what was read, unless it is older than a write of this page that has ended meanwhile. */
+  /**
+   * Shows the result of a read, unless it is older than a write that this page has completed
+   * meanwhile.
+   */
   #update(read: Known | null): void {
     if (read !== null && read.zxid < (this.#known?.zxid ?? 0)) return
     this.#known = read

@@ -1,16 +1,16 @@
-/** What every hook except `useKeeper` returns besides its own result. */
+/** The status fields that every hook except `useKeeper` returns with its result. */
 export interface Standing {
-  /** There is nothing to show yet, but there may be soon. */
+  /** True while there is no result yet, for example because it is still loading. */
   readonly isPending: boolean
-  /** Why there is nothing to show, or why the last change was refused. */
+  /** Why there is no result, or why the last change failed. Null if there is no error. */
   readonly error: Error | null
 }
 
 export const asError = (thrown: unknown): Error => (thrown instanceof Error ? thrown : new Error(String(thrown)))
 
 /**
- * A state that components show, and the code that keeps it current (`follow`). A SourceMap starts
- * and stops it, each once.
+ * An external store for `useSyncExternalStore`: a state that components render, and the code that
+ * keeps it up to date (`follow`). A SourceMap starts it once and stops it once.
  */
 export abstract class Source<S extends Standing> {
   readonly #listeners = new Set<() => void>()
@@ -26,12 +26,12 @@ export abstract class Source<S extends Standing> {
     return this.#state
   }
 
-  /** Is it not in use: by no component, no other source, and no write? */
+  /** True if no component, other source or pending write uses this source. */
   get isIdle(): boolean {
     return this.#listeners.size === 0
   }
 
-  /** Has `follow` failed? Then the state gets its error, and is not kept current any more. */
+  /** True if `follow` has rejected. The state then has its error, and is no longer updated. */
   get hasFailed(): boolean {
     return this.#hasFailed
   }
@@ -58,11 +58,12 @@ export abstract class Source<S extends Standing> {
   }
 
   /**
-   * Keeps the state current by `show`, until the signal aborts. If it rejects, the error is shown.
+   * Updates the state through `show`, until the signal aborts. A rejection becomes the state's
+   * `error`.
    */
   protected abstract follow(signal: AbortSignal): Promise<void>
 
-  /** Changes these fields of the state. Calls the listeners if one of them is different. */
+  /** Merges these fields into the state, and calls the listeners if any of them has changed. */
   protected show(change: Partial<S>): void {
     const isSame = Object.entries(change).every(([name, value]) => Object.is(value, Reflect.get(this.#state, name)))
     if (isSame) return
@@ -86,11 +87,13 @@ class FunctionSource<S extends Standing> extends Source<S> {
   }
 }
 
-/** A source that the function `follow` keeps current. */
+/** Creates a source that the function `follow` keeps up to date. */
 export const sourceOf = <S extends Standing>(initial: S, follow: Follow<S>): Source<S> =>
   new FunctionSource(initial, follow)
 
-/** The sources that are in use, by key. Components with the same key share one. */
+/**
+ * The sources in use, by key and reference-counted. Components with the same key share a source.
+ */
 export class SourceMap {
   readonly #sources = new Map<string, Source<Standing>>()
 
@@ -99,17 +102,17 @@ export class SourceMap {
   }
 
   /**
-   * Returns the source of that key, which runs until every caller has called its `release`. If
-   * there is none, or only one that has failed and is not in use, `make` creates it.
-   * `listener` is called after each change of the state.
+   * Returns the source for this key, which runs until every caller has called its `release`. `make`
+   * creates it if there is none, or only a failed one that is not in use. `listener` is called
+   * after each change of the state.
    */
   hold<S extends Source<Standing>>(
     key: string,
     make: () => S,
     listener: () => void = () => undefined,
   ): readonly [S, release: () => void] {
-    // A key always belongs to the same kind of source: it begins with the name of its hook, or the
-    // map has only one kind, as `keepers` does.
+    // The cast is safe because a key always maps to the same kind of source: it starts with the
+    // name of its hook, or the map holds only one kind, as `keepers` does.
     let source = this.#sources.get(key) as S | undefined
     if (source === undefined || (source.hasFailed && source.isIdle)) {
       source = make()
@@ -122,9 +125,9 @@ export class SourceMap {
   }
 
   /**
-   * Stops the source in a microtask, unless it is used again by then. React releases a source and
-   * takes it again at once when StrictMode runs an effect twice, and when a component is reloaded
-   * or gets another React `key`.
+   * Stops the source in a microtask, unless it is in use again by then. React unsubscribes and
+   * immediately resubscribes when StrictMode runs an effect twice, and when a component is
+   * hot-reloaded or gets another React `key`.
    */
   #release(key: string, source: Source<Standing>, listener: () => void): void {
     source.unlisten(listener)

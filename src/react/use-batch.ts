@@ -4,19 +4,20 @@ import { idOf } from './option-key.ts'
 import { type Standing, sourceOf } from './source.ts'
 import { sharedSources, useScope, useSource } from './use-source.ts'
 
+/** The result of {@link useBatch}. */
 export interface BatchStatus<Out> extends Standing {
-  /** How many of the tasks are in which state; null until they are read. */
+  /** The number of tasks in each state, or null until it is loaded. */
   readonly progress: BatchProgress | null
-  /** The results in the order of the tasks; undefined until all of them are done. */
+  /** The results in the order of the tasks, or undefined until all of them are done. */
   readonly results: readonly Out[] | undefined
 }
 
 const UNKNOWN: BatchStatus<never> = Object.freeze({ progress: null, results: undefined, isPending: true, error: null })
 
 /**
- * The progress of the tasks that `queue.addAll` has added, and their results. `batch` is what that
- * returned; while it is null, the hook waits. `error`: the first failure, once all tasks have
- * ended.
+ * Returns the progress and the results of a batch of tasks. `batch` is the result of
+ * `queue.addAll`; while it is null, the hook stays pending. Once all tasks have ended, `error` is
+ * the first failure, if any.
  */
 export function useBatch<Out>(batch: Batch<Out> | null): BatchStatus<Out> {
   const scope = useScope()

@@ -11,13 +11,16 @@ interface ChannelState extends Standing {
 const ALONE: ChannelState = Object.freeze({ others: Object.freeze([]), isPending: true, error: null })
 
 /**
- * Has a channel open, and does with it what the component asks for as soon as there is a keeper.
+ * Keeps a channel open for one component. Messages and shared values are queued until the keeper is
+ * open.
  */
 class ChannelSource extends Source<ChannelState> {
   readonly #scope: Scope
   readonly #name: string
   #channel: Channel | null = null
-  /** True while `error` is that of the component's last message or value. */
+  /**
+   * True while `error` comes from the component's last message or value, and not from the channel.
+   */
   #isRefused = false
   #early: ((channel: Channel) => void)[] = []
   onmessage: ((event: ChannelMessage<unknown>) => void) | null = null
@@ -53,20 +56,25 @@ class ChannelSource extends Source<ChannelState> {
     } catch (thrown) {
       const error = asError(thrown)
       this.#isRefused = error !== this.#channel.error
-      // A new error renders the component again, which may share the same bad value again.
+      // Skip a repeated error: it would re-render the component, which may share the same bad value
+      // again.
       if (error.message !== this.state.error?.message) this.show({ error })
     }
   }
 }
 
+/** The result of {@link useChannel}. */
 export interface OpenChannel<Message> extends Standing {
-  /** As `channel.postMessage`. What it refuses is in `error`. It is always the same function. */
+  /**
+   * Sends a message, like `channel.postMessage`, but reports errors in `error` instead of throwing.
+   * The function keeps its identity while the channel's name and the keeper stay the same.
+   */
   readonly postMessage: (data: Message, options?: PostOptions) => void
 }
 
 /**
- * Has a channel open while the component is mounted, and calls `onMessage` with each message of
- * another page, or of another component of this one. While `name` is null, it has none open.
+ * Keeps a channel open while the component is mounted, and calls `onMessage` with each message from
+ * another page or from another component of this page. While `name` is null, no channel is open.
  */
 export function useChannel<Message = unknown>(
   name: string | null,
@@ -80,7 +88,8 @@ export function useChannel<Message = unknown>(
   useEffect(() => {
     latest.current = onMessage
   })
-  // Layout effects and those of children run before the source exists, so their messages wait here.
+  // Layout effects and children's effects run before the source exists, so their messages wait
+  // here.
   const early = useMemo(() => ({ key, posts: [] as ((channel: Channel) => void)[] | null }), [key])
   useEffect(() => {
     const source = key === null ? undefined : (sources.find(key) as ChannelSource | undefined)
@@ -101,21 +110,24 @@ export function useChannel<Message = unknown>(
   return { postMessage, isPending, error }
 }
 
+/** The result of {@link useOthers}. */
 export interface Others<Shared> extends Standing {
-  /** The other pages that have the channel open, with what they share. */
+  /** The other pages that have the channel open, each with the value that it shares. */
   readonly others: readonly OtherPage<Shared | undefined>[]
 }
 
 /**
- * The other pages that have a channel open, while this component does. `value`: what they see of
- * this page; leave it out to share nothing. While `name` is null, it has none open.
+ * Presence: keeps a channel open while the component is mounted, and returns the other pages that
+ * have it open. `value` is what they see of this page; omit it to share nothing. While `name` is
+ * null, no channel is open.
  */
 export function useOthers<Shared = unknown>(name: string | null, value?: Shared): Others<Shared> {
   const scope = useScope()
   const sources = useOwnSources()
   const key = name === null ? null : JSON.stringify(['others', scope.key, name])
   const state = useSource(sources, key, () => new ChannelSource(scope, name ?? ''), ALONE, scope)
-  // A component that only looks must not take away what another one of this page shares.
+  // A component that shares nothing must not clear the value that another component of this page
+  // shares.
   const hasShared = useRef(false)
   useEffect(() => {
     if (key === null || (value === undefined && !hasShared.current)) return

@@ -3,14 +3,18 @@ import { followNode, hasCode } from './reading.ts'
 import type { Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
 
+/** The result of {@link useChildren}. */
 export interface Children extends Standing {
-  /** The names of the children, without the path, sorted. Empty if the node does not exist. */
+  /** The sorted names (not paths) of the children. Empty if the node does not exist. */
   readonly children: readonly string[]
 }
 
 const NONE: Children = Object.freeze({ children: Object.freeze([]), isPending: true, error: null })
 
-/** The names of the children of the node at `path`. While `path` is null, it waits. */
+/**
+ * Returns the names of the children of the node at `path`, and re-renders when they change. While
+ * `path` is null, the hook stays pending.
+ */
 export function useChildren(path: string | null): Children {
   return useFollowed(sharedSources, ['children'], path, NONE, async (keeper, parent, show, signal) => {
     let shown = NONE.children

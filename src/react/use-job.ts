@@ -3,11 +3,9 @@ import { keepEqual } from './keep-equal.ts'
 import type { Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
 
+/** The result of {@link useJob}. */
 export interface JobStatus<Out> extends Standing {
-  /**
-   * How many of the items are in which state; null until they are read, and if there is no such
-   * job.
-   */
+  /** The number of items in each state. Null until it is loaded, or if there is no such job. */
   readonly progress: JobProgress | null
   /** The results so far, each at the index of its input. */
   readonly results: readonly (Out | undefined)[]
@@ -15,12 +13,12 @@ export interface JobStatus<Out> extends Standing {
 
 const UNKNOWN: JobStatus<never> = Object.freeze({ progress: null, results: [], isPending: true, error: null })
 
-/** Results that arrive within so many milliseconds share one render. */
+/** Results that arrive within this many milliseconds share one render. */
 const SHOW_EVERY = 50
 
 /**
- * The progress and the results of a job, on whichever page it was started. While `id` is null, the
- * hook waits. `error`: the first failure, once all items have ended.
+ * Returns the progress and the results of a job, whichever page has started it. While `id` is null,
+ * the hook stays pending. Once all items have ended, `error` is the first failure, if any.
  */
 export function useJob<Out = unknown>(queue: string, id: string | null): JobStatus<Out> {
   const unknown: JobStatus<Out> = UNKNOWN
@@ -51,7 +49,7 @@ export function useJob<Out = unknown>(queue: string, id: string | null): JobStat
         if (timer !== undefined) flush()
       }
     }
-    // The last progress is shown before an error.
+    // Wait for both, so that the final progress is shown before an error.
     for (const outcome of await Promise.allSettled([showProgress(), showResults()])) {
       if (outcome.status === 'rejected') throw outcome.reason
     }

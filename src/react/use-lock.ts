@@ -3,10 +3,11 @@ import { acrossSessions } from './reading.ts'
 import type { Standing } from './source.ts'
 import { useFollowed, useOwnSources } from './use-source.ts'
 
+/** The result of {@link useLock}. */
 export interface Locked extends Standing {
   /**
-   * Null while this component does not have the lock. Put `hold.guard()` into each `multi` that the
-   * lock protects.
+   * The hold, or null while this component does not have the lock. Add `hold.guard()` to each
+   * `multi` that the lock protects.
    */
   readonly hold: Hold | null
 }
@@ -20,9 +21,9 @@ const untilAborted = (signal: AbortSignal): Promise<void> =>
   })
 
 /**
- * Asks for the lock while the component is mounted, and holds it as soon as it gets it. Each
- * component asks for itself, also if others of the page ask for the same lock. If the lock is lost,
- * for example with the connection, or released, it asks again. While `name` is null, it asks for
+ * Requests the lock, and holds it while the component is mounted. Each component makes its own
+ * request, so components of one page also compete with each other. If the lock is released or lost,
+ * for example in a disconnect, the hook requests it again. While `name` is null, it requests
  * nothing.
  */
 export function useLock(name: string | null, options: Omit<AcquireOptions, 'signal' | 'steal'> = {}): Locked {
@@ -36,34 +37,37 @@ export function useLock(name: string | null, options: Omit<AcquireOptions, 'sign
       else await leave()
       await untilAborted(hold.signal)
       show({ hold: null, isPending: true })
-      // The lock's node may still exist. The next `acquire` would wait for it.
+      // Delete the lost lock's node, which may still exist and would block the next `acquire`.
       await leave()
     }
   })
 }
 
+/** The result of {@link useLeadership}. */
 export interface Leading extends Standing {
   /**
-   * Null while this component does not lead. Put `leadership.guard()` into each `multi` that only
-   * the leader may do.
+   * The current term, or null while this component is not the leader. Add `leadership.guard()` to
+   * each `multi` that only the leader may perform.
    */
   readonly leadership: Leadership | null
 }
 
 const FOLLOWING: Leading = Object.freeze({ leadership: null, isPending: true, error: null })
 
+/** The options of {@link useLeadership}. */
 export interface LeadershipOptions extends Pick<LeadOptions, 'lossPolicy'> {
   /**
-   * The id that others see if this component leads. Default: that of this page's replica, or a
-   * random one if it has none.
+   * The id that others see while this component is the leader.
+   *
+   * @defaultValue The id of this page's replica, or a random id if the page has none.
    */
   readonly id?: string
 }
 
 /**
- * Takes part in the election while the component is mounted. Of all components that do, on all
- * pages, one leads at a time. If it loses its term or resigns, it takes part again. While `name` is
- * null, it does not.
+ * Takes part in a leader election while the component is mounted. Of all participating components
+ * on all pages, one leads at a time. A component that loses its term or resigns becomes a candidate
+ * again. While `name` is null, it does not take part.
  */
 export function useLeadership(name: string | null, options: LeadershipOptions = {}): Leading {
   const kind = ['leadership', options]

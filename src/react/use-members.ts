@@ -5,29 +5,34 @@ import { sharedSources, useFollowed } from './use-source.ts'
 
 /** A member of a group, with its data. */
 export interface GroupMember<T> {
+  /** The id with which the member joined. */
   readonly id: string
-  /** Undefined: it has no data, or data of another format. */
+  /** The member's data. Undefined if it has none, or the data has another format. */
   readonly data: T | undefined
   /**
-   * When it joined, or joined again with a new session: milliseconds since 1970, by the leader's
-   * clock.
+   * When the member joined, or rejoined with a new session, in milliseconds since 1970 by the
+   * leader's clock.
    */
   readonly since: number
 }
 
+/** The result of {@link useMembers}. */
 export interface Members<T> extends Standing {
-  /** Sorted by id as a URL would encode it. */
+  /** The members, sorted by their URL-encoded ids. */
   readonly members: readonly GroupMember<T>[]
 }
 
 const NO_MEMBERS: Members<never> = Object.freeze({ members: Object.freeze([]), isPending: true, error: null })
 
 /**
- * The members of a group; `useMembership` joins it. Their data are JSON, unless `as` names another
- * format. While `group` is null, it waits.
+ * Returns the members of a group, and re-renders when they change. {@link useMembership} joins a
+ * group. The members' data is parsed as JSON, unless `as` names another format. While `group` is
+ * null, the hook stays pending.
  */
 export function useMembers(group: string | null, options: FormatOptions<'text'>): Members<string>
+/** Returns the members of a group, with their data as bytes. */
 export function useMembers(group: string | null, options: FormatOptions<'bytes'>): Members<Uint8Array>
+/** Returns the members of a group, with their data parsed as JSON. */
 export function useMembers<T = unknown>(group: string | null, options?: FormatOptions<'json'>): Members<T>
 export function useMembers(group: string | null, options: FormatOptions = {}): Members<unknown> {
   const as = checkFormat(options)

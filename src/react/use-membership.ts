@@ -7,27 +7,33 @@ import { acrossSessions, hasCode } from './reading.ts'
 import { asError, Source, type Standing } from './source.ts'
 import { useOwnSources, useScope, useSource } from './use-source.ts'
 
+/** The result of {@link useMembership}. */
 export interface OwnMembership extends Standing {
-  /** The id of this member; null until it has joined. */
+  /** The id of this member, or null until it has joined. */
   readonly id: string | null
 }
 
 const ABSENT: OwnMembership = Object.freeze({ id: null, isPending: true, error: null })
 
+/** The options of {@link useMembership}. */
 export interface MembershipOptions extends FormatOptions {
-  /** The id to join with. Default: a random one for each mounted component. */
+  /**
+   * The id to join with.
+   *
+   * @defaultValue A random id for each mounted component.
+   */
   readonly id?: string
 }
 
-/** Keeps one member in its group. */
+/** Keeps one component's member in its group, and writes its data when that changes. */
 class MembershipSource extends Source<OwnMembership> {
   readonly #scope: Scope
   readonly #group: string
   readonly #id: string | undefined
   readonly #as: Format
-  /** The newest data that the component has given. */
+  /** The latest data that the component has passed. */
   #data: unknown
-  /** The data that were written last, or are being written. */
+  /** The data that was last written, or is being written. */
   #written: unknown
   #membership: Membership | null = null
 
@@ -44,7 +50,7 @@ class MembershipSource extends Source<OwnMembership> {
     const keeper = await keeperOf(this.#scope, signal)
     const group = keeper.membership(this.#group)
     const membership = await acrossSessions(keeper, signal, () => this.#join(group, signal))
-    // If `leave` fails, the member goes with its session.
+    // If `leave` fails, the member disappears when its session ends.
     const leave = (): void => void membership.leave().catch(() => undefined)
     if (signal.aborted) return leave()
     signal.addEventListener('abort', leave, { once: true })
@@ -76,7 +82,7 @@ class MembershipSource extends Source<OwnMembership> {
     this.#update().catch((error: unknown) => this.show({ error: asError(error) }))
   }
 
-  /** Writes the newest data, unless they are written already or this member has not joined yet. */
+  /** Writes the latest data, unless it is already written or this member has not joined yet. */
   async #update(): Promise<void> {
     const data = this.#data
     if (this.#membership === null || Object.is(this.#written, data) || isSameBytes(this.#written, data)) return
@@ -91,10 +97,10 @@ class MembershipSource extends Source<OwnMembership> {
 }
 
 /**
- * Joins the group while the component is mounted; `useMembers` lists it. `data` is what the others
- * see of this member, as JSON unless `as` names another format; it may change. If another tab has a
- * member with the same `id`, this one waits until that is gone. While `group` is null, it joins
- * nothing.
+ * Joins a group while the component is mounted. {@link useMembers} lists its members. `data` is
+ * what others see of this member, and may change; it is stored as JSON unless `as` names another
+ * format. If another tab has a member with the same `id`, the hook waits until that member is gone.
+ * While `group` is null, it joins nothing.
  */
 export function useMembership(group: string | null, data?: unknown, options: MembershipOptions = {}): OwnMembership {
   const scope = useScope()

@@ -1,3 +1,5 @@
+// Connects components to sources, the external stores behind all hooks (see source.ts). A scope is
+// the React context through which a KeeperProvider tells its hooks which keeper to use.
 import { createContext, useCallback, useContext, useState, useSyncExternalStore } from 'react'
 import type { Keeper } from '../index.ts'
 import { keeperOf, type Scope } from './open-keeper.ts'
@@ -5,26 +7,28 @@ import { type Source, SourceMap, type Standing, sourceOf } from './source.ts'
 
 export const ScopeContext = createContext<Scope | null>(null)
 
-/** The scope of the nearest provider above the component. */
+/** Returns the scope of the nearest provider. Throws if there is none. */
 export function useScope(): Scope {
   const scope = useContext(ScopeContext)
   if (scope === null) throw new Error('The hooks of tabkeeper/react need a <KeeperProvider> above the component.')
   return scope
 }
 
-/** Sources that all components share: those that show the same thing use the same one. */
+/**
+ * The sources that all components share, so that components showing the same data subscribe once.
+ */
 export const sharedSources = new SourceMap()
 
-/** The sources of one use of a hook that holds something, such as a lock, for its own component. */
+/** Returns a SourceMap private to this hook call, for state that is not shared, such as a lock. */
 export const useOwnSources = (): SourceMap => useState(() => new SourceMap())[0]
 
 const nothing = (): void => undefined
 
 /**
- * Returns `part` of a source's state, and renders the component again when that part changes. The
- * source runs while the component is mounted. While none runs, as on a server or if `key` is null,
- * the state is `initial`; `first` is that of a page before the source runs, if it is another one.
- * The key must name everything that `make` depends on.
+ * Returns `part` of a source's state, and re-renders the component when that part changes. The
+ * source runs while the component is mounted. The state is `initial` in server-side rendering. In a
+ * browser it is `first` while no source runs, which includes a null `key`. The key must cover
+ * everything that `make` depends on.
  */
 export function usePart<S extends Standing, T>(
   sources: SourceMap,
@@ -50,7 +54,7 @@ export function usePart<S extends Standing, T>(
 const whole = <S>(state: S): S => state
 
 /**
- * As `usePart`, for the whole state. Throws the state's error if the provider has `throwOnError`.
+ * Like `usePart`, for the whole state. Throws the state's error if the provider has `throwOnError`.
  */
 export function useSource<S extends Standing>(
   sources: SourceMap,
@@ -66,9 +70,10 @@ export function useSource<S extends Standing>(
 }
 
 /**
- * Returns a state that `follow` keeps current with the keeper, about the thing of this name. While
- * the name is null, there is nothing to follow. `kind`: the hook, and all else that `follow`
- * depends on, as JSON can hold it.
+ * Returns a state that `follow` keeps up to date, once the keeper is open. `name` identifies the
+ * path, lock or other object to follow; while it is null, nothing runs. `kind` goes into the
+ * source's key: it lists the hook's name and everything else that `follow` depends on, as JSON
+ * values.
  */
 export function useFollowed<S extends Standing>(
   sources: SourceMap,

@@ -3,25 +3,26 @@ import { keepEqual } from './keep-equal.ts'
 import type { Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
 
+/** The result of {@link useTask}. */
 export interface TaskStatus<Out> extends Standing {
-  /** The task's state with the reason, its progress and its log; null until they are read. */
+  /** The task's state with its reason, its progress and its log. Null until it is loaded. */
   readonly report: TaskReport | null
-  /** The task's result; undefined until it is done. */
+  /** The task's result, or undefined until the task is done. */
   readonly result: Out | undefined
 }
 
 const UNKNOWN: TaskStatus<never> = Object.freeze({ report: null, result: undefined, isPending: true, error: null })
 
 /**
- * The state of a task in the queue, on whichever page it was added or runs. `id` is that of the
- * handle that `queue.add` gave; while it is null, the hook waits. `error`: a TaskFailedError or
- * TaskCancelledError if the task has ended so, or `NoNode` if there is no such task, or none any
- * more.
+ * Returns the state of a task in the queue, whichever page has added it or runs it. `id` comes from
+ * the handle that `queue.add` returns; while it is null, the hook stays pending. `error` is a
+ * `TaskFailedError` or `TaskCancelledError` if the task has failed or was cancelled, and has the
+ * code `NoNode` if the task does not exist, or no longer does.
  */
 export function useTask<Out = unknown>(queue: string, id: string | null): TaskStatus<Out> {
   const unknown: TaskStatus<Out> = UNKNOWN
   return useFollowed(sharedSources, ['task', queue], id, unknown, async (keeper, known, show, signal) => {
-    // A handle needs no name to find its task.
+    // The id alone identifies the task, so the name can be empty.
     const task = keeper.queue(queue).handle('', known)
     let shown: TaskReport | null = null
     for await (const report of task.events({ signal })) {

@@ -4,21 +4,24 @@ import { acrossSessions } from './reading.ts'
 import type { Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
 
+/** The result of {@link useTasks}. */
 export interface Tasks extends Standing {
-  /** Sorted by id. */
+  /** The matching tasks, sorted by id. */
   readonly tasks: readonly TaskReport[]
 }
 
 const NONE: Tasks = Object.freeze({ tasks: Object.freeze([]), isPending: true, error: null })
 
-/** A queue may have very many tasks, and each of them is read again and again. */
+/**
+ * The default `limit`. A queue may have very many tasks, and each listed one is read repeatedly.
+ */
 const LIMIT = 100
 /**
- * A queue reports changes of tasks, but not that one begins to run, nor why it waits. So the list
- * is read once in this time, in milliseconds, while it has tasks that have not ended.
+ * The polling interval while the list has unfinished tasks, in milliseconds. Polling is needed
+ * because a queue emits no event when a task starts to run, or when its reason for waiting changes.
  */
 const READ_EVERY = 1000
-/** The shortest time between two readings, in milliseconds. */
+/** The shortest time between two reads, in milliseconds. */
 const READ_PAUSE = 100
 
 /** Waits for the changes of a queue's tasks. */
@@ -30,7 +33,7 @@ class Changes {
     const follow = async (): Promise<void> => {
       for await (const _ of keeper.queue(queue).events({ signal })) this.#changed()
     }
-    // The reader of the tasks gets the error, too.
+    // The error can be dropped here, because the next read of the tasks gets it too.
     follow().catch(() => this.#changed())
   }
 
@@ -56,9 +59,9 @@ class Changes {
 const ENDED: readonly string[] = ['done', 'failed', 'cancelled']
 
 /**
- * The tasks of a queue, each with its state and the reason, its progress and its log, on whichever
- * pages they were added and run. `query` selects tasks by state and name, as in `queue.tasks`;
- * `limit` is 100 by default. While `queue` is null, it waits.
+ * Returns the tasks of a queue, whichever pages have added them or run them. Each has its state
+ * with the reason, its progress and its log. `query` filters by state and name, as in
+ * `queue.tasks`; its `limit` is 100 by default. While `queue` is null, the hook stays pending.
  */
 export function useTasks(queue: string | null, query: Omit<TaskQuery, 'signal'> = {}): Tasks {
   const { state, name, limit = LIMIT } = query

@@ -5,13 +5,14 @@ import type { Standing } from './source.ts'
 import { sharedSources, useScope, useSource } from './use-source.ts'
 
 /**
- * Sets the value, as the setter of `useState`. A function may be called more than once, and must
- * not change its argument.
+ * Sets the value, like the setter of `useState`. An updater function may be called more than once,
+ * and must not mutate its argument.
  */
 export type SetValue<T> = (next: T | ((current: T) => T)) => void
 
+/** The status that {@link useValue} returns after the value and its setter. */
 export interface ValueStatus extends Standing {
-  /** The value that is shown is not written yet. */
+  /** True while the value that is shown is not written yet. */
   readonly isSaving: boolean
 }
 
@@ -19,32 +20,37 @@ export interface ValueStatus extends Standing {
 export type SharedState<T, Shown = T> = readonly [value: Shown, setValue: SetValue<T>, status: ValueStatus]
 
 /**
- * The value of the znode at `path`, as with `useState`, but for all pages: JSON, unless `as` names
- * another format. `initial` is the value until the node is read, and while it is missing or has no
- * data; nothing is written before the first change. While `path` is null, the value is `initial`,
- * and the setter throws.
+ * Like `useState`, but shared by all pages: the value is stored in the znode at `path`, as JSON
+ * unless `as` names another format. `initial` is the value until the node is read, and while it is
+ * missing or has no data. Nothing is written before the first change. While `path` is null, the
+ * value is `initial` and the setter throws.
  *
- * A change shows at once and is written afterwards; `isSaving` is true until then. A function
- * changes the newest value, so no change is lost if several pages change it at the same time. If a
- * change is refused, the old value shows again, and `error` says why.
+ * Updates are optimistic: a change shows immediately, and `isSaving` is true until it is written.
+ * An updater function is applied to the latest value, so no change is lost if several pages write
+ * concurrently. If a write fails, the old value shows again and `error` has the reason.
  */
 export function useValue(path: string | null, initial: string, options: FormatOptions<'text'>): SharedState<string>
+/** Shared state stored as text, without an initial value. */
 export function useValue(
   path: string | null,
   initial: undefined,
   options: FormatOptions<'text'>,
 ): SharedState<string, string | undefined>
+/** Shared state stored as bytes. */
 export function useValue(
   path: string | null,
   initial: Uint8Array,
   options: FormatOptions<'bytes'>,
 ): SharedState<Uint8Array>
+/** Shared state stored as bytes, without an initial value. */
 export function useValue(
   path: string | null,
   initial: undefined,
   options: FormatOptions<'bytes'>,
 ): SharedState<Uint8Array, Uint8Array | undefined>
+/** Shared state stored as JSON. */
 export function useValue<T>(path: string | null, initial: T, options?: FormatOptions<'json'>): SharedState<T>
+/** Shared state stored as JSON, without an initial value. */
 export function useValue<T>(
   path: string | null,
   initial?: undefined,
@@ -70,7 +76,7 @@ export function useValue(path: string | null, initial?: unknown, options: Format
         .write(change)
         .then(release)
         .then(() => {
-          // No component shows the error any more, so it becomes an uncaught one.
+          // No mounted component shows the error, so throw it as an unhandled rejection.
           if (source.isIdle && source.state.error !== null) throw source.state.error
         })
     },

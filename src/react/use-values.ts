@@ -3,28 +3,31 @@ import { keepEqual } from './keep-equal.ts'
 import type { Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
 
-/** A node below the path of a list. */
+/** A child node in the result of {@link useValues}. */
 export interface NamedValue<T> {
   /** The node's name, without the path. */
   readonly name: string
-  /** Undefined: the node has no data, or data of another format. */
+  /** The node's value. Undefined if it has no data, or the data has another format. */
   readonly value: T | undefined
 }
 
+/** The result of {@link useValues}. */
 export interface Values<T> extends Standing {
-  /** Sorted by name. Empty if there is no node at the path. */
+  /** The children, sorted by name. Empty if there is no node at the path. */
   readonly values: readonly NamedValue<T>[]
 }
 
 const NONE: Values<never> = Object.freeze({ values: Object.freeze([]), isPending: true, error: null })
 
 /**
- * The names of the nodes below `path`, each with its value: JSON, unless `as` names another format.
- * An entry that did not change keeps its identity. The page holds a copy of all that is below
- * `path`, so give a list a path of its own. While `path` is null, it waits.
+ * Returns the children of the node at `path` with their values, parsed as JSON unless `as` names
+ * another format. An unchanged entry keeps its identity. The page caches the whole subtree below
+ * `path`, so give each list its own path. While `path` is null, the hook stays pending.
  */
 export function useValues(path: string | null, options: FormatOptions<'text'>): Values<string>
+/** Returns the children of the node at `path`, with their values as bytes. */
 export function useValues(path: string | null, options: FormatOptions<'bytes'>): Values<Uint8Array>
+/** Returns the children of the node at `path`, with their values parsed as JSON. */
 export function useValues<T = unknown>(path: string | null, options?: FormatOptions<'json'>): Values<T>
 export function useValues(path: string | null, options: FormatOptions = {}): Values<unknown> {
   const as = checkFormat(options)
@@ -36,7 +39,7 @@ export function useValues(path: string | null, options: FormatOptions = {}): Val
     let shown = none.values
     try {
       await cache.ready({ signal })
-      // Changes that come together are one event, because the buffer has room for no more.
+      // With a buffer of one event, a burst of changes collapses into a single `resync`.
       for await (const { type } of cache.events({ signal, buffer: 1 })) {
         if (type === 'stale') continue
         const now: typeof known = new Map()

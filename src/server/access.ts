@@ -1,28 +1,35 @@
-/** What `authorize` may return in place of `true`. */
+/**
+ * A result of `authorize` that accepts the connection, like `true`, and sets an owner or a quota.
+ */
 export interface Authorization {
-  /** Your name for the user, up to 256 characters. A log belongs to the first owner that uses it. */
+  /** Your id for the user, up to 256 characters. A log belongs to the first owner that uses it. */
   readonly owner?: string
   /**
-   * The most bytes that all logs of this owner may have together; without an owner, that one log
-   * may have. It replaces `keepBytesPerEnsemble`, and is stored whenever the owner connects.
+   * The most bytes that all logs of this owner may use together. Without an owner, it applies to
+   * the one log. It overrides `keepBytesPerEnsemble`, and is stored whenever the owner connects.
    */
   readonly quota?: number
 }
 
-/** What is known of a connection when it is accepted. */
+/** An accepted connection's authorization, and its route: the hash of the ensemble's name. */
 export interface Access extends Authorization {
   readonly route?: string
 }
 
 const OWNER_LENGTH_MAX = 256
 
-/** The route in the address of a connection. Null: it has none, as with pages of older releases. */
+/**
+ * Returns the route in a connection's URL, or null if it has none, as with pages of older versions.
+ */
 export function routeIn(url: URL): string | null {
   const route = url.searchParams.get('route') ?? ''
   return /^[0-9a-f]{32}$/.test(route) ? route : null
 }
 
-/** Asks the application about a connection. Null: it is refused. `failed` gets the application's bug. */
+/**
+ * Calls the application's `authorize` for a connection. Resolves with null if the connection is
+ * refused. If `authorize` throws or returns invalid fields, that is also reported to `failed`.
+ */
 export async function decideAccess(
   authorize: () => unknown,
   route: string | null,
@@ -37,7 +44,8 @@ export async function decideAccess(
   }
   const routed = route === null ? {} : { route }
   if (answer === true) return routed
-  // An object without these fields refuses, because a released program may return one by accident.
+  // An object without these fields is a refusal, because an existing program may return one by
+  // accident.
   const { owner, quota } = (typeof answer === 'object' ? (answer ?? {}) : {}) as Authorization
   if (owner === undefined && quota === undefined) return null
   const isOwner = owner === undefined || (typeof owner === 'string' && owner.length <= OWNER_LENGTH_MAX)

@@ -1,7 +1,10 @@
 import { utf8 } from '../base/bytes.ts'
 import type { KeyRange, Store, StoreEntry, Swap } from './store.ts'
 
-/** Consecutive swaps of one key, each of which expects the value of the one before. */
+/**
+ * Consecutive swaps of one key, merged into one. Each expects the value that the previous one
+ * writes.
+ */
 interface Chain extends Swap {
   value: string | null
   readonly changes: Map<string, Uint8Array | null>
@@ -10,9 +13,9 @@ interface Chain extends Swap {
   readonly settle: (outcome: boolean | Promise<boolean>) => void
 }
 
-/** A batch takes no further swap once it has this many bytes. */
+/** A batch accepts no more swaps once it has this many bytes. */
 const BATCH_BYTES = 8 * 1024 * 1024
-/** The key that `check` verifies. It never exists. */
+/** The key that `check` probes the store with. It never exists. */
 const PROBE = 'probe'
 
 export const isWrite = ({ expected, value, changes }: Swap): boolean => expected !== value || Boolean(changes?.size)
@@ -23,13 +26,18 @@ export const writesOf = ({ key, expected, value, changes }: Swap): (readonly [st
   ...(expected === value ? [] : [[key, value === null ? null : utf8(value)] as const]),
 ]
 
-/** Group commit for a store: all swaps that arrive during a transaction share the next one. */
+/**
+ * A base class for stores that adds group commit: all swaps (compare-and-swap writes) that arrive
+ * during a transaction share the next one.
+ */
 export abstract class BatchingStore implements Store {
   readonly #queue = new Map<string, Chain[]>()
   #draining: Promise<void> | null = null
-  /** Why the last transaction has failed. Null: the store works. Only a write can clear it. */
+  /**
+   * The error of the last failed transaction, or null if the store works. Only a write clears it.
+   */
   failure: unknown = null
-  /** Called when the store begins to fail, and with null when it works again. */
+  /** Called with the error when the store starts to fail, and with null when it works again. */
   onfailure: (error: unknown) => void = () => undefined
 
   abstract get(key: string): Promise<Uint8Array | undefined>
@@ -52,7 +60,10 @@ export abstract class BatchingStore implements Store {
     return chain.outcome
   }
 
-  /** Updates `failure`. After a failure this writes, because a full disk can still be read. */
+  /**
+   * A health check that updates `failure`. After a failure it writes, because a full disk can still
+   * be read.
+   */
   async check(): Promise<void> {
     const changes = new Map(this.failure === null ? [] : [[`${PROBE}/written`, null]])
     // The outcome is recorded in `failure`.

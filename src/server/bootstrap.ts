@@ -2,20 +2,31 @@ import { fromUtf8 } from '../base/bytes.ts'
 import type { Refusals } from './refusals.ts'
 import { type KeyRange, type Store, textOf, withPrefix } from './store.ts'
 
-/** Times are in milliseconds. */
+/** The rules by which a signaling server grants a page the right to create an ensemble. */
 export interface GrantTerms {
   /**
-   * For this long after a start without records, the server grants nothing: it does not know yet
-   * which ensembles exist, and waits for their members to report them. Default: 30 s.
+   * How long the server grants nothing after starting without records, in milliseconds. It does not
+   * know yet which ensembles exist, and waits for their members to report them.
+   *
+   * @defaultValue 30000
    */
   readonly youth: number
-  /** For this long a grant keeps other pages from creating the ensemble. Default: 10 s. */
+  /**
+   * How long a grant keeps other pages from creating the ensemble, in milliseconds.
+   *
+   * @defaultValue 10000
+   */
   readonly lease: number
-  /** For this long the server remembers an ensemble after its last report. Default: 7 days. */
+  /**
+   * How long the server remembers an ensemble after a member last reported it, in milliseconds.
+   *
+   * @defaultValue 604800000 (7 days)
+   */
   readonly keep: number
   /**
-   * The most ensembles that are remembered. When there are that many, nothing is granted. Default:
-   * 10 million, or 100 000 for a server that has only its memory.
+   * The most ensembles that the server remembers. At this limit, it grants nothing.
+   *
+   * @defaultValue 10 million, or 100 000 for a server without persistent storage.
    */
   readonly topicsMax: number
 }
@@ -28,25 +39,31 @@ export const GRANT_TERMS: GrantTerms = {
 }
 export const TOPICS_IN_MEMORY_MAX = 100_000
 
+/** The answer to a page that asks to create an ensemble. */
 export type Verdict =
-  /** The asker may create the ensemble. It has `lease` milliseconds to confirm. */
+  /** The page may create the ensemble, and has `lease` milliseconds to confirm. */
   | { readonly type: 'grant'; readonly lease: number }
-  /** The asker may ask again after `retryAfter` milliseconds. */
+  /**
+   * The page may retry after `retryAfter` milliseconds. `young`: the server has just started.
+   * `leased`: another page has the grant. `full`: the store is full or has failed.
+   */
   | { readonly type: 'deny'; readonly reason: 'young' | 'leased' | 'full'; readonly retryAfter: number }
-  /** The topic has an ensemble already. */
+  /** The topic already has an ensemble. */
   | { readonly type: 'deny'; readonly reason: 'founded'; readonly retryAfter: number; readonly ensemble: string }
 
+/** The answer to a page that reports an ensemble. */
 export type Confirmation =
   | { readonly type: 'confirmed' }
   /**
-   * The topic belongs to this other ensemble. Null: another page has the grant now, or the server
-   * could not store the record.
+   * The topic belongs to this other ensemble. `ensemble` is null if another page has the grant now,
+   * or the server could not store the record.
    */
   | { readonly type: 'refused'; readonly ensemble: string | null }
 
 /**
- * What the store has for a topic, as JSON. Times are in milliseconds since 1970. A retired topic has
- * `next`, and an `ensemble` that no page can name.
+ * The stored record of a topic, as JSON: its ensemble with the time of the last report, or a
+ * pending grant. Times are in milliseconds since 1970. A retired topic has `next`, the id of the
+ * succeeding log, and a placeholder `ensemble` that no page can have.
  */
 type Mark =
   | { readonly ensemble: string; readonly heard: number; readonly next?: string }
@@ -54,43 +71,51 @@ type Mark =
 
 const PREFIX = 'founded/'
 export const MARKS: KeyRange = withPrefix(PREFIX)
-/** This key exists once the store knows all ensembles that members had to report. */
+/** This key exists once the startup pause is over and all reported ensembles are stored. */
 export const WHOLE = 'whole'
 
 const RETRY_AFTER = 5000
 const RETIRED_FOR = 366 * 24 * 3_600_000
 const SWEEP_EVERY = 3_600_000
-/** To save writes, a report renews its record only after this part of the time to live. */
+/** To save writes, a report renews its record only after this fraction of its time to live. */
 const RENEW_AFTER = 1 / 7
-/** The protocol has no reason of its own for a store that fails. */
+/** Also the answer when the store fails, because the protocol has no separate reason for that. */
 const FULL: Verdict = { type: 'deny', reason: 'full', retryAfter: RETRY_AFTER }
 const REFUSED: Confirmation = { type: 'refused', ensemble: null }
 
-/** A topic may be any string, but PostgreSQL takes neither NUL nor half of a surrogate pair. */
+/** A topic may be any string, but PostgreSQL accepts neither NUL nor a lone surrogate in a key. */
 const keyOf = (topic: string): string => PREFIX + topic.replace(/[\0\p{Surrogate}]/gu, '\ufffd')
 
 /**
- * Decides which page may create the ensemble of a topic. The first confirmation wins, by
- * compare-and-swap, and a page writes nothing before it is confirmed. The lease of a grant only
- * saves the others from trying in vain, so clocks that disagree do no harm.
+ * Decides which page may create the ensemble of a topic, so that pages that start together do not
+ * create two. A topic is the signaling address that an ensemble's pages share. It is retired when
+ * their secret changes.
+ *
+ * A page asks with `found` and gets a grant, then confirms with `founded`; its `claim` identifies
+ * the attempt. The first confirmation wins, by compare-and-swap, and a page writes nothing before
+ * it is confirmed. The grant's lease only saves other pages from trying in vain, so clock skew does
+ * no harm.
  */
 export class Bootstrap {
   readonly #terms: GrantTerms
   readonly #refusals: Refusals
   readonly #isComplete: boolean
   #store: Store | null = null
-  /** Nothing is granted until then, in monotonic milliseconds. */
+  /** The end of the startup pause, in monotonic milliseconds. Nothing is granted before it. */
   #youngUntil: number
   #hasWhole = false
-  /** Records up to `newest` are older by `duration` only because no server ran. */
+  /**
+   * The server's downtime before this start. It does not count towards the age of records up to
+   * `newest`.
+   */
   #downtime = { newest: 0, duration: 0 }
-  /** Reports of members that the store has not taken yet: the ensemble by its topic. */
+  /** Members' reports that could not be stored yet: the ensemble of each topic. */
   readonly #unrecorded = new Map<string, string>()
   #sweptAt = performance.now()
   /** The number of records. In a shared store, each sweep corrects it. */
   size = 0
 
-  /** `isComplete`: no ensemble exists that the store lacks, so there is no pause. */
+  /** With `isComplete`, the store knows every existing ensemble, so there is no startup pause. */
   constructor(terms: GrantTerms, refusals: Refusals, isComplete: boolean) {
     this.#terms = terms
     this.#refusals = refusals
@@ -98,7 +123,10 @@ export class Bootstrap {
     this.#youngUntil = isComplete ? 0 : performance.now() + terms.youth
   }
 
-  /** Nothing is granted before this has resolved. `alwaysOn`: the host has no downtime. */
+  /**
+   * Loads the store. Nothing is granted before this resolves. With `alwaysOn`, the host has no
+   * downtime.
+   */
   async open(store: Store, alwaysOn = false): Promise<void> {
     let [newest, size] = [0, 0]
     for await (const [, value] of store.entries(MARKS)) {
@@ -113,7 +141,7 @@ export class Bootstrap {
     this.#store = store
   }
 
-  /** Milliseconds until the first page may create an ensemble. */
+  /** The remaining startup pause in milliseconds, during which no page may create an ensemble. */
   get pause(): number {
     return Math.max(0, this.#youngUntil - performance.now())
   }
@@ -135,9 +163,9 @@ export class Bootstrap {
   }
 
   /**
-   * Records that the topic has an ensemble. The `claim` of its creator is confirmed only when the
-   * record is durable. The report of a member (null) overrides a grant, and is stored later if the
-   * store fails now.
+   * Records that the topic has an ensemble. Its creator passes a `claim`, and is confirmed only
+   * once the record is durable. A member of an existing ensemble passes null. That report overrides
+   * a grant, and is stored later if the store fails now.
    */
   async founded(topic: string, ensemble: string, claim: string | null): Promise<Confirmation> {
     const answer = await this.#decide<Confirmation | null>(topic, REFUSED, null, (mark, now) => {
@@ -155,8 +183,9 @@ export class Bootstrap {
   }
 
   /**
-   * Retires a topic. Only the first call counts, and this resolves with its `next` when that is
-   * durable. Null: the store is full or has failed.
+   * Retires a topic in favour of the log `next`. The first call wins, and every call resolves with
+   * the winner's `next` once that is durable. Resolves with null if the store is full or has
+   * failed.
    */
   retire(topic: string, next: string): Promise<string | null> {
     return this.#decide<string | null>(topic, null, null, (mark, now) =>
@@ -164,7 +193,7 @@ export class Bootstrap {
     )
   }
 
-  /** The `next` of a retired topic, or null. Rejects if the store fails. */
+  /** Resolves with the `next` of a retired topic, or with null. Rejects if the store fails. */
   async successorOf(topic: string): Promise<string | null> {
     const mark = this.#unlessExpired(textOf(await this.#store?.get(keyOf(topic))), Date.now())
     return mark !== null && 'next' in mark ? (mark.next as string) : null
@@ -178,7 +207,10 @@ export class Bootstrap {
     if (await this.#store?.swap({ key, expected, value: null })) this.size -= 1
   }
 
-  /** Stores what is due. To be called every few seconds, and before the store closes. */
+  /**
+   * Stores pending reports, and then the key WHOLE. Call it every few seconds, and before the store
+   * closes.
+   */
   async flush(): Promise<void> {
     if (this.#store === null) return
     await Promise.all([...this.#unrecorded].map(([topic, ensemble]) => this.founded(topic, ensemble, null)))
@@ -197,7 +229,7 @@ export class Bootstrap {
     for await (const [key, value] of store.entries(MARKS)) {
       const expected = fromUtf8(value)
       if (this.#unlessExpired(expected, Date.now()) !== null) size += 1
-      // The next sweep tries again.
+      // If the deletion fails, the next sweep tries again.
       else deletions.push(store.swap({ key, expected, value: null }).catch(() => false))
       if (deletions.length >= 1000) await Promise.all(deletions.splice(0))
     }
@@ -205,7 +237,11 @@ export class Bootstrap {
     this.size = size
   }
 
-  /** Applies `rule`, which returns the answer and the topic's next record, until no race is lost. */
+  /**
+   * Reads the topic's record and applies `rule`, which returns the answer and optionally a new
+   * record. Retries if the compare-and-swap loses a race. Resolves with `full` if there is no room
+   * for a new record, and with `failed` if the store fails.
+   */
   async #decide<Answer>(
     topic: string,
     full: Answer,
@@ -233,7 +269,7 @@ export class Bootstrap {
 
   async #hasRoom(): Promise<boolean> {
     const { topicsMax, lease } = this.#terms
-    // A sweep reads every record, so a full server spends only a small part of its time on it.
+    // A sweep reads every record, so limit how often a full server runs one.
     if (this.size >= topicsMax) await this.sweep(Math.max(lease, topicsMax / 10))
     if (this.size < topicsMax) return true
     this.#refusals.atLimit('founding.topicsMax', `No page may create an ensemble: this server remembers ${topicsMax}`)

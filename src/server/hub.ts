@@ -17,9 +17,11 @@ import { Topics } from './topics.ts'
 export interface HubOptions {
   readonly limits: Limits
   readonly founding: GrantTerms
-  /** No ensemble exists that the store lacks. */
+  /** True if the store knows every existing ensemble, so that no startup pause is needed. */
   readonly isComplete: boolean
-  /** The hub will get a store for logs. Until then it tells pages that the store fails. */
+  /**
+   * True if `open` will provide a log store. Until then, pages are told that the store has failed.
+   */
   readonly keepsLogs: boolean
   readonly notice: (message: string) => void
 }
@@ -28,23 +30,25 @@ export interface HubStores {
   /** Records which topics have an ensemble. */
   readonly marks: Store
   readonly logs: Store | null
-  /** A random name of the log store, by which pages notice two stores at one address. */
+  /**
+   * A random id of the log store, by which pages detect two different stores behind one address.
+   */
   readonly id: string | null
-  /** The other processes that use these stores. Null: there can be none. */
+  /** The other processes that share these stores, or null if there can be none. */
   readonly peers: Peers | null
-  /** The log store may have lost earlier writes. */
+  /** True if the log store may have lost earlier writes. */
   readonly wasDamaged?: boolean
-  /** The host has no downtime, although its processes come and go. */
+  /** True if the service has no downtime although its processes come and go, as on Cloudflare. */
   readonly alwaysOn?: boolean
 }
 
-/** What a host must keep of a connection in order to resume it in another process. */
+/** The state of a connection that a host must save in order to resume it in another process. */
 export type ClientState =
   | { readonly role: 'signals'; readonly topics: readonly string[] }
   | { readonly role: 'link' }
   | ({ readonly role: 'log' } & OpenedLog)
 
-/** A connection, as its host drives it. */
+/** The hub's side of a connection. The host calls it with the socket's events. */
 export interface HubClient {
   received(data: string | Uint8Array): void
   closed(): void
@@ -57,7 +61,10 @@ interface Client {
   readonly access: Access
   readonly messages: RateLimit
   readonly bytes: RateLimit
-  /** Null: this connection is for signals. */
+  /**
+   * The handler of a connection that has become a link or a log connection. Null while it carries
+   * signals.
+   */
   receiver: BinaryReceiver | null
   isCut: boolean
 }
@@ -65,20 +72,22 @@ interface Client {
 const BURST_SECONDS = 10
 
 /**
- * Introduces pages to each other with the y-webrtc signaling protocol (subscribe, unsubscribe,
- * publish, ping), and passes other requests to the bootstrap, the links and the logs. It does not
- * look into published messages, and does not return them to their sender. It has no periodic timer:
- * the host calls `maintain`.
+ * The core of the signaling server; its host (Node or Cloudflare) supplies the sockets and stores.
+ *
+ * The hub introduces pages to each other with the y-webrtc signaling protocol (subscribe,
+ * unsubscribe, publish, ping). It does not inspect published messages, or echo them to their
+ * sender. It passes other requests on: creating an ensemble to Bootstrap, relayed connections to
+ * SignalLinks, and stored logs to LogStore. It has no periodic timer, so the host calls `maintain`.
  */
 export class Hub {
   readonly #options: HubOptions
   readonly #topics: Topics<Client>
-  /** Null: this server carries no links. */
+  /** Null if this server relays no links. */
   readonly #links: SignalLinks | null
   #stores: HubStores | null = null
   readonly refusals: Refusals
   readonly bootstrap: Bootstrap
-  /** Null: this server keeps no logs, or its store is not open yet. */
+  /** Null if this server stores no logs, or its store is not open yet. */
   logs: LogStore | null = null
   readonly counts = { published: 0, granted: 0, cut: 0 }
 
@@ -104,7 +113,8 @@ export class Hub {
     this.#links?.detectSplits(stores.peers)
     stores.peers.listen((message) => {
       if (message.type === 'publish') this.#deliver(message.topic, message.text, null)
-      // A page that writes here without a pause could win every race against the other process.
+      // Fence the topic's logs here too: a page that keeps writing to this process could otherwise
+      // win every compare-and-swap against the process that is retiring the topic.
       else if (message.type === 'retired') this.#endTopic(message.topic, message.next).catch(() => undefined)
     })
   }
@@ -117,26 +127,29 @@ export class Hub {
     return this.#links?.open ?? 0
   }
 
-  /** The answer to a page's ping, which says what this server offers. */
+  /** The reply to a page's ping, which lists this server's features. */
   get pong(): string {
     const keeps = this.#options.keepsLogs && { keeps: true, store: this.#stores?.id ?? undefined }
     const isDurable = this.#options.keepsLogs || (this.#stores !== null && !(this.#stores.marks instanceof MemoryStore))
     return JSON.stringify({ type: 'pong', links: this.#links !== null, ...keeps, ...(isDurable && { retires: true }) })
   }
 
-  /** Deletes what has expired. Calls may be frequent: each part does its work only when it is due. */
+  /** Deletes expired data. It may be called often, because each step runs only when it is due. */
   async maintain(): Promise<void> {
     await this.bootstrap.sweep()
     await this.logs?.recount()
     await this.logs?.deleteUnvisited(this.#options.limits.keepDays)
   }
 
-  /** Deletes these logs, and forgets their ensembles. Resolves when they have left the disk. */
+  /**
+   * Deletes the matching logs, and forgets their ensembles. Resolves when they are purged from the
+   * disk.
+   */
   async delete(applies: (log: LogListing) => boolean): Promise<readonly LogListing[]> {
     return this.logs?.delete(applies, (topic, ensemble) => this.bootstrap.forget(topic, ensemble)) ?? []
   }
 
-  /** Serves a connection. `resumed`: its state in an earlier process. */
+  /** Serves a connection. `resumed` is its saved state from an earlier process, if any. */
   connect(line: Line, access: Access, resumed?: ClientState): HubClient {
     const { messagesPerSecond, signalBytesPerSecond } = this.#options.limits
     const bucket = (rate: number): RateLimit => new RateLimit(rate, rate * BURST_SECONDS, performance.now())
@@ -144,7 +157,7 @@ export class Hub {
     const client: Client = { line, access, messages, bytes, receiver: null, isCut: false }
     if (resumed?.role === 'signals') this.#subscribe(client, resumed.topics)
     else if (resumed?.role === 'log') this.#openLog(client, resumed, true)
-    // An open link is never idle, so its ends have given it up.
+    // A link in use is never idle long enough to be resumed, so its ends have abandoned this one.
     else if (resumed?.role === 'link') line.close(CLOSE.normal, 'the link was idle')
     return {
       received: (data) => this.#received(client, data),
@@ -215,7 +228,8 @@ export class Hub {
       if (!isKey(topic)) continue
       this.bootstrap.successorOf(topic).then(
         (next) => next !== null && this.#dismiss(topic),
-        // The store reports its own failure. Safety rests on the log, and not on signals.
+        // The store reports its own failure. Ignoring it is safe, because the log is fenced
+        // separately and safety does not depend on signals.
         () => undefined,
       )
     }
@@ -225,7 +239,7 @@ export class Hub {
     const first = await this.bootstrap.retire(topic, next)
     if (first === next) this.#stores?.peers?.send({ type: 'retired', topic, next })
     let outcome: RetireOutcome = first === null ? 'failed' : 'taken'
-    // The answer leaves only when no process can add to the topic's logs any more.
+    // Reply only once no process can append to the topic's logs.
     if (first === next) outcome = await this.#endTopic(topic, next).catch((): RetireOutcome => 'failed')
     this.#send(client, JSON.stringify({ type: 'retirement', topic, claim: next, outcome }))
   }
@@ -235,7 +249,10 @@ export class Hub {
     return (await this.logs?.retire(topic, next)) ?? 'retired'
   }
 
-  /** Notifies the subscribers of a retired topic, and passes no signals to them any more. */
+  /**
+   * Notifies and unsubscribes the subscribers of a topic that was retired by a change of the
+   * secret.
+   */
   #dismiss(topic: string): void {
     for (const client of [...this.#topics.subscribers(topic)]) {
       this.#topics.unsubscribe(client, topic)

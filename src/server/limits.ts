@@ -1,44 +1,98 @@
-/** The limits of a signaling server. Each has a flag and an environment variable of the same name. */
+/**
+ * The limits of a signaling server. Each also has a flag and an environment variable: for
+ * `keepBytes`, these are `--keep-bytes` and `TABKEEPER_KEEP_BYTES`.
+ */
 export interface SignalLimits {
-  /** The most connections from one address; default 1000. */
+  /**
+   * The most connections from one IP address.
+   *
+   * @defaultValue 1000
+   */
   readonly connectionsPerAddress?: number
-  /** The most connections in all; default 10 000. */
+  /**
+   * The most connections in total.
+   *
+   * @defaultValue 10000
+   */
   readonly connectionsMax?: number
   /**
-   * The most signaling messages a second from one connection; default 100. A burst of ten seconds'
-   * worth is allowed; above it, the server closes the connection.
+   * The most signaling messages per second from one connection. A burst of ten seconds' worth is
+   * allowed; beyond that, the server closes the connection.
+   *
+   * @defaultValue 100
    */
   readonly messagesPerSecond?: number
-  /** The same for the bytes of these messages; default 1 MiB. */
+  /**
+   * The most bytes of signaling messages per second from one connection, enforced like
+   * `messagesPerSecond`.
+   *
+   * @defaultValue 1 MiB
+   */
   readonly signalBytesPerSecond?: number
-  /** The largest signaling message, in bytes; default 64 KiB. Links and logs may always use that. */
+  /**
+   * The largest signaling message, in bytes. Messages of links and logs may always have 64 KiB.
+   *
+   * @defaultValue 64 KiB
+   */
   readonly messageBytesMax?: number
-  /** A connection is closed if more bytes of signals wait for it; default 4 MiB. */
+  /**
+   * The most bytes of signaling messages that may be queued for one connection. Beyond that, it is
+   * closed.
+   *
+   * @defaultValue 4 MiB
+   */
   readonly unsentBytesMax?: number
   /**
-   * The server also carries links between members that find no direct way to each other, encrypted.
-   * This is what one end may send, in bytes a second; default 4 MiB. 0: the server carries none.
+   * The most bytes per second that one end of a relayed link may send. The server relays encrypted
+   * links between members that cannot connect directly. 0 turns relaying off.
+   *
+   * @defaultValue 4 MiB
    */
   readonly linkBytesPerSecond?: number
-  /** What one page may send to a log or read from it, in bytes a second; default 4 MiB. */
+  /**
+   * The most bytes per second that one page may write to a stored log or read from it.
+   *
+   * @defaultValue 4 MiB
+   */
   readonly logBytesPerSecond?: number
-  /** The most topics that one connection may subscribe to; default 64. */
+  /**
+   * The most topics that one connection may subscribe to.
+   *
+   * @defaultValue 64
+   */
   readonly topicsPerConnection?: number
-  /** The most topics that have a subscriber at one time; default 100 000. A page uses about six. */
+  /**
+   * The most topics that have a subscriber at the same time. A page uses about six.
+   *
+   * @defaultValue 100000
+   */
   readonly openTopicsMax?: number
-  /** The most subscribers of one topic; default 10 000. */
+  /**
+   * The most subscribers of one topic.
+   *
+   * @defaultValue 10000
+   */
   readonly subscribersPerTopic?: number
-  /** The most that the server keeps in all, in bytes; default 10 GiB. */
+  /**
+   * The most bytes that all stored logs may use together.
+   *
+   * @defaultValue 10 GiB
+   */
   readonly keepBytes?: number
   /**
-   * The most that the server keeps of one ensemble, in bytes; default 256 MiB. While a new snapshot
-   * arrives, it may be twice that. A page may use 8 MiB more to take the vote back.
+   * The most bytes that one ensemble's log may use. While a new snapshot is uploaded, it may use
+   * twice as much. A page may also exceed it by 8 MiB to move the vote from the server back to the
+   * devices.
+   *
+   * @defaultValue 256 MiB
    */
   readonly keepBytesPerEnsemble?: number
   /**
-   * Deletes what is kept of an ensemble when no page has visited it for so many days; days on which
-   * this server did not run do not count. If the ensemble's vote was here, devices that come back
-   * later can write only after `recover`. Default: nothing is ever deleted.
+   * Deletes an ensemble's log when no page has used it for this many days. Days on which the server
+   * did not run do not count. If this server had the ensemble's vote, devices that return later can
+   * write only after `recover`.
+   *
+   * @defaultValue Logs are never deleted.
    */
   readonly keepDays?: number
 }
@@ -67,7 +121,10 @@ export const DEFAULT_LIMITS: Limits = {
 
 export const LIMIT_NAMES = Object.keys(DEFAULT_LIMITS) as readonly LimitName[]
 
-/** Fills in the defaults. Released programs may pass numbers as strings. */
+/**
+ * Fills in the defaults. It also converts strings to numbers, because existing programs may pass
+ * those.
+ */
 export const withDefaults = <Name extends string>(
   given: { readonly [N in NoInfer<Name>]?: number },
   defaults: Readonly<Record<Name, number>>,

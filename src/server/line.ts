@@ -1,19 +1,27 @@
 import type { Flow } from './throttle.ts'
 
-/** A WebSocket of the host. Calls after it has closed have no effect. */
+/**
+ * A WebSocket, as the host (Node or Cloudflare) provides it. Calls after it has closed have no
+ * effect.
+ */
 export interface Line extends Flow {
-  /** `sent` is called when the message has left, if the host can tell. */
+  /** Sends a message. `sent` is called when it has left the buffer, if the host supports that. */
   send(message: string | Uint8Array, sent?: () => void): void
   unsentBytes(): number
-  /** A page can read the code and the reason, which may have up to 123 bytes. */
+  /**
+   * Closes the socket. The page can read the code and the reason, which may have up to 123 bytes.
+   */
   close(code: number, reason: string): void
 }
 
-/** What a connection has become by its message `link` or `keep`. */
+/**
+ * Handles a connection after it has switched to binary messages, as a relayed link (message `link`)
+ * or as a connection to a stored log (message `keep`).
+ */
 export interface BinaryReceiver {
-  /** Handles a message. False: it violates the protocol. */
+  /** Handles a message. Returns false if it violates the protocol. */
   pass(data: Uint8Array): boolean
-  /** To be called when the socket has closed. */
+  /** Must be called when the socket has closed. */
   closed(): void
 }
 

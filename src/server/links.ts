@@ -3,7 +3,10 @@ import type { Peers } from './peers.ts'
 import type { Refusals } from './refusals.ts'
 import { Throttle } from './throttle.ts'
 
-/** If more bytes than this wait for one end of a link, the other end is not read. */
+/**
+ * Backpressure: while more bytes than this are queued for one end of a link, the other end is
+ * paused.
+ */
 const BUFFERED_BYTES_MAX = 256 * 1024
 
 const SPLIT = 'the ends of a link have reached different processes; the load balancer must hash the route'
@@ -15,25 +18,28 @@ interface End {
 }
 
 /**
- * Joins connections in pairs, for members that find no direct way to each other. What one end sends
- * goes to the other end, unread: members encrypt it for each other.
+ * Relays links between members that cannot connect directly, by pairing their WebSockets. What one
+ * end sends is forwarded to the other end unread; the members encrypt it end to end.
  */
 export class SignalLinks {
   readonly #bytesPerSecond: number
   readonly #refusals: Refusals
   #peers: Peers | null = null
-  /** Ends whose other end has not come yet. */
+  /** The ends that are waiting for their other end, by link id. */
   readonly #waiting = new Map<string, End>()
-  /** The number of pairs. */
+  /** The number of paired links. */
   open = 0
 
-  /** `bytesPerSecond`: what one end may send. A faster one is read more slowly. */
+  /** `bytesPerSecond` limits what one end may send. A faster end is throttled. */
   constructor(bytesPerSecond: number, refusals: Refusals) {
     this.#bytesPerSecond = bytesPerSecond
     this.#refusals = refusals
   }
 
-  /** Refuses ends whose other end waits at one of these processes, because they would never meet. */
+  /**
+   * Closes ends whose other end waits at another server process, because the two would never be
+   * paired.
+   */
   detectSplits(peers: Peers): void {
     this.#peers = peers
     peers.listen((message) => {
@@ -49,7 +55,7 @@ export class SignalLinks {
     })
   }
 
-  /** The connection becomes one end of the link with this id, which both ends have agreed on. */
+  /** Makes the connection one end of the link with this id, which both ends have agreed on. */
   join(id: string, line: Line): BinaryReceiver {
     const peer = this.#waiting.get(id) ?? null
     const end: End = { line, throttle: new Throttle(this.#bytesPerSecond, line), peer }
@@ -75,13 +81,13 @@ export class SignalLinks {
     if (peer.peer === null) return
     this.open -= 1
     peer.throttle.stop()
-    // A paused connection would not notice its end.
+    // Resume first, because a paused connection would not notice that it is closed.
     peer.line.resume()
     peer.line.close(CLOSE.normal, 'the other end has closed')
   }
 }
 
-/** False: there is no other end yet. */
+/** Forwards a message to the other end. Returns false if there is none yet. */
 function pass({ peer, throttle }: End, data: Uint8Array): boolean {
   if (peer === null) return false
   const { line } = peer

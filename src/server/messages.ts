@@ -1,26 +1,29 @@
-/** The messages of a signaling client: those of the y-webrtc protocol, and those about founding. */
+/**
+ * The JSON messages that a page sends to a signaling server: those of the y-webrtc protocol, and
+ * Tabkeeper's own for relayed links, stored logs and creating an ensemble.
+ */
 export type SignalMessage =
   | { readonly type: 'subscribe' | 'unsubscribe'; readonly topics: readonly string[] }
   /** The server sends the message to the topic's other subscribers, unchanged. */
   | { readonly type: 'publish'; readonly topic: string }
-  /** `links`: the answer says whether this server passes links on. */
+  /** With `links`, the reply lists the server's features, such as whether it relays links. */
   | { readonly type: 'ping'; readonly links: boolean }
-  /** The connection becomes one end of the link with this id. */
+  /** Turns the connection into one end of the relayed link with this id. */
   | { readonly type: 'link'; readonly id: string }
   /**
-   * The connection reads and writes what is kept of this ensemble; null: the topic's newest. The
-   * log of a retired topic can only be read, with the `next` that has retired it.
+   * Turns the connection into one for this ensemble's stored log, or with null for the topic's
+   * newest. The log of a retired topic is read-only, and needs the `next` that retired it.
    */
   | { readonly type: 'keep'; readonly topic: string; readonly ensemble: string | null; readonly next?: string }
-  /** Ends a topic, because its secret has changed. `next`: the id of the log that follows it. */
+  /** Retires a topic because its secret has changed. `next` is the id of the succeeding log. */
   | { readonly type: 'retire'; readonly topic: string; readonly next: string }
   /**
-   * Asks whether the sender may found the ensemble of this topic. `claim` identifies the attempt.
+   * Asks whether the sender may create the ensemble of this topic. `claim` identifies the attempt.
    */
   | { readonly type: 'found'; readonly topic: string; readonly claim: string }
   /**
-   * Reports that the ensemble's log is on disk. `claim`: the attempt that was granted, or null if a
-   * member reports an existing ensemble.
+   * Reports that the ensemble's log is on disk. `claim` is the attempt that was granted, or null if
+   * a member reports an existing ensemble.
    */
   | { readonly type: 'founded'; readonly topic: string; readonly ensemble: string; readonly claim: string | null }
   /** A message of a later protocol version, which is ignored. */
@@ -28,10 +31,10 @@ export type SignalMessage =
 
 export const TOPIC_LENGTH_MAX = 256
 const CLAIM = /^[0-9a-f]{8,64}$/
-/** The topic of an ensemble that has a secret, and the mark of an ensemble. */
+/** The format of an ensemble's fingerprint, and of the topic of an ensemble that has a secret. */
 const KEY = /^[0-9a-f]{32}$/
 
-/** Null if the text is not a message of this protocol. */
+/** Parses and validates a message. Returns null if the text is not a message of this protocol. */
 export function parseSignalMessage(text: string): SignalMessage | null {
   let value: unknown
   try {

@@ -1,6 +1,6 @@
 /**
- * A token bucket: it fills steadily and holds one burst. Knows no clock: callers pass `now`, in
- * milliseconds.
+ * A token bucket, which refills at `perSecond` up to `burst`. It has no clock: callers pass `now`,
+ * in milliseconds.
  */
 export class RateLimit {
   readonly #perSecond: number

@@ -14,7 +14,10 @@ export type RefusalReason =
 /** A cause is reported at most once in this many milliseconds. */
 const REPORT_EVERY = 60_000
 
-/** Counts what a server has refused, and tells its operator without flooding the log. */
+/**
+ * Counts the requests that a server has refused, and reports them to its operator without flooding
+ * the log.
+ */
 export class Refusals {
   readonly counts: Partial<Record<RefusalReason, number>> = {}
   readonly #reportedAt = new Map<RefusalReason, number>()

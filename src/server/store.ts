@@ -9,12 +9,18 @@ export interface KeyRange {
 
 export type StoreEntry = readonly [key: string, value: Uint8Array]
 
-/** A conditional write. Null stands for a key that does not exist. */
+/**
+ * A compare-and-swap: sets `key` to `value` if it equals `expected`. Null means that the key is
+ * absent.
+ */
 export interface Swap {
   readonly key: string
   readonly expected: string | null
   readonly value: string | null
-  /** Other keys that are written or deleted in the same transaction. Only `key` may guard them. */
+  /**
+   * Other keys to write or delete (null) in the same transaction. Each must only ever be changed by
+   * swaps of this `key`.
+   */
   readonly changes?: ReadonlyMap<string, Uint8Array | null>
 }
 
@@ -34,7 +40,7 @@ export interface Store {
    * Rejects if the store fails, and the outcome is unknown then.
    */
   swap(swap: Swap): Promise<boolean>
-  /** Removes what was deleted in these ranges from the disk, as far as the engine can. */
+  /** Physically removes deleted data in these ranges from the disk, as far as the engine can. */
   purge(ranges: readonly KeyRange[]): Promise<void>
 }
 

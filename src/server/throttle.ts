@@ -5,8 +5,8 @@ export interface Flow {
 }
 
 /**
- * Pauses a stream for two reasons: it has exceeded its bytes a second (a burst of one second's
- * worth is allowed), or its receiver is full. The stream goes on when neither holds.
+ * Pauses a stream while it exceeds its rate limit (a burst of one second's worth is allowed), or
+ * while its receiver is full (backpressure). The stream resumes when neither is the case.
  */
 export class Throttle {
   readonly #bytesPerSecond: number
@@ -22,7 +22,7 @@ export class Throttle {
     this.#flow = flow
   }
 
-  /** Call this for each frame that was passed on. */
+  /** Call this for each message that was forwarded, with its size. */
   passed(bytes: number): void {
     if (this.#bytesPerSecond === Number.POSITIVE_INFINITY) return
     const now = performance.now()

@@ -16,7 +16,9 @@ export class Topics<S> {
     return this.#byTopic.size
   }
 
-  /** Returns the limit that this would exceed, and changes nothing then. Null: it has subscribed. */
+  /**
+   * Subscribes and returns null. If that would exceed a limit, returns the limit's name instead.
+   */
   subscribe(subscriber: S, topic: string): TopicLimit | null {
     const own = this.#bySubscriber.get(subscriber) ?? new Set()
     if (own.has(topic)) return null

@@ -24,36 +24,37 @@ import type { LogUser } from './open-log.ts'
 const BROWSER_BYTES = 8
 const UPLOAD_ID_BYTES_MAX = 16
 /**
- * A page asks for one answer at a time. A connection with more unsent bytes than this does not read
- * its answers, and is closed.
+ * A page requests one read at a time. So a connection with more unsent bytes than this is not
+ * reading its replies, and is closed.
  */
 const UNSENT_BYTES_MAX = 4 * ANSWER_BYTES
-/** If more bytes than this wait for the disk, the connection is not read. */
+/** Backpressure: while more bytes than this wait for the disk, the connection is paused. */
 const WAITING_BYTES_MAX = 1024 * 1024
 
 /** Which log a connection uses. */
 export interface OpenedLog {
   readonly topic: string
-  /** Null: the one of this topic that was written last. */
+  /** Null selects the topic's most recently written log. */
   readonly ensemble: string | null
   readonly browser: string | null
-  /** See the message `keep`. */
+  /** The id of the succeeding log. A page must know it to read the log of a retired topic. */
   readonly next?: string
 }
 
 export interface LogConnectionParts {
   readonly bytesPerSecond: number
   readonly access: Access
-  /** An earlier process has sent `kept` on this connection. */
+  /** True if an earlier process has already sent the first message, `kept`, on this connection. */
   readonly isResumed: boolean
   /** Resolves with false if the log's topic is retired for this page. */
   readonly admits?: () => Promise<boolean>
 }
 
 /**
- * The server's side of a page's connection to one ensemble's log. It answers with `kept` once, then
- * with `stored`, `holds`, `read` and `upload`, each type in the order of the requests. After
- * `refused` it closes the connection. See server-log-protocol.ts.
+ * The server's side of a page's connection to one ensemble's stored log. It parses the binary
+ * requests of server-log-protocol.ts, and passes them to the LogStore. It first sends a summary of
+ * the log (`kept`). Then it replies with `stored`, `holds`, `read` and `upload`, each type in the
+ * order of the requests. After `refused` it closes the connection.
  */
 export class LogConnection implements BinaryReceiver, LogUser {
   readonly #logs: LogStore
@@ -62,14 +63,14 @@ export class LogConnection implements BinaryReceiver, LogUser {
   readonly #throttle: Throttle
   readonly #begun: Promise<void>
   /**
-   * Null: the page was not told yet what there is; or nothing is kept of the topic, and the page
-   * names no ensemble.
+   * The log's id, `topic/ensemble`. Null until the log is opened, or if the page named no ensemble
+   * and the topic has no log.
    */
   #id: string | null = null
   #waiting = 0
   /** The number of reads whose blocks are being fetched from the disk. */
   #reading = 0
-  /** Resolves when the last request of an upload is answered. */
+  /** Resolves when the latest upload request is answered. */
   #uploadAnswered: Promise<void> = Promise.resolve()
   #refused = false
   readonly access: Access
@@ -118,7 +119,8 @@ export class LogConnection implements BinaryReceiver, LogUser {
     else if (kind === DAMAGED) logs.reportDamage(id, number, this)
     else if (kind === UPLOAD && content.length <= TAG_BYTES + UPLOAD_ID_BYTES_MAX)
       this.#answerUpload(id, logs.upload(id, number, content, toHex(content.subarray(TAG_BYTES)), this))
-    // A shorter block has no tag, and an empty one would be stored without counting.
+    // Reject a block that is too short for a tag. An empty one would be stored without counting
+    // against the quota.
     else if (content.length < TAG_BYTES) return false
     else if (kind === UPLOAD_BLOCK) {
       const stored = this.#store(content, logs.uploadBlock(id, number, content, this))
@@ -141,7 +143,8 @@ export class LogConnection implements BinaryReceiver, LogUser {
     const id = ensemble === null ? await logs.newest(topic) : `${topic}/${ensemble}`
     if (id !== null) await logs.use(id, this)
     this.#id = id
-    // What the page of a resumed connection was told is unknown, so it must connect again to read.
+    // After a resume it is unknown which state of the log the page has seen, so it must reconnect
+    // to read.
     this.isStale = isResumed
     const store = logs.id ?? undefined
     if (!isResumed) this.#say({ type: 'kept', ensemble: this.#ensemble, ...logs.summary(id, this), store })
@@ -166,7 +169,10 @@ export class LogConnection implements BinaryReceiver, LogUser {
     return refused
   }
 
-  /** Keeps the answers in order: a refusal is known before earlier blocks are on the disk. */
+  /**
+   * Sends upload replies in request order, although a refusal is known before earlier blocks are
+   * durable.
+   */
   #answerUpload(id: string, progress: Promise<UploadProgress>): void {
     this.#uploadAnswered = this.#uploadAnswered.then(async () => {
       const answer = await progress

@@ -37,12 +37,15 @@ import { UptimeDays } from './uptime-days.ts'
 import { Usage, weightOf } from './usage.ts'
 import { WriteLeases } from './write-leases.ts'
 
-/** How much a server keeps, in bytes. */
+/** The storage quotas of a server, in bytes. */
 export interface LogStoreLimits {
-  /** Of one ensemble. While a new snapshot arrives, the old log stays, so it may be twice that. */
+  /**
+   * The quota of one ensemble. The old log stays during a snapshot upload, so usage may be twice
+   * this.
+   */
   readonly perEnsemble: number
   readonly inAll: number
-  /** By how much a page that votes may exceed `perEnsemble`. Default: `VOTER_RESERVE`. */
+  /** By how much a voting page may exceed `perEnsemble`. Default: `VOTER_RESERVE`. */
   readonly reserve?: number
 }
 
@@ -51,43 +54,53 @@ export interface LogStoreParts {
   readonly refusals?: Refusals
   /** Monotonic milliseconds. */
   readonly now?: () => number
-  /** These are described in HubStores. */
+  /** This and the following fields are passed on from HubStores, which describes them. */
   readonly id?: string | null
   readonly peers?: Peers | null
   readonly wasDamaged?: boolean
   readonly alwaysOn?: boolean
 }
 
-/** A log as its operator sees it. The topic is left out, because it allows overwriting the log. */
+/**
+ * A log as the server's operator sees it. The topic is omitted, because anyone who knows it can
+ * overwrite the log.
+ */
 export interface LogListing {
   /** The ensemble's fingerprint. */
   readonly id: string
-  /** Null: only pages of an older release have used the log. */
+  /** The hash of the ensemble's name. Null if only pages of an older version have used the log. */
   readonly route: string | null
   readonly owner: string | null
   readonly bytes: number
-  /** When the last block came, in ISO 8601. */
+  /** When the last block was written, in ISO 8601. */
   readonly written: string
 }
 
-/** Pages are told that there is little room when this part of a quota is reached. */
+/** Pages are warned that space is running out when this fraction of a quota is used. */
 const FULL = 0.9
 /**
- * A page that votes with a full log must be able to write that it takes the vote back. Before that
- * record come the proposals that were in flight when the log got full, and those that followed
- * until the leader knew it. Each of the two may exceed its limit by a batch.
+ * Extra space for a voting page whose log is full, so that it can still write the record that moves
+ * the vote back to the devices. That record follows the proposals that were in flight when the log
+ * filled up, and those that were sent until the leader learned of it. Each of these two groups may
+ * exceed its limit by a batch.
  */
 const VOTER_RESERVE = 2 * (LIMITS.witnessInFlightBytesMax + LIMITS.batchBytesMax)
-/** Of the blocks that a snapshot replaces, this share of its size stays, up to `RETAINED_MAX`. */
+/**
+ * A snapshot upload retains the last blocks that it replaces, so that devices that are slightly
+ * behind need not fetch the snapshot. Their size is this fraction of the snapshot's, up to
+ * `RETAINED_MAX`.
+ */
 const RETAINED_SHARE = 1 / 8
 const RETAINED_MAX = 2 * 1024 * 1024
 
 /**
- * A process sees the writes of others in its totals only after a scan. One is made at most every
- * minute, and takes at most a hundredth of the time.
+ * A process's usage totals include other processes' writes only after a scan. Scans run at most
+ * once a minute, and take at most a hundredth of the time.
  */
 const RECOUNT = { everyMs: 60_000, share: 1 / 100 } as const
-/** How often a deletion or a fence may lose the race against a page at another process. */
+/**
+ * How often a deletion or a fence is attempted while it loses races to a page at another process.
+ */
 const FORCE_ATTEMPTS = 100
 
 const ensembleOf = (id: string): string => id.slice(id.indexOf('/') + 1)
@@ -100,24 +113,31 @@ const listingOf = (id: string, log: StoredLog): LogListing => ({
   written: new Date(log.heard).toISOString(),
 })
 
-/** The log's browsers with this one, or null if nothing is to be noted. */
+/** Returns the log's list of browsers with this one added, or null if the list needs no change. */
 const withBrowser = ({ browsers = [] }: StoredLog, browser: string | null): readonly string[] | null =>
   browser === null || browsers.length > 1 || browsers.includes(browser) ? null : [...browsers, browser]
 
-/** The route, owner and quota of a log that this connection uses. Only its owner changes the quota. */
+/**
+ * Returns the log's route, owner and quota after this connection has used it. Only the owner can
+ * change the quota.
+ */
 function termsOf(log: StoredLog, access: Access = {}): Pick<StoredLog, 'route' | 'owner' | 'quota'> {
   const owner = log.owner ?? access.owner
   return { route: log.route ?? access.route, owner, quota: owner === access.owner ? access.quota : log.quota }
 }
 
 /**
- * The logs of ensembles that a server keeps. It takes a block only if that names the last one, so
- * of two pages that write at the same time one is refused. Only logs that a connection uses are in
- * memory. This class decides on leases and quotas, stored-log.ts makes the changes, and OpenLog
- * writes them.
+ * The ensemble logs that a signaling server stores. A log is a chain of numbered blocks, which
+ * pages encrypt: a snapshot, followed by records. Each block starts with the tag (the last 16
+ * bytes) of the previous one. A block is accepted only if it continues the chain, so of two
+ * concurrent writers one is refused, with `moved`.
+ *
+ * A log's metadata is its *head*, and only the heads of logs in use are in memory. A page *votes*
+ * if it runs the witness, the voter whose log this is; it then holds the log's write lease. This
+ * class enforces leases and quotas, stored-log.ts computes the changes, and OpenLog writes them.
  */
 export class LogStore {
-  /** See HubStores. */
+  /** A random id of the store, by which pages detect two different stores behind one address. */
   readonly id: string | null
   readonly #store: Store
   readonly #isShared: boolean
@@ -155,7 +175,7 @@ export class LogStore {
     return logs
   }
 
-  /** The size of everything that is kept. */
+  /** The total size of all logs, in bytes. */
   get bytes(): number {
     return this.#usage.bytes
   }
@@ -165,7 +185,7 @@ export class LogStore {
     return this.#usage.size
   }
 
-  /** The id of the ensemble of this topic that was written last, or null. */
+  /** Resolves with the id of the topic's most recently written log, or with null. */
   async newest(topic: string): Promise<string | null> {
     let found: string | null = null
     let latest = -1
@@ -174,34 +194,41 @@ export class LogStore {
   }
 
   /**
-   * The connection uses this log from now on, until `release`. All other calls with an `id` are for
-   * logs in use. `id`: topic and ensemble. Rejects if the store fails.
+   * Opens the log for a connection, until `release`. `id` is `topic/ensemble`. All other methods
+   * that take an `id` need an open log. Rejects if the store fails.
    */
   async use(id: string, by: LogUser): Promise<void> {
     const open = await this.#load(id, by, true)
     if (open.log !== null) this.#note(open, { day: this.#days.today, ...termsOf(open.log, by.access) })
   }
 
-  /** The connection is over. Its upload stays, so that the page can resume it. */
+  /**
+   * Closes the log for a connection that has ended. Its upload stays, so that the page can resume
+   * it.
+   */
   release(id: string, by: LogUser): void {
     const open = this.#open.get(id)
     if (open === undefined) return
     if (open.unfinished?.by === by) open.discardUnfinished()
     open.users.delete(by)
     this.#leases.release(id, by, open.users.size === 0)
-    // The next connection must find the edits that are still on their way to the store.
+    // Keep the log in memory until its pending edits are stored, so that the next connection sees
+    // them.
     const { written } = open
     void written.then(() => {
       if (open.users.size === 0 && open.written === written && this.#open.get(id) === open) this.#open.delete(id)
     })
   }
 
-  /** Null: nothing is kept under this id, or it is not in memory. */
+  /** Returns the log's head, or null if the log does not exist or is not in memory. */
   get(id: string): Readonly<StoredLog> | null {
     return this.#open.get(id)?.log ?? null
   }
 
-  /** What a page is told first. `id` is null if it has named no ensemble, and there is none. */
+  /**
+   * Returns the summary that a page gets first. `id` is null if it named no ensemble and the topic
+   * has none.
+   */
   summary(id: string | null, by?: LogUser): Omit<LogSummary, 'ensemble'> {
     const log = (id === null ? null : this.get(id)) ?? emptyLog()
     const { first, next, snapshot, bytes, boundary = first } = log
@@ -211,21 +238,22 @@ export class LogStore {
   }
 
   /**
-   * The connection is to write this log alone, or to continue with that. Null: it does, and the last
-   * block still is the one before `number`, which ends with `tag`.
+   * Takes or renews the connection's write lease. Resolves with null on success, which also
+   * confirms that the log still ends with the block before `number`, whose tag is `tag`.
    */
   async hold(id: string, number: number, tag: Uint8Array, by: LogUser): Promise<Refusal | null> {
     const open = this.#writable(id, by, await this.#open.get(id)?.load())
     if (typeof open === 'string') return open
     if (open.log === null || !follows(open.log, number, tag) || open.discardUnfinished()) return 'moved'
     this.#leases.hold(id, by)
-    // A leader answers `sync` by this, so the cache is not enough: another process may have written.
+    // A leader answers `sync` based on this reply, so check the store and not only the cache:
+    // another process may have written.
     return this.#counted(await open.verify())
   }
 
   /**
-   * A page of this browser reads the log. Returns whether another browser has written or read it,
-   * too.
+   * Records that a page of this browser uses the log. Returns true if another browser has also
+   * written or read it.
    */
   visited(id: string, browser: string | null): boolean {
     const open = this.#open.get(id)
@@ -236,7 +264,8 @@ export class LogStore {
   }
 
   /**
-   * Is a limit almost reached: the one for this log (`one`), or that for all? Null: there is room.
+   * Returns which quota is almost used up: this log's (`one`), the server's (`all`), or neither
+   * (null).
    */
   shortage(id: string): 'one' | 'all' | null {
     if (this.bytes > this.#limits.inAll * FULL) return 'all'
@@ -244,7 +273,7 @@ export class LogStore {
     return log !== null && log.bytes > this.#quotaOf(log) * FULL ? 'one' : null
   }
 
-  /** Resolves when the block is durable (null), or with the reason why it is not. */
+  /** Appends a block. Resolves with null when it is durable, or with the reason for refusing it. */
   async append(id: string, block: StoredBlock, by: LogUser): Promise<Refusal | null> {
     const open = this.#writable(id, by, await this.#open.get(id)?.load())
     if (typeof open === 'string') return open
@@ -255,7 +284,8 @@ export class LogStore {
     const isSnapshot = snapshot !== null
     const continues = unfinished?.by === by && unfinished.isSnapshot === isSnapshot && !snapshot?.begins
     if (!continues && open.discardUnfinished()) return 'moved'
-    // What follows a snapshot needs a whole one, and a part needs its beginning.
+    // A record needs a complete snapshot before it, and a later block of a snapshot needs the first
+    // one.
     if (isSnapshot ? !snapshot.begins && !continues : log.snapshot === 0) return 'moved'
     const votes = this.#leases.heard(id, by)
     const size = (isSnapshot ? (log.begun?.bytes ?? 0) : log.bytes) + bytes.length
@@ -277,8 +307,9 @@ export class LogStore {
   }
 
   /**
-   * Starts the upload of a snapshot that will replace the blocks before `number`, which must follow
-   * the last one, with this `tag`. If the upload has begun before, this reports how far it has come.
+   * Starts the upload of a snapshot that will replace the blocks before `number`. The log must
+   * currently end there, with `tag`. If the upload with this id has already started, this returns
+   * its progress.
    */
   async upload(id: string, number: number, tag: Uint8Array, upload: string, by: LogUser): Promise<UploadProgress> {
     const open = this.#writable(id, by, await this.#open.get(id)?.load())
@@ -314,7 +345,10 @@ export class LogStore {
     return this.#counted(await open.edit((edit) => addUploadBlock(edit, number, bytes, retained)))
   }
 
-  /** Reads about `bytes` from this block on, or just before it. See read-blocks.ts. */
+  /**
+   * Reads about `bytes` bytes of blocks, starting at `number` or, with `backward`, ending just
+   * before it.
+   */
   async read(
     id: string,
     { number, bytes, backward }: { readonly number: number; readonly bytes: number; readonly backward: boolean },
@@ -334,7 +368,7 @@ export class LogStore {
     return blocks.length > 0 ? blocks : (refused ?? 'damaged')
   }
 
-  /** Records that a block is missing or its seal is broken, so that a page repairs the log. */
+  /** Records that a block is missing or fails authentication, so that a page repairs the log. */
   reportDamage(id: string, number: number, by: LogUser): void {
     const open = this.#open.get(id)
     if (open?.log != null && !by.isStale && number < open.log.next) void this.#markDamaged(open, number)
@@ -345,8 +379,8 @@ export class LogStore {
   }
 
   /**
-   * Deletes these logs even if pages use them, and calls `deleted` after each one. Resolves when
-   * they have left the disk.
+   * Deletes the matching logs even if pages use them, and calls `deleted` after each one. Resolves
+   * when they are purged from the disk.
    */
   async delete(
     applies: (log: LogListing) => boolean,
@@ -363,8 +397,9 @@ export class LogStore {
   }
 
   /**
-   * Fences the logs of a topic: when this resolves, no process appends to them or confirms a leader
-   * any more. If the log `next` has a whole snapshot, they are deleted. Rejects if the store fails.
+   * Fences the logs of a topic whose secret has changed: once this resolves, no process appends to
+   * them or confirms a leader. If the succeeding log `next` has a complete snapshot, they are
+   * deleted instead. Rejects if the store fails.
    */
   async retire(topic: string, next: string): Promise<'retired' | 'replaced'> {
     const ids = new Set([...this.#open.keys()].filter((id) => id.startsWith(`${topic}/`)))
@@ -379,9 +414,8 @@ export class LogStore {
   }
 
   /**
-   * Once a day, deletes the logs that no page has used on the last `days` days on which this server
-   * ran, and the uploads and half records that no page is there to resume. To be called several
-   * times a day.
+   * Deletes the logs that no page has used for `days` days of server uptime, and abandoned uploads
+   * and incomplete records. Call it several times a day; it does its work once a day.
    */
   async deleteUnvisited(days: number): Promise<void> {
     await this.#days.look()
@@ -392,11 +426,12 @@ export class LogStore {
     const isAbandoned = ({ day = 0, upload, begun }: StoredLog): boolean => Boolean(upload ?? begun) && day < today
     const deleted: string[] = []
     for await (const [id, stored] of this.#heads()) {
-      // The page that has changed the secret was closed before it could ask for this.
+      // Finish a retirement whose page closed after changing the secret, before it could request
+      // the deletion.
       if (stored.successor !== undefined) await this.retire(id.slice(0, id.indexOf('/')), stored.successor)
       if (!isOld(stored) && !isAbandoned(stored)) continue
       await this.#with(id, async (open) => {
-        // A page may have come since the store was read.
+        // Check again, because a page may have connected since the scan read this head.
         const { log, users } = open
         if (log === null || users.size > 1 || !(isOld(log) || isAbandoned(log))) return
         const rule: (edit: LogEdit) => void = isOld(log) ? dropLog : dropUpload
@@ -410,7 +445,7 @@ export class LogStore {
     this.#notice(`Ensembles that no page has visited for ${days} days were deleted: ${deleted.length}.`)
   }
 
-  /** Takes the writes of other processes into the totals, if that is due. */
+  /** Rescans a shared store if that is due, so that the totals include other processes' writes. */
   async recount(): Promise<void> {
     if (this.#isShared && this.#now() >= this.#recountAt) await this.#count()
   }
@@ -432,7 +467,7 @@ export class LogStore {
     return false
   }
 
-  /** Changes a log even if pages write it. Rejects with StorageFailed. */
+  /** Edits a log even while pages write it, retrying lost races. Rejects with StorageFailed. */
   async #force(id: string, rule: (edit: LogEdit) => void): Promise<void> {
     let refused: Refusal | null = 'moved'
     for (let attempt = 0; refused === 'moved' && attempt < FORCE_ATTEMPTS; attempt++)
@@ -447,12 +482,12 @@ export class LogStore {
     if (ids.length > 0) await this.#store.purge(ids.flatMap(prefixesOf).map(withPrefix))
   }
 
-  /** Returns the log if this connection may write it now. */
+  /** Returns the log if this connection may write it now, and otherwise the reason for refusing. */
   #writable(id: string, by: LogUser, isLoaded: boolean | undefined): OpenLog | Refusal {
     if (isLoaded === false) return this.#counted('failed')
     if (this.get(id)?.successor !== undefined) return 'retired'
     if (this.#leases.isHeld(id, by)) return 'held'
-    // If the connection is over, the log may not be in memory any more.
+    // If the connection has ended, the log may no longer be in memory.
     const open = this.#open.get(id)
     return open?.users.has(by) ? open : 'moved'
   }
@@ -462,7 +497,9 @@ export class LogStore {
     return outcome
   }
 
-  /** The most bytes that this log may have. `by` decides if nothing is stored yet. */
+  /**
+   * Returns the log's quota in bytes. For an empty log, it comes from the authorization of `by`.
+   */
   #quotaOf(log: StoredLog, by?: LogUser): number {
     const { owner, quota } = log.bytes === 0 ? termsOf(log, by?.access) : log
     if (quota === undefined) return this.#limits.perEnsemble
@@ -470,8 +507,9 @@ export class LogStore {
   }
 
   /**
-   * May a log or snapshot grow by `added` bytes, to `size`? Only a page that `votes` gets the last
-   * tenth of the server's quota. `overdrawn`: the log, if it may also use the voter's reserve.
+   * True if a log or snapshot may grow by `added` bytes, to `size`. Only a page that `votes` may
+   * use the last tenth of the server's quota. Pass the log as `overdrawn` if it may also use
+   * VOTER_RESERVE.
    */
   #fits(size: number, quota: number, added: number, votes: boolean, overdrawn: StoredLog | null): boolean {
     const { inAll, reserve = VOTER_RESERVE } = this.#limits
@@ -486,7 +524,7 @@ export class LogStore {
     return size <= most
   }
 
-  /** Chooses which blocks before `boundary` stay beside a new snapshot of this size. */
+  /** Chooses which blocks before `boundary` are retained with a new snapshot of this size. */
   async #toRetain(id: string, log: StoredLog, boundary: number, snapshot: number): Promise<Retained | undefined> {
     if (log.damaged !== undefined) return undefined
     const wanted = Math.min(RETAINED_MAX, snapshot * RETAINED_SHARE)
@@ -507,8 +545,8 @@ export class LogStore {
   }
 
   /**
-   * Updates fields of the head that can wait. They do wait while a page votes at another process,
-   * because any edit here would make its next write fail.
+   * Updates non-urgent fields of the head. The update is skipped while a page holds the write lease
+   * at another process, because any edit here would make that page's next write fail.
    */
   #note(open: OpenLog, fields: Partial<StoredLog>): void {
     const { log } = open
@@ -528,7 +566,8 @@ export class LogStore {
       this.release(id, by)
       throw new KeeperError('StorageFailed', 'the store cannot be read')
     }
-    // In a store of its own, no other process can continue the record.
+    // If no other process shares the store, nobody can complete a record that an earlier process
+    // left unfinished.
     if (!this.#isShared && open.unfinished?.by === null) open.discardUnfinished()
     return open
   }

@@ -9,15 +9,17 @@ export interface LogUser {
   /** The fingerprint of its browser, or null. */
   readonly browser: string | null
   readonly access?: Access
-  /** This is set when blocks that the page was told of are deleted or replaced. */
+  /**
+   * Set when blocks that the page knows about are deleted or replaced. Its reads are then refused.
+   */
   isStale?: boolean
 }
 
 /** A record of which only some blocks are stored. */
 interface Unfinished {
-  /** Who sends it. Null: a connection of another or an earlier process. */
+  /** The connection that sends it, or null if that belongs to another or an earlier process. */
   readonly by: LogUser | null
-  /** The tag of the block before it. */
+  /** The tag (the last 16 bytes) of the block before the record. */
   readonly after: Uint8Array
   readonly isSnapshot: boolean
 }
@@ -25,22 +27,28 @@ interface Unfinished {
 const layoutOf = (log: StoredLog): string => [log.first, log.boundary, oldestOf(log)].join()
 
 /**
- * The head of a log that connections of this process use. It is only a cache: every edit is a
- * compare-and-swap against the head that it was based on. Edits are pipelined, so the cache runs
- * ahead of the store. If one fails, so do those after it, and the head is read again.
+ * The cached head (the metadata) of a stored log that connections of this process use. Every edit
+ * is a compare-and-swap against the head that it was based on, so a stale cache does no harm. Edits
+ * are pipelined, so the cache runs ahead of the store. If one fails, all later ones fail too, and
+ * the head is reloaded.
  */
 export class OpenLog {
   readonly id: string
   readonly users = new Set<LogUser>()
   readonly #store: Store
   readonly #usage: () => Usage
-  /** The head as the store has it after all swaps so far. Null: nothing is stored. */
+  /**
+   * The head's JSON as it will be once all pending swaps succeed. Null if the log does not exist.
+   */
   #head: string | null = null
   #log: StoredLog | null = null
   #isCurrent = false
   #loading: Promise<boolean> | null = null
   unfinished: Unfinished | null = null
-  /** The outcome of the last swap. Null: it and all before it are durable. */
+  /**
+   * The outcome of the last swap. It resolves with null once that swap and all earlier ones are
+   * durable.
+   */
   written: Promise<Refusal | null> = Promise.resolve(null)
 
   constructor(id: string, store: Store, usage: () => Usage) {
@@ -53,18 +61,27 @@ export class OpenLog {
     return this.#log
   }
 
-  /** Reads the head if it is unknown. False: the store has failed. Callers resume in order. */
+  /**
+   * Loads the head unless it is cached. Resolves with false if the store fails. Concurrent callers
+   * resume in order.
+   */
   async load(): Promise<boolean> {
     if (!this.#isCurrent) this.#loading ??= this.#read()
     return (await this.#loading) ?? true
   }
 
-  /** Asks the store whether no other process has changed the log. Null: none has. */
+  /**
+   * Checks the cached head against the store. Resolves with null if no other process has changed
+   * the log.
+   */
   verify(): Promise<Refusal | null> {
     return this.#swap(this.#head)
   }
 
-  /** Applies a rule of stored-log.ts, and writes its changes and the head in one transaction. */
+  /**
+   * Applies one of the functions of stored-log.ts, and writes its changes and the head in one
+   * transaction.
+   */
   edit(rule: (edit: LogEdit) => void): Promise<Refusal | null> {
     const log = this.#log ?? emptyLog()
     const [before, next, layout] = [weightOf(log), log.next, layoutOf(log)]
@@ -116,7 +133,7 @@ export class OpenLog {
       this.#isCurrent = true
       return true
     } catch {
-      // Callers refuse their requests, and the next one reads again.
+      // The callers refuse their requests, and the next caller tries to load again.
       return false
     } finally {
       this.#loading = null

@@ -14,8 +14,9 @@ export interface BlocksRead {
 }
 
 /**
- * Reads about `bytes` of the log from this block on. A read ends at the end of an uploaded snapshot,
- * because pages of the previous release demand one chain of tags within an answer.
+ * Reads about `bytes` bytes of a stored log, starting at the block `from`. A read stops at the end
+ * of an uploaded snapshot, because older pages require the blocks of one reply to form a single
+ * chain, in which each block starts with the tag of the previous one.
  */
 export function readForward(
   store: Store,
@@ -30,7 +31,10 @@ export function readForward(
   return readRange(store, (number) => snapshotKey(id, boundary, number), start, boundary, bytes, false)
 }
 
-/** Reads about `bytes` just before this block, of those that were appended to the log. */
+/**
+ * Reads about `bytes` bytes that end just before the block `until`. It skips an uploaded snapshot,
+ * and reads appended blocks only.
+ */
 export const readBackward = (
   store: Store,
   id: string,

@@ -1,15 +1,22 @@
 /**
- * The rules by which one ensemble's log changes at the server. They use no clock and no I/O: each
- * one updates the log's head, and reports the keys to write or delete in the same atomic batch.
+ * The state transitions of one ensemble's log at a signaling server. They use no clock and no I/O:
+ * each updates the log's head (its metadata), and reports the keys to write or delete in the same
+ * atomic batch.
+ *
+ * A log is a chain of numbered blocks: a snapshot, followed by records of one or more blocks. Each
+ * block starts with the tag (the last 16 bytes) of the previous one. A new snapshot is either
+ * appended like a record, or uploaded beside the log while appends continue.
  */
 import { toHex } from '../../base/bytes.ts'
 import { TAG_BYTES } from '../../base/server-log-protocol.ts'
 
-/** The head of one ensemble's log, stored as JSON. The blocks themselves are sealed by pages. */
+/** The head of one ensemble's log, stored as JSON. Pages encrypt the blocks themselves. */
 export interface StoredLog {
-  /** The first block of the log. A whole snapshot begins with it, unless `snapshot` is 0. */
+  /** The number of the first block. A complete snapshot starts there, unless `snapshot` is 0. */
   first: number
-  /** The number of the next block. Only those of a discarded record are used again. */
+  /**
+   * The number of the next block. Numbers are reused only after an incomplete record is discarded.
+   */
   next: number
   /** The tag of the last block, as hexadecimal digits. */
   last: string
@@ -17,30 +24,37 @@ export interface StoredLog {
   bytes: number
   /** The size of the snapshot alone. */
   snapshot: number
-  /** The first block of a record that is not whole yet, and the size of what has come of it. */
+  /** An incomplete record or appended snapshot: its first block, and the bytes received so far. */
   begun: { readonly at: number; readonly bytes: number } | null
-  /** When the last block came, in milliseconds since 1970. */
+  /** When the last block arrived, in milliseconds since 1970. */
   heard: number
   /**
-   * Fingerprints of browsers that have written or read the log: two at most, because that tells
-   * each of them that there is another one.
+   * The fingerprints of browsers that have written or read the log. Two are enough to tell any
+   * browser that it is not the only one.
    */
   browsers?: readonly string[]
-  /** On which day of the server (see UptimeDays) a page last used the log. Left out: on none. */
+  /** The day of server uptime (see UptimeDays) on which a page last used the log, if any. */
   day?: number
-  /** The blocks before this one are an uploaded snapshot, which has keys of its own. */
+  /** The blocks before this number are an uploaded snapshot, stored under `snapshotKey`. */
   boundary?: number | undefined
-  /** The last blocks that this snapshot has replaced. They stay for devices that lack little. */
+  /**
+   * The last blocks that the uploaded snapshot replaced, kept for devices that are slightly behind.
+   */
   retained?: Retained | undefined
-  /** A snapshot that is on its way. It is no part of the log until its last block is here. */
+  /** A snapshot upload in progress. It becomes part of the log with its last block. */
   upload?: Upload | undefined
-  /** The size of the log when a voter first exceeded the quota. */
+  /** The size of the log when a voting page first exceeded the quota. */
   overdrawnAt?: number | undefined
   /** The highest block that is known to be damaged. */
   damaged?: number | undefined
-  /** The log that follows this one under a new secret. Nothing is added to this one any more. */
+  /**
+   * The id of the log that replaces this one after a change of the secret. If set, this log is
+   * read-only.
+   */
   successor?: string | undefined
-  /** See Access. */
+  /**
+   * The route (the hash of the ensemble's name), and the owner and quota that `authorize` returned.
+   */
   route?: string | undefined
   owner?: string | undefined
   quota?: number | undefined
@@ -57,7 +71,7 @@ export interface Upload {
   /** The snapshot replaces the blocks before `at`, whose size is `replaces`. */
   readonly at: number
   readonly replaces: number
-  /** The blocks that have come, and the tag of the last one. The last number will be `at - 1`. */
+  /** The blocks received so far, and the tag of the last one. The final block will be `at - 1`. */
   blocks: { readonly first: number; readonly next: number; readonly last: string } | null
   bytes: number
 }
@@ -65,9 +79,14 @@ export interface Upload {
 export interface StoredBlock {
   readonly number: number
   readonly bytes: Uint8Array
-  /** Part of a snapshot: it `begins` or `ends` with this block. Null: what follows the snapshot. */
+  /**
+   * For a block of a snapshot, whether it is the first or the last one. Null for a block of a
+   * record.
+   */
   readonly snapshot: { readonly begins: boolean; readonly ends: boolean } | null
-  /** Its record, which is no snapshot, continues in the next block. Older pages leave this out. */
+  /**
+   * True if the block's record continues in the next block. Not for snapshots; older pages omit it.
+   */
   readonly continues?: boolean
 }
 
@@ -92,13 +111,13 @@ export const numberOf = (key: string): number => Number.parseInt(key.slice(key.l
 /** The first block that is stored under `blockKey`. */
 export const oldestOf = (log: StoredLog): number => log.retained?.from ?? log.boundary ?? log.first
 
-/** Everything that the log takes on the disk, in bytes. */
+/** Returns the log's total size on disk in bytes, including retained blocks and an upload. */
 export const footprint = (log: StoredLog): number => log.bytes + (log.retained?.bytes ?? 0) + (log.upload?.bytes ?? 0)
 
 const firstBytes = (block: Uint8Array): string => toHex(block.subarray(0, TAG_BYTES))
 const tagOf = (block: Uint8Array): string => toHex(block.subarray(-TAG_BYTES))
 
-/** Is this the number of the next block, and does `bytes` begin with the tag of the last one? */
+/** True if `number` is the next block number, and `bytes` starts with the tag of the last block. */
 export const follows = (log: StoredLog, number: number, bytes: Uint8Array): boolean =>
   number === log.next && firstBytes(bytes) === (log.last || '0'.repeat(2 * TAG_BYTES))
 
@@ -119,8 +138,8 @@ export function addBlock(edit: LogEdit, { number, bytes, snapshot, continues = f
 }
 
 /**
- * Makes the log end where its unfinished record began, after the block with this tag. No page
- * depends on these blocks, and they would otherwise count against the quota.
+ * Truncates the log's incomplete record. `tag` is that of the block before it. No page depends on
+ * these blocks, and they would otherwise count against the quota.
  */
 export function rollBack({ id, log, change }: LogEdit, tag: Uint8Array): void {
   if (log.begun === null) return
@@ -132,7 +151,7 @@ export function rollBack({ id, log, change }: LogEdit, tag: Uint8Array): void {
   log.begun = null
 }
 
-/** Starts an upload that will replace all that the log has now. */
+/** Starts the upload of a snapshot that will replace the log's current content. */
 export function beginUpload(edit: LogEdit, id: string): void {
   const { log } = edit
   makeRoom(edit)
@@ -140,8 +159,8 @@ export function beginUpload(edit: LogEdit, id: string): void {
 }
 
 /**
- * Is this the next block of the upload? The last one also needs a whole record after the snapshot,
- * because pages find the tag to append to in the log's last block.
+ * True if this is the next block of the upload. The log must also have a complete record after the
+ * snapshot's position, because pages take the tag to append to from the log's last block.
  */
 export function continuesUpload({ upload, next, begun }: StoredLog, number: number, bytes: Uint8Array): boolean {
   if (upload === undefined || number >= upload.at || (begun?.at ?? next) <= upload.at) return false
@@ -149,8 +168,8 @@ export function continuesUpload({ upload, next, begun }: StoredLog, number: numb
 }
 
 /**
- * Stores a block that `continuesUpload`. With the last one the snapshot becomes current, and of the
- * blocks that it replaces only `retained` stay.
+ * Stores a block for which `continuesUpload` is true. With the last block, the snapshot becomes
+ * current, and the blocks that it replaces are deleted, except for `retained`.
  */
 export function addUploadBlock(edit: LogEdit, number: number, bytes: Uint8Array, retained?: Retained): void {
   const { id, log, change } = edit
@@ -193,7 +212,7 @@ export function markDamaged(edit: LogEdit, number: number): void {
   else log.damaged = Math.max(log.damaged ?? 0, number)
 }
 
-/** A new snapshot begins, and only the log itself may stay beside it. */
+/** Frees space for a new snapshot, by deleting any unfinished upload and the retained blocks. */
 function makeRoom(edit: LogEdit): void {
   dropUpload(edit)
   dropRetained(edit)
@@ -206,7 +225,7 @@ function deleteBefore({ id, log, change }: LogEdit, until: number): void {
   for (let number = oldestOf(log); number < until; number++) change(blockKey(id, number), null)
 }
 
-/** The log begins with a new snapshot, at the block `first`. */
+/** Updates the head for a log that now starts with a new snapshot, at the block `first`. */
 function replaced(log: StoredLog, first: number, snapshot: number, bytes: number): void {
   const damaged = (log.damaged ?? -1) < first ? undefined : log.damaged
   Object.assign(log, {

@@ -4,23 +4,23 @@ const DAYS = 'days'
 const DAY_MS = 24 * 3_600_000
 
 /**
- * Counts the days on which a server ran, across its starts. Only on these could a page visit its
- * log. So a server that was off for a month takes no ensemble for abandoned, and a clock that jumps
- * counts as one day.
+ * Counts the days on which a server ran, across restarts. Logs expire by this count, because pages
+ * can only use them on such days. So a server that was off for a month does not consider its
+ * ensembles abandoned, and a jump of the clock counts as one day.
  */
 export class UptimeDays {
   readonly #store: Store | null
-  /** The date of the last look, in days since 1970. */
+  /** The date of the last `look`, in days since 1970. */
   #date = 0
-  /** The number of this day. */
+  /** The number of the current day in this count. */
   today = 0
 
-  /** Without a store every day counts. */
+  /** Without a store, every calendar day counts. */
   constructor(store: Store | null) {
     this.#store = store
   }
 
-  /** To be called several times a day. */
+  /** Updates `today`. Call it several times a day. */
   async look(): Promise<void> {
     const date = Math.floor(Date.now() / DAY_MS)
     if (date === this.#date) return

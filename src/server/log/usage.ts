@@ -6,13 +6,16 @@ export interface Weight {
   readonly owner: string | undefined
 }
 
-/** A retired log does not count for its owner, who needs the room for its successor. */
+/**
+ * A retired log does not count against its owner's quota, because the owner needs the space for the
+ * log that replaces it.
+ */
 export const weightOf = (log: StoredLog): Weight => ({
   bytes: footprint(log),
   owner: log.successor === undefined ? log.owner : undefined,
 })
 
-/** The totals against which quotas are checked. */
+/** The total size of the stored logs, overall and by owner, against which quotas are checked. */
 export class Usage {
   bytes = 0
   /** The number of logs. */

@@ -1,21 +1,25 @@
 import type { Peers } from '../peers.ts'
 
-/** For so many milliseconds after its last message a connection keeps a log to itself. */
+/** How long a write lease lasts after its holder's last message, in milliseconds. */
 const HELD_MS = 2000
 
 /**
- * Which connection writes an ensemble's log alone, because its page votes with it. Two pages that
- * do not see each other would otherwise take the log from each other in turns. Nothing depends on
- * this but progress: a block is taken only after the last one in any case.
+ * Tracks which connection has the exclusive right to write each log. A page takes this lease when
+ * it runs the witness, the voter whose log is at the server. Without leases, two pages that cannot
+ * see each other would keep taking the log from each other. Leases only ensure progress, not
+ * safety: a block is accepted only if it follows the last one in any case.
  */
 export class WriteLeases {
   readonly #holders = new Map<string, { readonly by: object; heard: number }>()
-  /** When another process last answered that it has the holder, for the logs that are open here. */
+  /**
+   * For each log that is open here, when another process last reported that it has the lease
+   * holder.
+   */
   readonly #elsewhere = new Map<string, number>()
   readonly #now: () => number
   readonly #peers: Peers | null
 
-  /** `now`: monotonic milliseconds. */
+  /** `now` returns monotonic milliseconds. */
   constructor(now: () => number, peers: Peers | null) {
     this.#now = now
     this.#peers = peers
@@ -38,18 +42,18 @@ export class WriteLeases {
     return this.#isFresh(this.#elsewhere.get(id))
   }
 
-  /** Does another connection hold the log of this id? */
+  /** True if a connection other than `by` holds the log's lease. */
   isHeld(id: string, by: object): boolean {
     const holder = this.#holders.get(id)
     return holder?.by !== by && (this.#isFresh(holder?.heard) || this.isHeldElsewhere(id))
   }
 
-  /** The log must not be held by another connection. */
+  /** Gives the lease to this connection. The caller must have checked `isHeld`. */
   hold(id: string, by: object): void {
     this.#holders.set(id, { by, heard: this.#now() })
   }
 
-  /** Does this connection hold the log? If so, its lease is renewed. */
+  /** Returns true if this connection holds the lease, and renews the lease if so. */
   heard(id: string, by: object): boolean {
     const holder = this.#holders.get(id)
     if (holder?.by !== by) return false
@@ -57,7 +61,10 @@ export class WriteLeases {
     return true
   }
 
-  /** The connection is over. `isLast`: no other one of this process uses the log. */
+  /**
+   * Releases the lease of a connection that has ended. `isLast` means that no other connection of
+   * this process uses the log.
+   */
   release(id: string, by: object, isLast: boolean): void {
     if (this.#holders.get(id)?.by === by) this.#holders.delete(id)
     if (isLast) this.#elsewhere.delete(id)
