@@ -1,4 +1,4 @@
-// What `tabkeeper` exports. `tabkeeper/react` and `tabkeeper/node` have an index.ts of their own.
+// The public API of `tabkeeper`. `tabkeeper/react` and `tabkeeper/node` have their own index.ts.
 export { type ErrorCode, KeeperError, type KeeperErrorDetails, type Outcome } from './base/errors.ts'
 export type { EnsembleId, ReplicaId, SessionId } from './base/ids.ts'
 export { formatZxid, type Zxid } from './base/zxid.ts'

@@ -2,8 +2,8 @@
 export const RELEASE = 'tabkeeper 0.1.0'
 
 /**
- * The name of this build. A page and a worker of different builds refuse each other, and replicas
- * send it to their peers. In the package, scripts/stamp-build.ts has replaced `source` by a hash of
- * the sources.
+ * Identifies the exact version of the code. A page and a worker with different values refuse to
+ * work together, and replicas send it to their peers. In the published package,
+ * scripts/stamp-build.ts replaces `source` with a hash of the sources.
  */
 export const BUILD: string = `${RELEASE}+source`

@@ -9,30 +9,31 @@ declare class TextDecoder {
 declare function btoa(binary: string): string
 declare function atob(text: string): string
 
-// Made on first use, because Jest's jsdom lacks both, and to import the library there is no error.
+// These are created on first use, because Jest's jsdom lacks both, and importing the library there
+// must not throw.
 let encoder: TextEncoder | undefined
 let decoder: TextDecoder | undefined
 
-/** Lone surrogates become U+FFFD, as everywhere on the platform. */
+/** Encodes a text as UTF-8. Lone surrogates become U+FFFD, as everywhere on the platform. */
 export function utf8(text: string): Uint8Array<ArrayBuffer> {
   encoder ??= new TextEncoder()
   return encoder.encode(text)
 }
 
-/** Throws a TypeError if the bytes are not UTF-8. */
+/** Decodes UTF-8. Throws a TypeError if the bytes are not valid UTF-8. */
 export function fromUtf8(bytes: Uint8Array): string {
   decoder ??= new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
   return decoder.decode(bytes)
 }
 
-/** Also true for an array of another window, or of the realm in which Jest keeps Node's classes. */
+/**
+ * True for a Uint8Array, including one from another realm (another window, or Node's classes under
+ * Jest), for which `instanceof` fails.
+ */
 export const isBytes = (value: unknown): value is Uint8Array =>
   Object.prototype.toString.call(value) === '[object Uint8Array]'
 
-/**
- * The text of bytes that another program may have written; empty for null and for bytes that are
- * not UTF-8.
- */
+/** Decodes untrusted bytes as UTF-8. Returns an empty string for null and for invalid UTF-8. */
 export function textOrEmpty(bytes: Uint8Array | null): string {
   try {
     return bytes === null ? '' : fromUtf8(bytes)
@@ -42,8 +43,8 @@ export function textOrEmpty(bytes: Uint8Array | null): string {
 }
 
 /**
- * The bytes in a buffer of their own; a copy, unless they have one. A structured clone of a view,
- * as IndexedDB makes it, copies the view's whole buffer.
+ * Returns the bytes in a buffer of their own, copying them if they are a view into a larger one. A
+ * structured clone of a view, as IndexedDB makes it, would copy the whole buffer.
  */
 export const owned = (bytes: Uint8Array): Uint8Array =>
   bytes.length === bytes.buffer.byteLength ? bytes : bytes.slice()
@@ -52,12 +53,12 @@ export const owned = (bytes: Uint8Array): Uint8Array =>
 const FREED_BYTES_MIN = 2048
 
 /**
- * Frees the buffer of bytes that were copied elsewhere and are not needed any more. They may be
- * empty afterwards. A view of a part of a buffer stays as it is, and so do all bytes in browsers
- * without `ArrayBuffer.transfer`.
+ * Frees the buffer of bytes that are no longer needed, which may leave them empty. It does nothing
+ * for a view of part of a buffer, or in browsers without `ArrayBuffer.transfer`.
  *
- * The next buffer then gets the same memory. The garbage collector would free thousands at once,
- * Chromium would return them to the system, and each page of a new buffer would cost a page fault.
+ * The next allocation then reuses the memory. The garbage collector would instead free thousands of
+ * buffers together, Chromium would return them to the system, and each memory page of a new buffer
+ * would cost a page fault.
  */
 export function free(bytes: Uint8Array): void {
   if (bytes.length < FREED_BYTES_MIN || bytes.length < bytes.buffer.byteLength) return
@@ -68,9 +69,9 @@ export function free(bytes: Uint8Array): void {
 const SLAB_BYTES = 16 * 1024
 
 /**
- * Copies small byte arrays into shared buffers. To get and free memory for each array takes V8 a
- * microsecond, ten times as long as the copy. A buffer is freed together with the last of its
- * arrays, so use a slab for arrays that live about equally long.
+ * Copies small byte arrays into shared buffers. Allocating and freeing a buffer for each array
+ * takes V8 a microsecond, ten times as long as the copy. A buffer is freed only with the last of
+ * its arrays, so use a slab for arrays with similar lifetimes.
  */
 export class Slab {
   #bytes: Uint8Array = EMPTY
@@ -105,8 +106,8 @@ export function concat(parts: readonly Uint8Array[]): Uint8Array<ArrayBuffer> {
 }
 
 /**
- * Is the content equal? The time that this takes depends on the lengths only, so it gives nothing
- * away about a secret.
+ * Compares two byte arrays in constant time for a given length, so that timing reveals nothing
+ * about a secret.
  */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a.length !== b.length) return false
@@ -121,14 +122,14 @@ export const toHex = (bytes: Uint8Array): string => {
   return out
 }
 
-/** Base64 by RFC 4648, padded. */
+/** Encodes bytes as padded base64 (RFC 4648). */
 export function toBase64(bytes: Uint8Array): string {
   let binary = ''
   for (const byte of bytes) binary += String.fromCharCode(byte)
   return btoa(binary)
 }
 
-/** Null: `text` is not base64. */
+/** Decodes base64. Returns null if `text` is invalid. */
 export function fromBase64(text: string): Uint8Array<ArrayBuffer> | null {
   try {
     return Uint8Array.from(atob(text), (char) => char.charCodeAt(0))

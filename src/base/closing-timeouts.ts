@@ -1,7 +1,11 @@
 /**
  * The timeouts of closing a page, in milliseconds. A page ends in one of two ways. The browser may
- * unload it, and then its worker has only moments to say goodbye. Or `keeper.close()` shuts it down
- * gracefully, and then the page waits for its worker. See docs/protocol.md, "The only vote".
+ * unload it, and then its worker has only moments to send a *goodbye*, which ends its session and
+ * gives up its vote. Or `keeper.close()` shuts it down gracefully, and then the page waits for its
+ * worker.
+ *
+ * If the page had the only vote, the replica that gets it is the *heir*. See docs/protocol.md, "The
+ * only vote".
  */
 import { TIMES } from './limits.ts'
 
@@ -18,15 +22,16 @@ export const PAGEHIDE_HOLD_MS = 100
  */
 export const SUSPEND_HOLD_MS: number = PAGEHIDE_HOLD_MS / 2
 /**
- * How long a session whose lock is free may still be ended by its page's goodbye, which also gives
- * its tasks back. After that, another tab ends it as after a crash.
+ * How long other tabs wait for a page's goodbye after its session's Web Lock becomes free. The
+ * goodbye also returns the page's tasks to their queues. After that, another tab ends the session
+ * as after a crash.
  */
 export const SESSION_GOODBYE_WAIT_MS: number = PAGEHIDE_HOLD_MS
-/** How long the core keeps the link to a voter in another browser whose page is unloading. */
+/** How long Zab keeps the link to a voter in another browser whose page is unloading. */
 export const CLOSING_VOTER_WAIT_MS: number = PAGEHIDE_HOLD_MS + TIMES.tick
 /** How long the connection to a member that is gone stays open, for messages still in flight. */
 export const LINGER_MS: number = 5 * PAGEHIDE_HOLD_MS
-/** How long the core waits for the goodbye of the only voter: as long as its connection lingers. */
+/** How long Zab waits for the goodbye of the only voter: as long as its connection stays open. */
 export const VOTE_GOODBYE_WAIT_MS: number = LINGER_MS
 /**
  * How long an heir waits for a leader that has given its vote away, before it takes over. A leader
@@ -42,13 +47,13 @@ export const TAKE_OVER_AFTER_MS: number = TIMES.heartbeat + 3 * TIMES.tick
  */
 export const HAND_OVER_MS = 1000
 /**
- * How long a closing replica stays for the others: a leader until its handover is over, a follower
- * until its leader begins to take its vote away.
+ * How long a closing replica keeps running for the others: a leader until its handover is complete,
+ * and a follower until its leader starts to remove its vote.
  */
 export const SHUTDOWN_MS: number = HAND_OVER_MS + 4 * TIMES.tick
 /**
- * The same once a change of voters has begun. If the replica ended halfway through that change, the
- * others might be left without a quorum.
+ * Replaces `SHUTDOWN_MS` once a change of voters has begun. If the replica stopped halfway through
+ * that change, the others might be left without a quorum.
  */
 export const SHUTDOWN_DURING_CHANGE_MS: number = SHUTDOWN_MS + TIMES.silence
 /** How long a page waits for its worker to release the replica, before it terminates the worker. */

@@ -153,18 +153,29 @@ export type LocalCode =
   /** No member in reach accepts another client. Try again, or open the page with a replica. */
   | 'TooManySessions'
 
+/**
+ * The `code` of a {@link KeeperError}: one of ZooKeeper's error codes, or one that only this
+ * library has.
+ */
 export type ErrorCode = keyof typeof ERROR_CODES | LocalCode
 
 /**
- * Was the write applied? `unknown`: it was sent, but its result never came, for example because the
- * connection broke or the caller stopped waiting. `applied` is not used at present.
+ * Whether a failed call's write was applied. `unknown` means that the write was sent, but no result
+ * arrived, for example because the connection broke or the caller stopped waiting. `applied` is
+ * currently unused.
  */
 export type Outcome = 'not-applied' | 'applied' | 'unknown'
 
+/** The optional details that the constructor of {@link KeeperError} accepts. */
 export interface KeeperErrorDetails {
   /** The path of the znode, or the name of the argument, that the error is about. */
   readonly path?: string | undefined
+  /**
+   * Whether the write was applied. It defaults to `unknown` for `ConnectionLoss`, and to
+   * `not-applied` otherwise.
+   */
   readonly outcome?: Outcome
+  /** The underlying error, which becomes the error's `cause`. */
   readonly cause?: unknown
   /** Only for a failed `multi`: one code for each operation. */
   readonly results?: readonly ErrorCode[]
@@ -177,16 +188,22 @@ const RETRYABLE: ReadonlySet<ErrorCode> = new Set([
   'TooManySessions',
 ])
 
-/** The error that calls of this library reject with. Its `code` says what has happened. */
+/**
+ * The error that this library's calls throw or reject with. Check its `code` to see what happened.
+ */
 export class KeeperError extends Error {
+  /** Always `KeeperError`. */
   override readonly name = 'KeeperError'
+  /** The kind of error, such as `NoNode`. */
   readonly code: ErrorCode
   /** The path of the znode, or the name of the argument, that the error is about. */
   readonly path: string | undefined
+  /** Whether the call's write was applied. */
   readonly outcome: Outcome
   /** Only for a failed `multi`: one code for each operation. */
   readonly results: readonly ErrorCode[] | undefined
 
+  /** Creates an error. Without `message`, the message consists of the code and the path. */
   constructor(code: ErrorCode, message?: string, details: KeeperErrorDetails = {}) {
     super(message ?? (details.path === undefined ? code : `${code}: ${details.path}`), { cause: details.cause })
     this.code = code
@@ -196,21 +213,23 @@ export class KeeperError extends Error {
   }
 
   /**
-   * May the same call succeed later? If `outcome` is `unknown`, look first whether the write was
-   * applied; otherwise it may be applied twice.
+   * True if the same call may succeed later. If `outcome` is `unknown`, check whether the write was
+   * applied before you retry, or it may be applied twice.
    */
   get retryable(): boolean {
     return RETRYABLE.has(this.code)
   }
 }
 
-/** The error for a call or a wait that its caller's signal has ended. `path`: the call's znode. */
+/**
+ * Returns the error for a call that the caller's signal has aborted. `path` is the call's znode.
+ */
 export const abortedBySignal = (signal: { readonly reason: unknown } | undefined, path?: string): KeeperError => {
   const message = path === undefined ? 'Aborted: by its signal' : `Aborted: ${path}: by its signal`
   return new KeeperError('Aborted', message, { path, cause: signal?.reason })
 }
 
-/** Is it a KeeperError with one of these codes? */
+/** True if `error` is a KeeperError with one of these codes. */
 export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): error is KeeperError =>
   error instanceof KeeperError && codes.includes(error.code)
 
@@ -218,5 +237,5 @@ const NAMES = new Map<number, ErrorCode>(
   Object.entries(ERROR_CODES).map(([name, number]) => [number, name as ErrorCode]),
 )
 
-/** The name of an error number from the wire; an unknown one is a `SystemError`. */
+/** Returns the code for a ZooKeeper error number. Unknown numbers become `SystemError`. */
 export const errorName = (number: number): ErrorCode => NAMES.get(number) ?? 'SystemError'

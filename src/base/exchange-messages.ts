@@ -1,17 +1,17 @@
 import type { ReplicaId } from './ids.ts'
 
 /**
- * The messages between a page and the exchange (workers/exchange.ts), which hands ports from one
- * page of this browser to another. `page`, `from` and `to` are names of pages, made of the
- * ensemble's and the replica's id.
+ * The messages between a page and the *exchange* (workers/exchange.ts), a SharedWorker that passes
+ * MessagePorts between pages of one browser, so that they can link without WebRTC. `page`, `from`
+ * and `to` are page names, made of the ensemble's id and the replica's id.
  */
 export type ExchangeMessage =
-  /** A page is there, or goes. The exchange sends `enter` back as soon as it knows the page. */
+  /** Registers or unregisters a page. The exchange echoes `enter` to confirm the registration. */
   | { readonly kind: 'enter' | 'leave'; readonly page: string }
   /**
-   * Offers a link. Three ports come with it, which are the receiver's ends of the channels for
-   * control, for streams and for what pages say to each other; older releases send and take only
-   * the first two. The answer has the same token.
+   * Offers a link. The message transfers three ports, the receiver's ends of the link's channels:
+   * for control, for streams, and for messages between pages. Older releases send and accept only
+   * the first two. The `answer` repeats the `token`.
    */
   | {
       readonly kind: 'offer'

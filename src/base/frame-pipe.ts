@@ -7,8 +7,8 @@ export interface FramePipe {
   close(): void
   onframe: ((frame: Uint8Array) => void) | null
   /**
-   * Called once, whichever end has closed the pipe. `full`: the other end takes no more clients
-   * now.
+   * Called once, whichever end has closed the pipe. `full` is true if the other end closed it
+   * because it accepts no more clients.
    */
   onclose: ((reason: string, full?: boolean) => void) | null
 }

@@ -4,15 +4,15 @@
  */
 export type ReplicaId = number & { readonly __replica: never }
 /**
- * An ensemble's identity: 32 lower-case hexadecimal digits, drawn at random when it is founded.
- * Replicas of different ensembles never exchange a Zab message.
+ * An ensemble's identity: 32 lower-case hexadecimal digits, generated randomly when the ensemble is
+ * created. Replicas of different ensembles never replicate to each other.
  */
 export type EnsembleId = string & { readonly __ensemble: never }
-/** ZooKeeper's 64-bit session id. 0n is none. */
+/** A session's 64-bit id, as in ZooKeeper. `0n` means no session. */
 export type SessionId = bigint & { readonly __session: never }
 /**
- * One link between two replicas. A link that is opened again has another id, so that frames of the
- * old one are recognised.
+ * Identifies one link between two replicas. A reopened link gets a new id, so that frames of the
+ * old link can be recognised.
  */
 export type LinkId = number & { readonly __link: never }
 
@@ -27,9 +27,12 @@ export const isEnsembleId = (value: unknown): value is EnsembleId =>
 /** A session id as 16 lower-case hexadecimal digits. */
 export const sessionToHex = (session: SessionId): string => BigInt.asUintN(64, session).toString(16).padStart(16, '0')
 
-/** Reads what `sessionToHex` has written. Null: `hex` is something else. */
+/** Parses the output of `sessionToHex`. Returns null for any other text. */
 export const sessionFromHex = (hex: string): SessionId | null =>
   /^[0-9a-f]{16}$/.test(hex) ? (BigInt.asIntN(64, BigInt(`0x${hex}`)) as SessionId) : null
 
-/** The beginning of an ensemble's id, which stays the same when its secret is changed. */
+/**
+ * Returns the first half of an ensemble's id. A change of the secret creates a new id with the same
+ * first half.
+ */
 export const familyOf = (ensemble: EnsembleId): string => ensemble.slice(0, 16)

@@ -11,8 +11,8 @@ function toJSON(this: object): object {
 const METHOD: PropertyDescriptor = { value: toJSON, configurable: true, writable: true, enumerable: false }
 
 /**
- * Gives the object a hidden method `toJSON`, and returns it. Without that JSON.stringify throws,
- * because session ids are BigInts. They become `0x` and 16 hexadecimal digits, as in
- * `keeper.inspect()`. The object can be compared, spread and cloned as before.
+ * Adds a non-enumerable `toJSON` method to the object, and returns the object. Without it,
+ * JSON.stringify throws on session ids, which are BigInts. They become `0x` and 16 hexadecimal
+ * digits, as in `keeper.inspect()`. The object can be compared, spread and cloned as before.
  */
 export const jsonable = <T extends object>(object: T): T => Object.defineProperty(object, 'toJSON', METHOD)

@@ -1,14 +1,20 @@
+// The ACL scheme `key`, in which a client authenticates by signing a challenge with a private key.
+// The client and the replica share these definitions.
 import { concat, utf8 } from './bytes.ts'
 import type { SessionId } from './ids.ts'
 
-/** In bytes. A point of P-256, uncompressed: WebCrypto's `raw` (SEC 1, 2.3.3). */
+/**
+ * The length of a public key in bytes: an uncompressed P-256 point, WebCrypto's `raw` format (SEC
+ * 1, 2.3.3).
+ */
 export const PUBLIC_KEY_LENGTH = 65
-/** In bytes. r and s, 32 bytes each: WebCrypto's ECDSA signatures. */
+/** The length of a WebCrypto ECDSA signature in bytes: r and s, 32 bytes each. */
 export const SIGNATURE_LENGTH = 64
 
 /**
- * What the owner of a key signs, by ECDSA over SHA-256: the id and the password of its session. No
- * client can choose these, so a proof is good for one session only, even if it is overheard.
+ * Returns the challenge that a client signs (ECDSA over SHA-256), made of its session's id and
+ * password. No client can choose these, so an intercepted proof cannot be replayed in another
+ * session.
  */
 export function keyChallenge(session: SessionId, password: Uint8Array): Uint8Array<ArrayBuffer> {
   const id = new Uint8Array(8)

@@ -1,7 +1,7 @@
 /**
- * The time until something ends for a reason, such as a worker or a connection. Waits can be
- * limited to it. `Promise.race` with one promise of the end would do the same, but that promise
- * would keep the result of each race in memory until the end.
+ * The lifetime of a resource such as a worker or a connection. Promises that are wrapped with
+ * `within` reject when it ends. `Promise.race` against one long-lived promise would do the same,
+ * but that promise would keep the result of every race in memory until the end.
  */
 export class Lifetime {
   readonly #waiting = new Set<(why: unknown) => void>()
@@ -11,7 +11,7 @@ export class Lifetime {
     return this.#end !== null
   }
 
-  /** All waits reject with `why`, also later ones. Only the first call counts. */
+  /** Rejects all pending and future waits with `why`. Only the first call has an effect. */
   end(why: unknown): void {
     this.#end ??= { why }
     for (const reject of this.#waiting) reject(why)

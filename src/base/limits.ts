@@ -1,21 +1,24 @@
 /** Limits of what the library sends, stores and accepts. */
 export * as LIMITS from './sizes.ts'
 
-/** Default times, milliseconds. */
+/** The default intervals and timeouts of a replica, in milliseconds. */
 export const TIMES = {
   /**
-   * How often a replica's core and sessions learn the time. What they do because time has passed,
-   * they do then. Only a gap in the clock is noticed at every turn. An observer that serves no
-   * other one learns it at least with each `heartbeat`.
+   * The interval at which a replica's Zab core and its sessions are given the time, and act on
+   * timeouts. Only a gap in the clock is detected between ticks, on every turn of the replica's
+   * loop. An observer that serves no other observer may tick as rarely as once per `heartbeat`.
    */
   tick: 50,
-  /** How often a leader or relay pings its learners, and replicas report their active sessions. */
+  /**
+   * The interval at which a leader or relay pings its followers and observers, and at which
+   * replicas report their active sessions.
+   */
   heartbeat: 250,
-  /** After this silence a peer counts as gone. */
+  /** A peer that is silent for this long counts as gone. */
   silence: 1500,
   /**
-   * How long discovery and synchronization may take: for a would-be leader in all, for a learner
-   * without progress.
+   * The timeout of Zab's discovery and synchronization phases: in total for a prospective leader,
+   * and without progress for a follower or observer.
    */
   establish: 5000,
   /** After a quorum has agreed, how long an election waits for a better vote. */
@@ -24,16 +27,16 @@ export const TIMES = {
   revote: 200,
   revoteMax: 2000,
   /**
-   * An observer that has been level with the leader for this long may become a voter. A page that
-   * has been visible for this long is preferred as leader.
+   * An observer that has been caught up with the leader for this long may become a voter. A page
+   * that has been visible for this long is preferred as leader.
    */
   steady: 1000,
   /**
-   * A voter whose process has ended without a goodbye keeps its vote for this long, because its
+   * A voter whose process has ended without announcing it keeps its vote for this long, because its
    * page may only be reloading.
    */
   reloadGrace: 2000,
-  /** A voter that the leader has not heard for this long loses its vote. */
+  /** A voter that the leader has not heard from for this long loses its vote. */
   evictAfter: 30_000,
   /**
    * If the leader's page has been hidden for this long, the leader hands over to a voter on a
@@ -41,23 +44,24 @@ export const TIMES = {
    */
   handoverAfterHidden: 10_000,
   /**
-   * After this time without a quorum a tab runs the replicas of its browser's dead tabs, for their
-   * votes. A tab without a vote waits twice as long if it has a link to a voter.
+   * After this long without a quorum, a tab *adopts* the replicas of its browser's dead tabs: it
+   * runs them, to use their votes. A tab without a vote waits twice as long if it has a link to a
+   * voter.
    */
   adoptAfter: 2000,
   /**
-   * As `adoptAfter`, if no other tab of the browser runs a replica, and the browser has the logs of
-   * all voters.
+   * Replaces `adoptAfter` if no other tab of the browser runs a replica, and the browser has the
+   * logs of all voters.
    */
   adoptAloneAfter: 100,
   /**
-   * A page that no member has answered for this long asks the signaling server whether it may found
-   * an ensemble.
+   * If no member answers for this long, a page asks the signaling server whether it may create the
+   * ensemble.
    */
   foundWait: 3000,
   /**
-   * A gap of this length in the worker's clock means that it slept: the role ends before the inbox
-   * is read.
+   * A gap this long in the worker's clock means that the worker was suspended. The replica then
+   * gives up its role before it reads any queued messages.
    */
   clockGap: 1200,
   /**

@@ -1,21 +1,22 @@
 /**
- * The channels that a link carries for others, without reading them: `files` for the content of
- * files, `talk` for what pages say to each other. A link has one only if both of its sides do.
- * Links between tabs of one browser have none for files, because the tabs share a store.
+ * The optional ("further") channels of a link between two replicas, which the link carries without
+ * reading them: `files` for the content of files, and `talk` for messages between pages. A link has
+ * such a channel only if both sides support it. Links between tabs of one browser have no `files`,
+ * because the tabs share a file store.
  */
 const FURTHER = ['files', 'talk'] as const
 type FurtherName = (typeof FURTHER)[number]
 
-/** Something for each of the further channels that there is. */
+/** A value for each optional channel that is present. */
 export type Further<T> = { readonly [Name in FurtherName]?: T }
 
-/** What `make` gives for each further channel. It is left out where that is undefined. */
+/** Calls `make` for each optional channel, and collects the results that are not undefined. */
 export const mapFurther = <T>(make: (name: FurtherName) => T | undefined): Further<T> =>
   Object.fromEntries(FURTHER.map((name) => [name, make(name)]).filter(([, made]) => made !== undefined))
 
 /**
- * The channels of a link: `control` for heartbeats and all that is small, `bulk` for snapshots, and
- * the further ones. They are separate so that no large message delays a heartbeat.
+ * The channels of a link: `control` for heartbeats and small messages, `bulk` for snapshots, and
+ * the optional ones. They are separate so that no large message delays a heartbeat.
  */
 export interface LinkEnds<T> extends Further<T> {
   readonly control: T
@@ -23,11 +24,11 @@ export interface LinkEnds<T> extends Further<T> {
 }
 
 /**
- * What the mesh knows of the connection that carries a link. Where there is a secret, both sides
- * prove it with this, so that the proof is valid on no other connection.
+ * The channel binding of a link: data that identifies its underlying connection. Both sides include
+ * it in their proof of the secret, so that the proof is valid on no other connection.
  */
 export interface LinkBinding {
-  /** Did this side dial? */
+  /** True if this side initiated the connection. */
   readonly dialed: boolean
   /**
    * The DTLS fingerprints of both ends. A link over MessagePorts has a random text instead, which

@@ -1,8 +1,9 @@
 import { type EnsembleId, isReplicaId, type ReplicaId, type SessionId, sessionFromHex } from './ids.ts'
 
 /**
- * A Web Lock that shows other pages of this browser what is alive: a worker holds the lock of its
- * replica, a page that of its session, each for as long as it lives.
+ * A Web Lock by which the pages of one browser detect crashes. A worker holds the lock of its
+ * replica, and a page holds the lock of its session. The browser releases a lock when its holder
+ * dies.
  */
 export type LivenessLock =
   | { readonly kind: 'replica'; readonly replica: ReplicaId }
@@ -17,10 +18,13 @@ const prefix = (ensemble: EnsembleId): string => `tabkeeper:${ensemble}:`
 export const replicaLock = (identity: { readonly ensemble: EnsembleId; readonly replica: ReplicaId }): string =>
   `${prefix(identity.ensemble)}${identity.replica}`
 
-/** The lock that a page holds as long as it has the session, which `sessionToHex` gives as text. */
+/**
+ * The lock that a page holds as long as it has a session. `session` is the output of
+ * `sessionToHex`.
+ */
 export const sessionLock = (ensemble: EnsembleId, session: string): string => `${prefix(ensemble)}session:${session}`
 
-/** Parses the name of a Web Lock. Null: it is no life lock of this ensemble. */
+/** Parses the name of a Web Lock. Returns null if it is not a liveness lock of this ensemble. */
 export function livenessLockOf(ensemble: EnsembleId, name: string): LivenessLock | null {
   if (!name.startsWith(prefix(ensemble))) return null
   const rest = name.slice(prefix(ensemble).length)

@@ -1,9 +1,14 @@
 /**
- * The base of objects with private members that applications keep. Vue and Alpine wrap whatever
- * Object.prototype.toString calls `[object Object]` into a Proxy, through which private members
- * cannot be read; the tag makes them leave it alone.
+ * The base class of the objects that applications hold on to. It keeps Vue and Alpine from wrapping
+ * them in a Proxy, through which private members cannot be read. Those frameworks wrap objects that
+ * `Object.prototype.toString` reports as `[object Object]`, so this class sets a different tag.
  */
 export abstract class Opaque {
+  /**
+   * The tag that `Object.prototype.toString` reports.
+   *
+   * @hidden
+   */
   get [Symbol.toStringTag](): string {
     return 'Tabkeeper'
   }

@@ -1,6 +1,6 @@
 /**
- * The path of the node above this one; `/` is its own parent. For a path that ends in a slash, as a
- * sequential node may be asked for, it is what comes before that slash.
+ * Returns the path of a node's parent; `/` is its own parent. A path may end in a slash when a
+ * sequential node is created, and its parent is then the part before that slash.
  */
 export function parentOf(path: string): string {
   const slash = path.lastIndexOf('/')

@@ -1,34 +1,41 @@
 /**
- * What a page and a signaling server exchange on a connection to a server log. See
- * docs/protocol.md, "A log at the signaling server".
+ * The wire protocol between a page and a *server log*: the encrypted copy of an ensemble's log that
+ * a signaling server stores as numbered blocks. See docs/protocol.md, "A log at the signaling
+ * server".
  *
- * A request is one of the bytes below, a block number in eight bytes, and content. The server sends
- * blocks as their number in eight bytes and their content, and everything else as JSON.
+ * A request consists of one of the opcodes below, an eight-byte block number, and content. The
+ * server sends a block as its eight-byte number and its content, and everything else as JSON.
  */
 
-/** Asks for the blocks from this number on. Content: the browser's fingerprint, or nothing. */
+/** Requests the blocks from this number on. Content: the browser's fingerprint, or nothing. */
 export const READ = 0
-/** Content: the block. The request's byte also has the `FLAGS` that apply. */
+/** Appends a block. Content: the block. The opcode is combined with the `FLAGS` that apply. */
 export const APPEND = 1
 /** Takes or renews the write lease. Content: the tag of the block before this number. */
 export const HOLD = 16
 
 // A page sends the following only to a server that has announced version 2.
 
-/** Asks for the blocks just before this number. Content: about how many bytes, in four bytes. */
+/**
+ * Requests the blocks just before this number. Content: the approximate number of bytes wanted, in
+ * four bytes.
+ */
 export const READ_BACK = 64
 /**
- * Starts the upload of a snapshot that replaces all blocks before this number, or asks how far it
- * has come. Content: the tag of the block before this number (zeros to ask), and the upload's id.
+ * Starts the upload of a snapshot that replaces all blocks before this number, or queries its
+ * progress. Content: the tag of the block before this number (zeros for a query), and the upload's
+ * id.
  */
 export const UPLOAD = 66
-/** Content: a block of that snapshot. */
+/** Continues that upload. Content: a block of the snapshot. */
 export const UPLOAD_BLOCK = 68
-/** Reports that the seal of this block is broken. There is no answer. */
+/** Reports that this block fails its authenticated decryption. There is no response. */
 export const DAMAGED = 70
 
 export const FLAGS = {
-  /** The block is part of a snapshot, which may begin or end with it. */
+  /**
+   * The block is part of a snapshot. `begins` and `ends` mark the snapshot's first and last block.
+   */
   snapshot: 2,
   begins: 4,
   ends: 8,
@@ -37,27 +44,40 @@ export const FLAGS = {
 } as const
 
 export const HEADER_BYTES = 9
-/** A block's tag is its last 16 bytes. The next block begins with them. */
+/** A block's tag is its last 16 bytes. The next block starts with them, which chains the blocks. */
 export const TAG_BYTES = 16
-/** The most that one answer to a read brings, in bytes, apart from the rest of its last block. */
+/**
+ * The maximum size of the response to one read, in bytes. Its last block may extend beyond this.
+ */
 export const ANSWER_BYTES: number = 1024 * 1024
 
 /**
- * Why the server refuses a request. `moved`: the log is not as the page thinks. `held`: another page
- * has the write lease. `full`: a quota is reached. `failed`: the disk fails. `damaged`: a block that
- * was asked for is missing or unreadable. `retired`: the secret was changed.
+ * Why the server refuses a request.
+ *
+ * - `moved`: the log does not end where the page expects.
+ * - `held`: another page has the write lease.
+ * - `full`: a quota is reached.
+ * - `failed`: the server's storage has failed.
+ * - `damaged`: a requested block is missing or unreadable.
+ * - `retired`: the ensemble's secret was changed.
  */
 export type Refusal = 'moved' | 'held' | 'full' | 'failed' | 'damaged' | 'retired'
 
 /**
- * The answer to `retire`. `retired`: nothing can be added to the topic's logs. `replaced`: the next
- * log has begun, and the old ones are deleted. `taken`: another change was first.
+ * The response to `retire`, which closes an ensemble's topic when its secret changes.
+ *
+ * - `retired`: nothing can be appended to the topic's logs any more.
+ * - `replaced`: the new log exists, and the old ones are deleted.
+ * - `taken`: another device changed the secret first.
  */
 export type RetireOutcome = 'retired' | 'replaced' | 'taken' | 'failed'
 
-/** The server's first message. */
+/** The server's first message on a connection, which describes the stored log. */
 export interface LogSummary {
-  /** Null: the page has named no ensemble, and nothing is stored for its topic. */
+  /**
+   * The ensemble whose log this is. Null if the page named none, and nothing is stored for its
+   * topic.
+   */
   readonly ensemble: string | null
   /** The log has the blocks from `first` to just before `next`. */
   readonly first: number
@@ -65,11 +85,13 @@ export interface LogSummary {
   /** The size of the snapshot, and of the whole log, in bytes. */
   readonly snapshot: number
   readonly bytes: number
-  /** Version 1 leaves out this and the following. */
+  /** The protocol version. Servers of version 1 omit this field and the following ones. */
   readonly version?: number
   /** The blocks before this number are an uploaded snapshot. It is `first` if there is none. */
   readonly boundary?: number
-  /** `READ_BACK` reaches back to this block, which may be one that the snapshot has replaced. */
+  /**
+   * The oldest block that `READ_BACK` can return, which may be one that the snapshot has replaced.
+   */
   readonly oldest?: number
   /** The ensemble's quota, and the largest snapshot for which the server has room now, in bytes. */
   readonly quota?: number
@@ -78,7 +100,7 @@ export interface LogSummary {
   readonly store?: string
 }
 
-/** What every later answer reports of the log. */
+/** The status of the log, which every later response includes. */
 export interface LogStatus {
   /** The quota of this ensemble (`one`), or of the server (`all`), is almost reached. */
   readonly full?: 'one' | 'all'
@@ -90,7 +112,9 @@ export interface LogStatus {
   readonly bytes?: number
 }
 
-/** The answer to `UPLOAD` and `UPLOAD_BLOCK`. A refusal ends the upload, but not the connection. */
+/**
+ * The response to `UPLOAD` and `UPLOAD_BLOCK`. A refusal ends the upload, but not the connection.
+ */
 export interface UploadProgress {
   readonly refused?: Refusal
   /** The number of the next block, and the tag that it must follow. Left out before the first. */

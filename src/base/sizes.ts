@@ -1,19 +1,19 @@
-// The limits of LIMITS, which limits.ts exports: what the library sends, stores and accepts, with
-// the reasons. Sizes are in bytes. Each is a constant of its own, so that a page gets only those it
-// uses.
+// The limits on what the library sends, stores and accepts, which limits.ts exports as LIMITS.
+// Sizes are in bytes. Each limit is a separate constant, so that bundlers drop those that a page
+// does not use. A *learner* is a follower or an observer.
 
 /** ZooKeeper's jute.maxbuffer: the serialised body of one client packet. */
 export const packetBytesMax = 0xfffff
 
 /**
- * One frame on a data channel. Every implementation can send 16 KiB at once, and that does not
- * hold up a heartbeat.
+ * One frame on a data channel. Every implementation can send 16 KiB in one message, and a frame of
+ * that size does not delay a heartbeat.
  */
 export const frameBytesMax = 16 * 1024
 
 /**
- * One reassembled message of a peer, or one answer to a client. A batch of proposals always fits:
- * it is closed at `batchBytesMax`, and exceeds that only by a part of its last txn.
+ * One reassembled message from a peer, or one response to a client. A batch of proposals always
+ * fits: it is closed at `batchBytesMax`, and exceeds that only by a part of its last txn.
  */
 export const messageBytesMax = 8 * 1024 * 1024
 
@@ -21,14 +21,14 @@ export const messageBytesMax = 8 * 1024 * 1024
 export const batchBytesMax = 2 * 1024 * 1024
 
 /**
- * Frames that may wait for one link. If there are more, the peer reads too slowly, and its link
- * is closed. The same holds for the answers to one client.
+ * The send queue of one link. If it overflows, the peer is reading too slowly, and its link is
+ * closed. The same limit applies to the responses to one client.
  */
 export const linkQueueBytesMax = 64 * 1024 * 1024
 
 /**
- * Bytes that may be on their way on one channel. Sockets hold about as much (208 KiB on Linux),
- * and SCTP takes seconds to replace what they lose. With a round trip of 100 ms this allows 2.5
+ * The bytes in flight on one data channel. Sockets buffer about as much (208 KiB on Linux), and
+ * SCTP takes seconds to retransmit what they drop. With a round trip of 100 ms, this allows 2.5
  * MB/s.
  */
 export const linkBufferedBytesMax = 256 * 1024
@@ -37,20 +37,21 @@ export const linkBufferedBytesMax = 256 * 1024
 export const proposalsInFlightMax = 4096
 
 /**
- * The size of the proposals in flight. All followers get them at once, over links that hold
- * `linkQueueBytesMax`.
+ * The total size of the proposals in flight. They are sent to all followers concurrently, over
+ * links that queue up to `linkQueueBytesMax`.
  */
 export const proposalsInFlightBytesMax = 16 * 1024 * 1024
 
 /**
- * The same while a signaling server votes. That server must store all of them before it can give
- * its vote back, also beyond its quota.
+ * The total size of the proposals in flight while a signaling server votes (as the *witness*). That
+ * server must store all of them before it can give up its vote, even beyond its quota.
  */
 export const witnessInFlightBytesMax = 2 * 1024 * 1024
 
 /**
- * Delivered log entries that stay in memory, for DIFF; ten times as many while an observer
- * synchronizes. A learner that lacks more gets a SNAP.
+ * The applied log entries that stay in memory, so that a learner can catch up by DIFF (the missing
+ * entries). Ten times as many stay while an observer synchronizes. A learner that is further behind
+ * gets a SNAP (a snapshot).
  */
 export const historyEntriesMax = 20_000
 
@@ -60,8 +61,9 @@ export const historyEntriesMax = 20_000
 export const historyBytesMax = 32 * 1024 * 1024
 
 /**
- * Observers that may follow one leader. It takes more if these insist (see `FollowerInfo` in
- * zab/messages.ts), for example because no other replica has room; and all if it has no followers.
+ * The observers that may follow one leader directly. The leader accepts more if they insist (see
+ * `FollowerInfo` in zab/messages.ts), for example because no other replica has capacity. If it has
+ * no followers, it accepts all.
  */
 export const observersMax = 8
 
@@ -71,15 +73,15 @@ export const observersMax = 8
  */
 export const relayedMax = 32
 
-/** Voters of a configuration. More would only make each write wait for more disks. */
+/** The voters in one configuration. More would only make each write wait for more disks. */
 export const votersMax = 15
 
 /** One chunk of a snapshot, on the wire and in storage. */
 export const snapshotChunkBytes = 256 * 1024
 
 /**
- * The most by which one message may move a replica's epoch, so that one forged number cannot use
- * up all epochs.
+ * The largest step by which one message may raise a replica's epoch, so that one forged number
+ * cannot use up all epochs.
  */
 export const epochJumpMax = 2 ** 16
 
@@ -90,9 +92,9 @@ export const epochJumpMax = 2 ** 16
 export const pathLengthMax = 64 * 1024
 
 /**
- * Files are requested, checked and stored in pieces of this size. The digest and the write of a
- * piece hold up the worker's thread. From 1 MiB on, browsers take fresh memory from the system
- * for each piece, which takes several times as long as its digest.
+ * Files are requested, verified and stored in pieces of this size. Hashing and writing a piece
+ * blocks the worker's thread. From 1 MiB on, browsers allocate fresh memory from the system for
+ * each piece, which takes several times as long as hashing it.
  */
 export const filePieceBytes = 512 * 1024
 
@@ -101,24 +103,25 @@ export const filePieceBytes = 512 * 1024
  */
 export const fileBytesMax = 1024 ** 3
 
-/** Requests for files that one member may have waiting here for their answers. */
+/** The pending file requests that a replica accepts from one member. */
 export const fileRequestsMax = 32
 
 /**
- * Identities that one connection may have proved, all together: each of its writes carries them.
+ * The total size of the identities that one connection has authenticated. Each of its writes
+ * carries them.
  */
 export const identitiesBytesMax = 4096
 
 /**
- * Watches of one connection, by about their size in memory: some 800,000 on paths of usual
- * length. A request for more is refused with QuotaExceeded. If a client that has reconnected sets
- * more again, its connection is closed.
+ * The estimated memory of one connection's watches: about 800,000 watches on paths of usual length.
+ * Further watches are refused with QuotaExceeded. If a reconnecting client restores more than this,
+ * its connection is closed.
  */
 export const watchesBytesMax = 256 * 1024 * 1024
 
 /**
- * The remembered replies of a session (see tree/replies.ts). A client has no more than this
- * unanswered, unless a single reply is larger.
+ * The replies that are cached for one session, to answer retried writes (see tree/replies.ts). A
+ * client keeps its outstanding replies below this size, unless a single reply is larger.
  */
 export const repliesBytesMax = 512 * 1024
 
@@ -132,29 +135,28 @@ export const changesKeptMax = 40_000
 export const changesBytesMax = 32 * 1024 * 1024
 
 /**
- * Thin clients that one member serves: a browser has room for some hundreds of connections, and
- * members come first.
+ * The thin clients (pages without a replica) that one member serves. A browser supports a few
+ * hundred connections, and links between members take priority.
  */
 export const clientLinksMax = 64
 
 /**
- * Requests of one connection over TCP that wait for their answers (ZooKeeper's
- * globalOutstandingLimit is for all connections together). No more is read from the connection
- * meanwhile.
+ * The outstanding requests of one TCP connection. At this limit, the connection is not read until
+ * some are answered. (ZooKeeper's globalOutstandingLimit covers all connections together.)
  */
 export const requestsOutstandingMax = 1000
 
-/** The size of the requests of one connection over TCP that wait for their answers. */
+/** The total size of the outstanding requests of one TCP connection. */
 export const requestsOutstandingBytesMax = 16 * 1024 * 1024
 
 /**
- * Connections that one replica serves. It is also the limit for sessions that began there for
- * clients elsewhere and have not ended, connected or not.
+ * The connections that one replica serves. It also limits the live sessions that the replica has
+ * opened for remote clients, whether they are connected or not.
  */
 export const sessionsPerReplicaMax = 10_000
 
 /**
- * Sessions of an ensemble; they take some 30 MB on each replica. Once a faulty member has asked
- * for this many, no client gets a new one until others end.
+ * The sessions of an ensemble, which take about 30 MB on each replica. If a faulty member opens
+ * this many, no client gets a new session until others end.
  */
 export const sessionsMax = 100_000

@@ -1,21 +1,22 @@
 import type { EnsembleId, ReplicaId } from './ids.ts'
 
 /**
- * A *witness* is the voter that a signaling server keeps. Its id says what it is, so that each
- * member and each page knows it from the configuration alone: it begins with 32 bits of the
- * ensemble's id, which is random.
+ * A *witness* is a voter whose log is stored at a signaling server. Every page can recognize one
+ * from the configuration alone, because its replica id starts with the first 32 bits of the
+ * ensemble's random id. `IDS` is the number of ids in that range.
  */
 const IDS = 2 ** 21
 
 const firstOf = (ensemble: EnsembleId): number => Number.parseInt(ensemble.slice(0, 8), 16) * IDS
 
-/** The id of a new witness. `random`: a whole number from 0. */
+/** Returns an id for a new witness. `random` is a non-negative integer. */
 export const witnessId = (ensemble: EnsembleId, random: number): ReplicaId =>
   (firstOf(ensemble) + 1 + (random % (IDS - 1))) as ReplicaId
 
 /**
- * Is this the id of a witness? The ids of other replicas are random, and one in four billion looks
- * like that. It gets no vote, and is otherwise as good as any.
+ * True if `id` is in the range of witness ids. Other replicas have random ids, so one in four
+ * billion falls into that range by accident. Such a replica never gets a vote, but otherwise works
+ * normally.
  */
 export function isWitness(ensemble: EnsembleId, id: ReplicaId): boolean {
   const first = firstOf(ensemble)

@@ -1,9 +1,9 @@
 import { assert } from './assert.ts'
 
 /**
- * A transaction's place in the total order: `epoch * 2^32 + counter`. It is one JavaScript number,
- * so that `<` is the order and IndexedDB takes it as a key. On the wire it is ZooKeeper's 64-bit
- * long with the same layout.
+ * A transaction's position in the total order of writes: `epoch * 2^32 + counter`. It is a plain
+ * number, so zxids can be compared with `<` and used as IndexedDB keys. On the wire it is
+ * ZooKeeper's 64-bit long with the same layout.
  */
 export type Zxid = number & { readonly __zxid: never }
 
@@ -28,15 +28,18 @@ export const counterOf = (zxid: Zxid): number => zxid % COUNTERS
 export const nextZxid = (zxid: Zxid): Zxid => makeZxid(epochOf(zxid), counterOf(zxid) + 1)
 
 /**
- * May `next` come directly after `previous` in a log? It must have the next counter of the same
- * epoch, or the first one of a later epoch.
+ * True if `next` may directly follow `previous` in a log: it must have the next counter of the same
+ * epoch, or the first counter of a later epoch.
  */
 export const follows = (previous: Zxid, next: Zxid): boolean =>
   epochOf(next) === epochOf(previous)
     ? next === previous + 1
     : epochOf(next) > epochOf(previous) && counterOf(next) === 1
 
-/** In hexadecimal, with the epoch set off: `2:1f`. (ZooKeeper prints one number: 0x20000001f.) */
+/**
+ * Formats a zxid as `epoch:counter` in hexadecimal, such as `2:1f`. ZooKeeper prints the same zxid
+ * as `0x20000001f`.
+ */
 export const formatZxid = (zxid: Zxid): string => `${epochOf(zxid).toString(16)}:${counterOf(zxid).toString(16)}`
 
 export const isZxid = (value: unknown): value is Zxid =>

@@ -17,13 +17,14 @@ import { Sender } from './sender.ts'
 import { Timetable } from './timetable.ts'
 
 /**
- * One page's end of all its channels. The page is linked to one replica, which forwards its
- * messages. This class has no clock and does no I/O: the host sets `time.now` before each call,
- * calls `ticked` at `time.dueAt`, and then sends what is queued in `router`.
+ * One page's end of the channel protocol, with one *stream* for each open channel. The page is
+ * linked to one replica, which forwards its messages. This class has no clock and does no I/O: the
+ * host sets `time.now` before each call, calls `ticked` at `time.dueAt`, and then sends what is
+ * queued in `router`.
  *
  * Messages are neither retransmitted nor stored. They have sequence numbers: a duplicate is
- * dropped, and a gap reveals a loss. This page then asks for the sender's state, and the sender
- * leaves and joins again. Routes may therefore change at any time.
+ * dropped, and a gap reveals a loss. This page then requests the sender's state, and reports that
+ * the sender has left and rejoined. Routes may therefore change at any time.
  */
 export class Endpoint {
   readonly router: Router
@@ -38,8 +39,9 @@ export class Endpoint {
   #isHidden = false
 
   /**
-   * `life` must be higher than at the last connection of this session. `goneAfter`: for how many
-   * milliseconds the last messages of a page that is gone may still arrive.
+   * `life` is the connection's incarnation number, and must exceed that of this session's previous
+   * connection. `goneAfter` is how long to wait for the last messages of a departed page, in
+   * milliseconds.
    */
   constructor(session: SessionId, life: number, replica: NodeId, goneAfter: number = GONE_AFTER) {
     this.#replica = replica
@@ -52,8 +54,8 @@ export class Endpoint {
   }
 
   /**
-   * Opens a channel. `shared`: the value that the page shows in it, or nothing. Call `list` as soon
-   * as the listener knows the stream.
+   * Opens a channel. `shared` is the page's initial shared value (its presence state), or empty.
+   * Call `list` as soon as the listener knows the stream.
    */
   open(channel: string, listener: StreamListener, shared: Uint8Array): LocalStream {
     const own = new LocalStream(this.#nextId++, channel, listener, this.time.now + FIRST_LIST_MAX)
@@ -64,7 +66,7 @@ export class Endpoint {
     return own
   }
 
-  /** Closes a channel as soon as all that was posted has left. */
+  /** Closes a channel once all its queued messages have been sent. */
   close(own: LocalStream): void {
     own.isClosing = true
   }
@@ -79,14 +81,17 @@ export class Endpoint {
     this.#announce()
   }
 
-  /** `to`: one page; null: all. Returns false if that page has left. */
+  /**
+   * Queues a message for the page `to`, or for all pages if that is null. Returns false if the page
+   * has left.
+   */
   post(own: LocalStream, to: SessionId | null, content: Uint8Array): boolean {
     const other = to === null ? null : this.#find(own, to)
     if (other !== undefined) own.outbox.push({ to: other, content, sent: 0 })
     return other !== undefined
   }
 
-  /** Sends what the link takes. Returns how many bytes of messages have left. */
+  /** Moves as many queued messages to the link as it accepts. Returns the number of bytes moved. */
   send(): number {
     let sent = 0
     for (const own of this.#own.values()) {
@@ -103,7 +108,7 @@ export class Endpoint {
     this.#announce()
   }
 
-  /** Throws DecodeError if the replica sends what none sends. */
+  /** Handles a message from the replica. Throws DecodeError if it is malformed. */
   received(bytes: Uint8Array): void {
     if (isAnnouncement(bytes)) return this.#announced(bytes)
     const refused = decodeRefusal(bytes)
@@ -154,11 +159,14 @@ export class Endpoint {
 
   #routesChanged(own: LocalStream): void {
     this.#receiver.routesChanged(own)
-    // Messages in flight may be lost.
+    // Messages in flight may have been lost, so schedule a check of the sequence numbers.
     if (this.time.now - own.sentAt < IN_FLIGHT_MS) this.#sender.checkLater(own)
   }
 
-  /** Notifies the listener when its list of others is complete for the first time. */
+  /**
+   * Notifies the listener, once, when the list of other pages is complete or its deadline has
+   * passed.
+   */
   list(own: LocalStream): void {
     if (own.listedAt === null) return
     const isComplete = this.#knowsAll() && this.#receiver.isComplete(own)
@@ -167,7 +175,10 @@ export class Endpoint {
     own.listener.listed()
   }
 
-  /** Does this page know any node beside its replica, and all that are linked to those it knows? */
+  /**
+   * True if the routing graph looks complete: it has a node besides this page and its replica, and
+   * every announced link leads to a known node.
+   */
   #knowsAll(): boolean {
     const { announcements } = this.router.routes
     return (

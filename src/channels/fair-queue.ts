@@ -2,7 +2,10 @@ import { EMPTY } from '../base/bytes.ts'
 import { QUEUE_BYTES_MAX } from './limits.ts'
 import { type NodeId, streamShown } from './messages.ts'
 
-/** Streams of one sender whose shared values wait here. The values of more wait in its queue. */
+/**
+ * The maximum number of streams per sender whose shared values are coalesced. The values of further
+ * streams go into the sender's ordinary queue.
+ */
 const SHOWN_MAX = 64
 
 interface Queue {
@@ -12,17 +15,21 @@ interface Queue {
 }
 
 /**
- * What waits for one link. Senders take turns, so a flood delays and loses only its own messages.
- * Announcements come first, and only the newest of each node. Shared values come last, and only the
- * newest of each stream; but what a page says next never overtakes them.
+ * The outgoing queue of one link. It has three priorities:
+ *
+ * 1. Routing announcements ("news"). Only the newest of each node is kept.
+ * 2. Messages, round-robin between senders, so that a flood delays and drops only its own sender's
+ *    messages.
+ * 3. Shared values ("shown"), such as cursors. Only the newest of each stream is kept. A later
+ *    message of the same sender never overtakes them.
  */
 export class FairQueue {
   readonly #announcements = new Map<NodeId, Uint8Array>()
-  /** In the order of their turns. */
+  /** The message queue of each sender, in round-robin order. */
   readonly #queues = new Map<NodeId, Queue>()
   /** Shared values by sender and stream. */
   readonly #shown = new Map<NodeId, Map<number, Uint8Array>>()
-  /** A visible page waits for one of the shared values. */
+  /** True if a queued shared value is for a visible page. */
   #isWatched = false
 
   announce(node: NodeId, announcement: Uint8Array): void {
@@ -30,7 +37,7 @@ export class FairQueue {
     this.#announcements.set(node, announcement)
   }
 
-  /** Returns false if the sender has too much here: then the message is lost. */
+  /** Queues a message. Returns false, and drops the message, if the sender's queue is full. */
   push(sender: NodeId, message: Uint8Array): boolean {
     const stream = streamShown(message)
     const shown = this.#shown.get(sender)
@@ -68,29 +75,30 @@ export class FairQueue {
     return this.#queues.get(sender)?.bytes ?? 0
   }
 
-  /** Do shared values wait? */
+  /** True if shared values are queued. */
   get hasShown(): boolean {
     return this.#shown.size > 0
   }
 
-  /** Does a visible page wait for one of them? */
+  /** True if a queued shared value is for a visible page. */
   get isWatched(): boolean {
     return this.#isWatched
   }
 
-  /** A visible page waits for the shared values that are here now. */
+  /** Records that the currently queued shared values are for a visible page. */
   watched(): void {
     this.#isWatched = this.hasShown
   }
 
-  /** Do announcements wait? */
+  /** True if announcements are queued. */
   get hasNews(): boolean {
     return this.#announcements.size > 0
   }
 
   /**
-   * `withShown`: is it time for shared values? `withNews`: and for announcements? These never wait
-   * if anything else leaves, which may need them.
+   * Removes and returns the next message, or null. Shared values are included only if `withShown`.
+   * Without `withNews`, announcements are held back, unless something else is sent, which may
+   * depend on them.
    */
   next(withShown = true, withNews = true): Uint8Array | null {
     const isAlone = this.#queues.size === 0 && !(withShown && this.hasShown)
@@ -103,7 +111,7 @@ export class FairQueue {
       queue.messages[queue.first++] = EMPTY
       queue.bytes -= message.length
       const isEmpty = queue.first === queue.messages.length
-      // With a single sender there are no turns.
+      // Reinserting the sender moves it to the back. With a single sender that is unnecessary.
       if (isEmpty || this.#queues.size > 1) this.#queues.delete(sender)
       if (!isEmpty) {
         if (queue.first >= 256) {

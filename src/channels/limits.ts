@@ -1,82 +1,100 @@
-// Sizes in bytes, times in milliseconds.
+// Limits and timeouts of the channel protocol. Sizes are in bytes, and times in milliseconds. A
+// *shared value* is a page's presence state in a channel, such as its cursor. A *node* is a page or
+// a replica in the routing graph.
 
-/** One part of a message. Larger messages travel in several. */
+/** The size of one part of a message. Larger messages are split into several parts. */
 export const PART_BYTES: number = 15 * 1024
-/** For the names and kinds of what is in a message, beside its content. */
+/** An allowance for a message's metadata (names and types), on top of its content. */
 const HEAD_BYTES: number = 16 * 1024
-/** A message to all pages, to one page, and a shared value. */
+/** The maximum sizes of a message to all pages, of a message to one page, and of a shared value. */
 export const TO_ALL_BYTES_MAX: number = 1024 * 1024 + HEAD_BYTES
 export const TO_ONE_BYTES_MAX: number = 8 * 1024 * 1024 + HEAD_BYTES
 export const SHARED_BYTES_MAX: number = 16 * 1024
-/** What may be on its way on one link, so that no heartbeat or write waits for more. */
+/** The maximum of bytes in flight on one link, which bounds the delay for heartbeats and writes. */
 export const LINK_BYTES: number = 64 * 1024
 /**
- * What each sender may have in the queue of one link. More is lost, and the pages behind that link
- * learn it.
+ * The maximum that one sender may have in the queue of one link. Further messages are dropped, and
+ * the pages behind that link detect the loss.
  */
 export const QUEUE_BYTES_MAX: number = 1024 * 1024
-/** A sender waits while each link that takes its messages has this much of them in its queue. */
+/** Backpressure: a sender pauses while every link that it uses has this much of its data queued. */
 export const QUEUE_BYTES_HIGH: number = 256 * 1024
-/** What may be on the way to one page before that reports it. */
+/** The flow control window: the maximum of unacknowledged bytes in direct messages to one page. */
 export const WINDOW_BYTES: number = 256 * 1024
-/** How often a page reports what it has taken of the messages to it alone. */
+/** A page acknowledges direct messages each time it has received this many bytes. */
 export const REPORT_BYTES: number = 64 * 1024
-/** What a page may have unsent. */
+/** The maximum that a page may have queued for sending. */
 export const UNSENT_BYTES_MAX: number = 8 * 1024 * 1024
-/** For each of 1000 pages there are two nodes. More are not heard. */
+/** The maximum number of nodes: 1000 pages, each with its replica. Further nodes are ignored. */
 export const NODES_MAX = 2000
-/** Channels that one page may have open. */
+/** The maximum number of channels that one page may have open. */
 export const STREAMS_MAX = 1000
-/** Streams that have ended and are announced a while longer. */
+/**
+ * The maximum number of closed channels that a page still announces, so that their last messages
+ * can be routed.
+ */
 export const ENDED_MAX = 100
-/** How many replicas may pass on one message. Only ways that change can be that long. */
+/**
+ * The maximum number of replicas that forward one message. Only a route that is changing can be
+ * this long.
+ */
 export const HOPS_MAX = 16
-/** What a page without a replica may send in one second. */
+/** The rate limits of a page without a replica: messages and bytes per second. */
 export const CLIENT_MESSAGES = 200
 export const CLIENT_BYTES: number = 256 * 1024
 
-/** The shortest time between two shared values of one page. */
+/** The minimum interval between two shared values of one page. */
 export const SHARE_EVERY = 33
 /**
- * A page whose values leave late has a busy machine, and writes would wait for its cursor. So each
- * millisecond by which they are late on average, beyond LATE_USUAL, makes the time between two
- * values SLOWER_BY longer, up to SHARE_EVERY_BUSY.
+ * If a page sends its shared values late, its machine is busy, and cursor updates would delay
+ * writes. So each millisecond of average lateness beyond LATE_USUAL lengthens the interval between
+ * two values by SLOWER_BY, up to SHARE_EVERY_BUSY.
  */
 export const LATE_USUAL = 2
 export const SLOWER_BY = 12
 export const SHARE_EVERY_BUSY = 100
-/** A longer delay counts as this one, so that a single long task slows nothing down. */
+/** The cap on one sample of lateness, so that a single long task does not slow sharing down. */
 export const LATE_MAX = 16
 /**
- * How often replicas pass on shared values: all that came meanwhile leave together, so a page that
- * sees many cursors wakes up as often as for one. A little less than SHARE_EVERY, so that a single
- * page's values never wait.
+ * The interval at which replicas forward shared values. They are batched, so a page that sees many
+ * cursors wakes up no more often than for one. It is slightly below SHARE_EVERY, so that the values
+ * of a single page never wait.
  */
 export const SHOW_EVERY = 30
-/** How often they are passed on over a link behind which all pages that need them are hidden. */
+/** The same interval for a link behind which all subscribed pages are hidden. */
 export const SHOW_HIDDEN_EVERY = 1000
-/** How long a page that is gone may take to say its last words. */
+/**
+ * How long to wait for the last messages of a page that is gone, before reporting that it has left.
+ */
 export const GONE_AFTER = 250
-/** How long a page waits for the first list of others. */
+/** How long a page that opens a channel waits for the first complete list of other pages. */
 export const FIRST_LIST_MAX = 1000
-/** How long another page's state may take before it is asked for. */
+/** How long to wait for another page's `state` message before requesting it. */
 export const ASK_AFTER = 250
 /**
- * How long an answer may take before that page is asked once more. Each time it is twice as long:
- * on a busy machine, more questions would only delay the answers.
+ * The first delay before that request is repeated. It doubles up to ASK_AGAIN_MAX, because on a
+ * busy machine more requests would only delay the responses.
  */
 export const ASK_AGAIN_AFTER = 1000
 export const ASK_AGAIN_MAX = 30_000
-/** After this silence a page says how many messages there were. */
+/**
+ * After being idle for this long, a page sends its last sequence numbers, so that receivers detect
+ * lost messages.
+ */
 export const CHECK_AFTER = 1000
-/** How long messages may be on their way: changed ways can still lose them. */
+/**
+ * How long a message is assumed to be in flight, during which a change of routes can still lose it.
+ */
 export const IN_FLIGHT_MS = 10_000
 /**
- * After this silence a neighbour counts as gone, although its link is open: its process has crashed
- * or is frozen. Replicas say something each second.
+ * A neighbour that is silent for this long counts as gone even if its link is open: its process has
+ * crashed or is frozen. Replicas send something every second.
  */
 export const SILENCE = 4000
-/** Each time that such a neighbour says something after all, it may be silent for twice as long. */
+/**
+ * Each time such a neighbour turns out to be alive, its silence timeout doubles, up to this
+ * maximum.
+ */
 export const SILENCE_MAX = 30_000
-/** How long a node that cannot be reached is remembered. */
+/** How long an unreachable node stays in the routing database. */
 export const FORGET_AFTER = 60_000

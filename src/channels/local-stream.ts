@@ -3,50 +3,59 @@ import type { SessionId } from '../base/ids.ts'
 import type { Shared } from './messages.ts'
 import type { RemoteStream } from './remote-stream.ts'
 
-/** The events of a channel. `content` is an encoded value, or empty if there is none. */
+/**
+ * Receives the events of a channel: another page has joined or left, sent a message (`said`), or
+ * changed its shared value. `content` is an encoded value, or empty if there is none.
+ */
 export interface StreamListener {
   joined(page: SessionId, content: Uint8Array): void
   left(page: SessionId): void
   said(page: SessionId, content: Uint8Array): void
   shared(page: SessionId, content: Uint8Array): void
-  /** The first list of others is complete. */
+  /** The first list of other pages is complete. */
   listed(): void
-  /** This page has no replica, and no permission for the channel. It must close the stream. */
+  /**
+   * The replica has denied this page, a thin client, access to the channel. The listener must close
+   * the stream.
+   */
   refused(): void
 }
 
-/** A message that has not left completely. */
+/** A message that has not been sent completely. */
 interface Outgoing {
-  /** Null: all pages. */
+  /** The receiver, or null for all pages. */
   readonly to: RemoteStream | null
   readonly content: Uint8Array
-  /** How many of its bytes have left. */
+  /** The number of bytes sent so far. */
   sent: number
 }
 
-/** A channel that this page has open. */
+/**
+ * The protocol state of a channel that this page has open: its outbox, its sequence number, and its
+ * shared value (presence state, such as a cursor). `Sender` and `Receiver` update it.
+ */
 export class LocalStream {
   readonly id: number
   readonly channel: string
   readonly listener: StreamListener
-  /** By `keyOf`. */
+  /** The other pages' streams in this channel, keyed by `keyOf`. */
   readonly others = new Map<string, RemoteStream>()
   readonly outbox: Outgoing[] = []
-  /** The number of the last message to all. */
+  /** The sequence number of the last broadcast. */
   last = 0
   shared: Shared = { version: 0, content: EMPTY }
-  /** A newer shared value, which waits for its time. */
+  /** A newer shared value that the rate limit is holding back. */
   nextShared: Uint8Array | null = null
   sharedAt = Number.NEGATIVE_INFINITY
-  /** By how many milliseconds values that had to wait have left late: the latest count most. */
+  /** A moving average of how late held-back shared values were sent, in milliseconds. */
   late = 0
-  /** When the last message left. */
+  /** When the last message was sent. */
   sentAt = Number.NEGATIVE_INFINITY
-  /** When to send the others the last numbers. */
+  /** When to send a `check` message with the last sequence numbers. */
   checkAt = Number.POSITIVE_INFINITY
-  /** When the first list of others counts as complete; null: it was. */
+  /** The deadline for the first list of other pages, or null once that list has been reported. */
   listedAt: number | null
-  /** The page has closed it; it ends when all has left. */
+  /** True if the page has closed the channel. The stream ends when its outbox is empty. */
   isClosing = false
 
   constructor(id: number, channel: string, listener: StreamListener, listedAt: number) {

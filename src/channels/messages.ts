@@ -1,25 +1,28 @@
+// The wire format of the channel protocol. Announcements build the routing graph, routed messages
+// carry what pages send, and a refusal denies a page access to a channel. A *shared value* is a
+// page's presence state in a channel, such as its cursor.
 import type { SessionId } from '../base/ids.ts'
 import { DecodeError, Reader } from '../jute/reader.ts'
 import { Writer } from '../jute/writer.ts'
 import { ENDED_MAX, STREAMS_MAX } from './limits.ts'
 
-/** A replica's id, or a page's (see `nodeOf`). */
+/** The id of a node in the routing graph: a replica's id, or a page's id from `nodeOf`. */
 export type NodeId = number & { readonly __node: never }
 
-/** Sessions are random, so the lower bits of one name its page. */
+/** Derives a page's node id from the low 53 bits of its session id, which is random. */
 export const nodeOf = (session: SessionId): NodeId => (Number(BigInt.asUintN(53, session)) || 1) as NodeId
 
-/** A channel that a page has open. `id`: never used twice by that page. */
+/** A channel that a page has open. The page never reuses an `id`. */
 export interface Stream {
   readonly id: number
   readonly channel: string
-  /** The page has closed it. Its last messages are still in flight. */
+  /** True if the page has closed the channel, but its last messages may still be in flight. */
   readonly ended: boolean
 }
 
 /**
- * What a node announces to all others about itself, each time that it changes. A node is the
- * replica of a page or gateway, which passes messages on, or a page that has channels open.
+ * A link-state announcement, which a node floods to all others whenever its state changes. A node
+ * is either a replica, which forwards messages, or a page that has channels open.
  */
 export interface Announcement {
   readonly node: NodeId
@@ -31,37 +34,41 @@ export interface Announcement {
   /** The nodes to which it has a link. */
   readonly links: readonly NodeId[]
   readonly streams: readonly Stream[]
-  /** The node is a page that is hidden, so shared values for it may be delayed. */
+  /** True if the node is a hidden page, whose incoming shared values may be delayed. */
   readonly hidden: boolean
 }
 
 /**
- * - `post`: a part of a message, `end`: the page has closed the channel. `number` counts those of
- *   one stream to all. Posts to one page (`target`) have their own.
- * - `share`: a shared value. `number` counts those of one stream. Only the newest matters, so a
- *   replica drops an older one that still waits.
- * - `check`: the last number so far, without a message. To all, it also has the number of the last
- *   shared value.
- * - `state`: answers `ask`, and greets a newcomer: the last numbers, and the shared value.
- * - `taken`: how many bytes of the posts to one page have arrived there, modulo 2^32.
+ * The kinds of routed messages, and what `number` means in each.
+ *
+ * - `post`: a part of a message. `number` is its sequence number. A stream has one sequence for
+ *   broadcasts, and one for each direct receiver (`target`).
+ * - `end`: the page has closed the channel. It is numbered as a broadcast.
+ * - `share`: a shared value, with its version in `number`. Only the newest matters, so a replica
+ *   drops an older one that is still queued.
+ * - `check`: the last sequence number, without a message. A broadcast `check` also carries the
+ *   version of the last shared value.
+ * - `state`: the last sequence numbers and the shared value. It answers `ask`, and greets a new
+ *   page.
+ * - `taken`: acknowledges direct messages. `number` is the bytes received, modulo 2^32.
  * - `sync`, `synced`: pages of the previous release exchange these before they switch to a direct
- *   link. Replicas forward them, and today's pages ignore them.
+ *   link. Replicas forward them, and current pages ignore them.
  */
 export type Kind = 'post' | 'share' | 'end' | 'check' | 'state' | 'ask' | 'taken' | 'sync' | 'synced'
 const KINDS: readonly Kind[] = ['post', 'share', 'end', 'check', 'state', 'ask', 'taken', 'sync', 'synced']
 
-/** Which part of a message this is. Messages of other kinds than `post` are always whole. */
+/** The position of a part within its message. All kinds except `post` are always `whole`. */
 export type Part = 'whole' | 'first' | 'middle' | 'last'
 const PARTS: readonly Part[] = ['whole', 'first', 'middle', 'last']
 
-/** What a page sends to all that have the channel open, or to one (`to` is not 0). */
+/** A message from a page to all pages in a channel (`to` is 0), or to one page. */
 export interface Routed {
   readonly kind: Kind
   readonly from: NodeId
   readonly to: NodeId | 0
   /** The sender's stream. */
   readonly stream: number
-  /** The receiver's; 0: all. */
+  /** The receiver's stream, or 0 for a broadcast. */
   readonly target: number
   readonly number: number
   readonly part: Part
@@ -78,10 +85,13 @@ const SHARE = KINDS.indexOf('share')
 
 export const isAnnouncement = (bytes: Uint8Array): boolean => bytes[0] === ANNOUNCEMENT
 
-/** Encodes the message that a page has no permission for this stream's channel. */
+/** Encodes the refusal that tells a page that it has no permission for this stream's channel. */
 export const encodeRefusal = (stream: number): Uint8Array => new Writer().byte(REFUSAL).int(stream).finish()
 
-/** The stream; null: this is another message. Throws DecodeError. */
+/**
+ * Returns the id of the refused stream, or null if the message is not a refusal. Throws
+ * DecodeError.
+ */
 export function decodeRefusal(bytes: Uint8Array): number | null {
   const reader = new Reader(bytes)
   return reader.byte() === REFUSAL ? reader.uint() : null
@@ -96,13 +106,17 @@ export function encodeAnnouncement(announcement: Announcement): Uint8Array {
   return writer.bool(hidden).finish()
 }
 
-/** `bytes`: see `isAnnouncement`. Throws DecodeError. Later builds may add fields at the end. */
+/**
+ * Decodes a message for which `isAnnouncement` is true. Trailing bytes are ignored, so that newer
+ * versions can append fields. Throws DecodeError.
+ */
 export function decodeAnnouncement(bytes: Uint8Array): Announcement {
   const reader = new Reader(bytes.subarray(1))
   const node = reader.long() as NodeId
   const [life, version, session] = [reader.long(), reader.int(), reader.bigLong() as SessionId]
   const links = list(reader, () => reader.long() as NodeId)
-  // Replicas of the previous release list their neighbours without channels here. A page has none.
+  // In this list, replicas of the previous release name their neighbours that lack channel support.
+  // A page must leave it empty.
   if (list(reader, () => reader.long()).length > 0 && session !== 0n) throw new DecodeError('a page has neighbours')
   const streams = list(reader, () => ({ id: reader.uint(), channel: reader.text(), ended: reader.bool() }))
   return { node, life, version, session, links, streams, hidden: reader.bool() }
@@ -119,7 +133,7 @@ export function encodeRouted({ kind, from, to, stream, target, number, part, con
   return writer.int(stream).int(target).int(number).byte(PARTS.indexOf(part)).raw(content).finish()
 }
 
-/** Throws DecodeError. `content` is a view into the bytes. */
+/** Decodes a routed message, whose `content` is a view into `bytes`. Throws DecodeError. */
 export function decodeRouted(bytes: Uint8Array): Routed {
   const reader = new Reader(bytes)
   const type = reader.byte()
@@ -133,15 +147,18 @@ export function decodeRouted(bytes: Uint8Array): Routed {
   return { kind, from, to, stream, target, number, part, content: reader.raw(reader.remaining) }
 }
 
-/** The numbers of the posts to one page, before the shared value in a `state`. */
+/**
+ * The counters of the direct messages to one page. They precede the shared value in a `state`
+ * message.
+ */
 export interface Counts {
-  /** The number of the last part. */
+  /** The sequence number of the last part. */
   readonly number: number
   /** The bytes of all parts, modulo 2^32. */
   readonly bytes: number
 }
 
-/** A shared value, and how many there were before it. */
+/** An encoded shared value, with a version that counts its updates. */
 export interface Shared {
   readonly version: number
   readonly content: Uint8Array
@@ -150,7 +167,7 @@ export interface Shared {
 export const encodeState = ({ number, bytes }: Counts, { version, content }: Shared): Uint8Array =>
   new Writer(12 + content.length).int(number).int(bytes).int(version).raw(content).finish()
 
-/** Throws DecodeError. */
+/** Decodes the content of a `state` message. Throws DecodeError. */
 export function decodeState(state: Uint8Array): Counts & { readonly shared: Shared } {
   const reader = new Reader(state)
   const [number, bytes, version] = [reader.uint(), reader.uint(), reader.uint()]
@@ -159,19 +176,22 @@ export function decodeState(state: Uint8Array): Counts & { readonly shared: Shar
 
 export const encodeVersion = (version: number): Uint8Array => new Writer().int(version).finish()
 
-/** Throws DecodeError. */
+/**
+ * Decodes the content of a broadcast `check`: the version of the shared value. Throws DecodeError.
+ */
 export const decodeVersion = (content: Uint8Array): number => new Reader(content).uint()
 
-/** The stream whose shared value this encoded message has; null: it is another message. */
+/** Returns the stream id of an encoded `share` message, or null for any other message. */
 export const streamShown = (message: Uint8Array): number | null =>
   message[0] === ROUTED && message[KIND_AT] === SHARE ? new Reader(message.subarray(STREAM_AT)).uint() : null
 
-/** How many replicas have passed it on. */
+/** Returns how many replicas have forwarded an encoded message. */
 export const hopsOf = (routed: Uint8Array): number => routed[HOPS_AT] ?? 0
 
 /**
- * What one more replica passes on: the same bytes, or a copy if they are a small part of a frame,
- * which would stay in memory with them.
+ * Increments a message's hop count for forwarding. It modifies the bytes in place, unless they are
+ * a small view into a frame: then it copies them, so that they do not keep the whole frame in
+ * memory.
  */
 export function passedOn(routed: Uint8Array): Uint8Array {
   const own = routed.length * 2 < routed.buffer.byteLength ? routed.slice() : routed

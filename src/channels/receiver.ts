@@ -8,10 +8,17 @@ import type { Sender } from './sender.ts'
 import type { Timetable } from './timetable.ts'
 
 const NEVER = Number.POSITIVE_INFINITY
-/** How long a page whose messages were lost may take to answer, in milliseconds. */
+/**
+ * After a loss, how long the sender may take to resend its state before it counts as gone, in
+ * milliseconds.
+ */
 const LOST_MAX = 2000
 
-/** Receives the messages of other pages, detects losses, and tracks which pages are present. */
+/**
+ * The receiving half of a page's channel protocol. It delivers the messages of other pages, detects
+ * losses from gaps in sequence numbers, and tracks which pages are present. In all methods, `own`
+ * is this page's stream in a channel, and `other` is another page's.
+ */
 export class Receiver {
   readonly #router: Router
   readonly #sender: Sender
@@ -25,7 +32,10 @@ export class Receiver {
     this.#time = time
   }
 
-  /** Adds the streams of this channel that a node has announced. */
+  /**
+   * Adds the streams that a node has announced in this channel, and sends this page's state to each
+   * new one.
+   */
   look(own: LocalStream, { node, session, streams }: Announcement): void {
     for (const { id, channel, ended } of streams) {
       if (channel !== own.channel || ended || own.others.has(keyOf(node, id))) continue
@@ -81,7 +91,7 @@ export class Receiver {
     const incoming = to === 0 ? other.toAll : other.toThis
     if (kind === 'check') {
       if (incoming.lacks(number)) this.#lose(own, other)
-      // The last report may have been lost.
+      // Acknowledge again, because the last acknowledgement may have been lost.
       else if (to !== 0) this.#report(own, other, true)
       else if (other.isNews(decodeVersion(content))) {
         other.isStale = true
@@ -139,7 +149,8 @@ export class Receiver {
     other.toAll.restart(last)
     other.toThis.restart(number, bytes)
     this.#report(own, other, true)
-    // The same page may have been at another replica until now.
+    // Remove older streams of the same page, which may have been connected to another replica until
+    // now.
     for (const [key, one] of own.others) {
       if (one === other || one.session !== other.session) continue
       if (one.isListed) own.listener.left(one.session)

@@ -3,16 +3,19 @@ import type { SessionId } from '../base/ids.ts'
 import { REPORT_BYTES, TO_ALL_BYTES_MAX, TO_ONE_BYTES_MAX } from './limits.ts'
 import type { NodeId, Part, Shared } from './messages.ts'
 
-/** The difference between two numbers, which count modulo 2^32. */
+/** The signed difference between two sequence numbers, which wrap around at 2^32. */
 const distance = (from: number, to: number): number => (to - from) | 0
 
-/** The messages that one page sends to all, or to one other: their numbers, and their parts. */
+/**
+ * Tracks one sequence of incoming messages from a page, either its broadcasts or its direct
+ * messages. It checks their sequence numbers, and reassembles their parts.
+ */
 export class Incoming {
   readonly #bytesMax: number
   #number = 0
   #parts: Uint8Array[] | null = null
   #length = 0
-  /** How many bytes of content have come, modulo 2^32, and how many of them were reported. */
+  /** The content bytes received, modulo 2^32, and how many of them have been acknowledged. */
   #bytes = 0
   #reported = 0
 
@@ -20,26 +23,29 @@ export class Incoming {
     this.#bytesMax = bytesMax
   }
 
-  /** Continues after this message. */
+  /** Resets the sequence to continue after `number`, and discards any partial message. */
   restart(number: number, bytes = 0): void {
     this.#number = number
     this.#bytes = bytes
     this.#parts = null
   }
 
-  /** Were there messages up to this one that did not come? */
+  /** True if any message up to the sequence number `last` has not arrived. */
   lacks(last: number): boolean {
     return distance(this.#number, last) > 0
   }
 
-  /** Counts a message. `old`: it came before; `missed`: others did not come. */
+  /**
+   * Checks a sequence number, and advances if it is the `next` one. `old` means a duplicate, and
+   * `missed` a gap.
+   */
   count(number: number): 'next' | 'old' | 'missed' {
     const steps = distance(this.#number, number)
     if (steps === 1) this.#number = number
     return steps === 1 ? 'next' : steps > 1 ? 'missed' : 'old'
   }
 
-  /** Returns the message that this part completes, or null. */
+  /** Adds a part. Returns the message if this completes it, otherwise null. */
   take(part: Part, content: Uint8Array): Uint8Array | null {
     this.#bytes = (this.#bytes + content.length) >>> 0
     if (part === 'whole') return content
@@ -48,7 +54,7 @@ export class Incoming {
       this.#length = 0
     }
     this.#length += content.length
-    // Null: the message began before this page was there.
+    // `#parts` is null if this page joined after the message's first part.
     if (this.#parts === null || this.#length > this.#bytesMax) return null
     // A copy, because the content is a view into a frame.
     this.#parts.push(content.slice())
@@ -58,7 +64,7 @@ export class Incoming {
     return whole
   }
 
-  /** The bytes that have come, if it is time to report them; else null. */
+  /** Returns the byte count to acknowledge, or null if no acknowledgement is due. */
   report(isUrgent: boolean): number | null {
     if (!isUrgent && distance(this.#reported, this.#bytes) < REPORT_BYTES) return null
     this.#reported = this.#bytes
@@ -67,34 +73,43 @@ export class Incoming {
 }
 
 /**
- * - `awaited`: its state has not come yet, so it is not in the list of others.
- * - `here`: it is.
- * - `lost`: it is, and messages were lost. When its state comes, it leaves and joins again.
- * - `ended`: it has said goodbye.
+ * The status of another page in a channel.
+ *
+ * - `awaited`: its `state` message has not arrived, so it is not yet in the list of other pages.
+ * - `here`: it is in the list.
+ * - `lost`: it is in the list, but messages were lost. When its state arrives, it leaves and
+ *   rejoins.
+ * - `ended`: it has closed the channel.
  */
 type State = 'awaited' | 'here' | 'lost' | 'ended'
 
-/** A channel of this page that another page has open, too. */
+/** This page's record of another page that has the same channel open. */
 export class RemoteStream {
   readonly node: NodeId
-  /** The other page's id for it. */
+  /** The other page's id for its stream. */
   readonly id: number
   readonly session: SessionId
   state: State = 'awaited'
-  /** When to ask for its state. Infinite: there is no route to it. */
+  /** When to request the page's state. Infinite while there is no route to it. */
   askAt: number
   /** How often its state was requested since it last arrived. */
   unanswered = 0
-  /** When it counts as gone, because there is no route to it or it has ended; else null. */
+  /**
+   * When to report that the page has left, because it is unreachable, has closed the channel or
+   * does not answer. Otherwise null.
+   */
   goneAt: number | null = null
   shared: Shared = { version: 0, content: EMPTY }
-  /** Has it shared a newer value, which was lost? */
+  /** True if the page has a newer shared value, which was lost in transit. */
   isStale = false
   readonly toAll = new Incoming(TO_ALL_BYTES_MAX)
   readonly toThis = new Incoming(TO_ONE_BYTES_MAX)
-  /** What this page has sent to that one alone: the number of the last part, and all bytes. */
+  /**
+   * The direct messages that this page has sent to the other: the last sequence number, and the
+   * total bytes.
+   */
   sent = { number: 0, bytes: 0 }
-  /** How many of these bytes the other page has reported. */
+  /** How many of those bytes the other page has acknowledged. */
   taken = 0
 
   constructor(node: NodeId, id: number, session: SessionId, askAt: number) {
@@ -104,7 +119,7 @@ export class RemoteStream {
     this.askAt = askAt
   }
 
-  /** Is this shared value newer than the one that is here? */
+  /** True if `version` is newer than that of the stored shared value. */
   isNews(version: number): boolean {
     return distance(this.shared.version, version) > 0
   }

@@ -14,18 +14,19 @@ import {
 import { Routes } from './routes.ts'
 
 /**
- * A link-state router for one node: it floods announcements, and queues messages for the next hop.
- * It has no clock and does no I/O. Its host sends what is queued for the neighbours in `ready`.
+ * The link-state router of one node, which is a page or a replica. It floods announcements, and
+ * queues messages for the next hop. It has no clock and does no I/O: its host sends what is queued
+ * for the neighbours in `ready`.
  */
 export class Router {
   readonly self: NodeId
   readonly routes: Routes
-  /** Neighbours for which something may wait. The host empties it. */
+  /** The neighbours that may have queued output. The host empties this set. */
   readonly ready = new Set<NodeId>()
   readonly #life: number
   readonly #session: SessionId
   readonly #links = new Map<NodeId, FairQueue>()
-  /** Neighbours that have fallen silent. They still get announcements, so that both find back. */
+  /** Neighbours that have timed out. They still get announcements, so that the link can recover. */
   readonly #silent = new Set<NodeId>()
   #version = 0
 
@@ -57,24 +58,30 @@ export class Router {
     this.announce()
   }
 
-  /** The next message for a neighbour, or null. See `FairQueue.next`. */
+  /**
+   * Dequeues the next message for a neighbour, or returns null. The flags control whether shared
+   * values (`withShown`) and announcements (`withNews`) are due.
+   */
   next(peer: NodeId, withShown = true, withNews = true): Uint8Array | null {
     return this.#links.get(peer)?.next(withShown, withNews) ?? null
   }
 
-  /** Do announcements wait for this neighbour? */
+  /** True if announcements are queued for this neighbour. */
   hasNews(peer: NodeId): boolean {
     return this.#links.get(peer)?.hasNews === true
   }
 
-  /** For which pages do shared values wait on the link to this neighbour? Null: none wait. */
+  /**
+   * Returns whether the shared values that are queued for this neighbour are for a visible page, or
+   * only for hidden ones. Returns null if none are queued.
+   */
   shownFor(peer: NodeId): 'visible' | 'hidden' | null {
     const link = this.#links.get(peer)
     if (link?.hasShown !== true) return null
     return link.isWatched ? 'visible' : 'hidden'
   }
 
-  /** Announces which links and channels this one has, and whether it is a hidden page. */
+  /** Announces this node's links and channels, and whether it is a hidden page. */
   announce(streams: readonly Stream[] = [], hidden = false): void {
     const own = {
       node: this.self,
@@ -89,13 +96,16 @@ export class Router {
     this.#tell(this.self, encodeAnnouncement(own), this.self)
   }
 
-  /** Repeats the announcement, so that this neighbour knows that this node is alive. */
+  /** Resends this node's announcement to a neighbour, as a heartbeat. */
   repeat(peer: NodeId): void {
     this.#links.get(peer)?.announce(this.self, encodeAnnouncement(this.routes.of(this.self) as Announcement))
     this.ready.add(peer)
   }
 
-  /** Returns the announcement, and passes it on, if it is new. Throws DecodeError. */
+  /**
+   * Handles an announcement from `peer`. If it is new, floods and returns it; otherwise returns
+   * null. Throws DecodeError.
+   */
   announced(peer: NodeId, bytes: Uint8Array): Announcement | null {
     const news = decodeAnnouncement(bytes)
     const wasHidden = this.routes.of(news.node)?.hidden === true
@@ -105,7 +115,10 @@ export class Router {
     return news
   }
 
-  /** A page has become visible. The values that it is to see may wait on any link. */
+  /**
+   * Expedites the queued shared values after a page has become visible. Its values may be queued on
+   * any link.
+   */
   #hurry(): void {
     for (const [peer, link] of this.#links) {
       link.watched()
@@ -122,9 +135,9 @@ export class Router {
   }
 
   /**
-   * Forwards a page's message, if this node is on its route. `bytes`: the encoded message, which
-   * this may change. Returns false if the sender should wait, because all links that take the
-   * message have much of it.
+   * Forwards a page's message, if this node is on its route. `bytes` is the encoded message, which
+   * may be modified. Returns false if the sender should pause (backpressure), because its queue is
+   * above the high-water mark on every outgoing link.
    */
   relay(peer: NodeId, { kind, from, to, stream }: Routed, bytes: Uint8Array): boolean {
     if (hopsOf(bytes) >= HOPS_MAX) return true
@@ -149,7 +162,7 @@ export class Router {
     return (this.#links.get(way)?.bytesOf(sender) ?? 0) < QUEUE_BYTES_HIGH
   }
 
-  /** May a sender that had to wait continue? */
+  /** True if a paused sender may resume. */
   hasRoomFor(sender: NodeId): boolean {
     const used = [...this.#links.values()].map((link) => link.bytesOf(sender)).filter((bytes) => bytes > 0)
     return used.length === 0 || Math.min(...used) < QUEUE_BYTES_HIGH

@@ -4,24 +4,27 @@ import type { Announcement, NodeId, Stream } from './messages.ts'
 interface Known {
   readonly announcement: Announcement
   readonly streams: ReadonlyMap<number, Stream>
-  /** When there was no route to it any more; null while there is one. */
+  /** When the node became unreachable, or null while there is a route to it. */
   lostAt: number | null
 }
 
-/** Neighbours, and for each: is a page behind it that is visible and has the channel open? */
+/**
+ * The next hops of a broadcast. The value is true if a visible page behind that hop has the channel
+ * open.
+ */
 type Onward = ReadonlyMap<NodeId, boolean>
 
 const NONE: readonly NodeId[] = []
 
 /**
- * The link-state database: all nodes, and the routes between them. Each node announces its links,
- * so all know the same graph. In it, each makes the same tree of shortest paths from a sender. So a
- * message crosses each link once, and no replica has to lead.
+ * The link-state database of the channel protocol, whose nodes are pages and replicas. Each node
+ * announces its links, so all nodes know the same graph, and compute the same shortest-path tree
+ * for each sender. A message therefore crosses each link once, and routing needs no leader.
  */
 export class Routes {
   readonly #self: NodeId
   readonly #known = new Map<NodeId, Known>()
-  /** For each sender, the node before each other one on the route to it. */
+  /** The cached shortest-path tree of each sender, as a map from each node to its predecessor. */
   readonly #trees = new Map<NodeId, ReadonlyMap<NodeId, NodeId>>()
   readonly #toAll = new Map<string, Onward>()
 
@@ -29,7 +32,10 @@ export class Routes {
     this.#self = self
   }
 
-  /** Returns false if this is known already, or if there are too many nodes. */
+  /**
+   * Stores an announcement. Returns false if it is not newer than the stored one, or if there are
+   * too many nodes.
+   */
   learn(announcement: Announcement): boolean {
     const { node, life, version, streams, links } = announcement
     const before = this.#known.get(node)
@@ -59,12 +65,12 @@ export class Routes {
     return this.#known.get(node)?.streams.get(id)
   }
 
-  /** Is there a route to this node? */
+  /** True if there is a route to this node. */
   reaches(node: NodeId): boolean {
     return this.#treeOf(this.#self).has(node)
   }
 
-  /** The neighbours to which this node passes on what `from` says in a channel. */
+  /** Returns the neighbours to which this node forwards a broadcast of `from` in a channel. */
   toAll(from: NodeId, channel: string): Onward {
     const key = `${from} ${channel}`
     const known = this.#toAll.get(key)
@@ -80,7 +86,8 @@ export class Routes {
   }
 
   /**
-   * The neighbour to which this node forwards messages of `from` for `to`, if it is on the route.
+   * Returns the next hop for messages from `from` to `to`, or null if this node is not on their
+   * route.
    */
   toOne(from: NodeId, to: NodeId): NodeId | null {
     const tree = this.#treeOf(from)
@@ -92,7 +99,7 @@ export class Routes {
     return null
   }
 
-  /** Forgets nodes that have long been away. */
+  /** Removes nodes that have been unreachable for `FORGET_AFTER`. */
   ticked(now: number): void {
     for (const [node, known] of this.#known) {
       known.lostAt = node === this.#self || this.reaches(node) ? null : (known.lostAt ?? now)
@@ -100,7 +107,7 @@ export class Routes {
     }
   }
 
-  /** Has a node announced a link to this other one? */
+  /** True if `node` has announced a link to `other`. */
   #announced(node: NodeId, other: NodeId): boolean {
     return this.of(node)?.links.includes(other) === true
   }
@@ -114,7 +121,10 @@ export class Routes {
     return tree
   }
 
-  /** A link counts if both of its ends have announced it. */
+  /**
+   * Builds the shortest-path tree from `from` by breadth-first search. A link counts only if both
+   * of its ends have announced it.
+   */
   #grow(from: NodeId): ReadonlyMap<NodeId, NodeId> {
     const before = new Map<NodeId, NodeId>()
     let reached: NodeId[] = [from]
@@ -135,7 +145,7 @@ export class Routes {
 }
 
 /**
- * Which of several nodes passes messages on to `to`? All decide the same, and each gets about as
- * much to carry.
+ * Breaks ties between equally short routes: the node `by` with the lowest rank forwards to `to`.
+ * The hash is deterministic, so all nodes agree, and it spreads the load about evenly.
  */
 const rankOf = (to: number, by: number): number => (((by % 65521) * ((to % 65519) + 1)) % 65537) + (by % 65521) / 65521

@@ -17,7 +17,10 @@ import type { Timetable } from './timetable.ts'
 
 type ToOne = Pick<Routed, 'kind' | 'number'> & Partial<Pick<Routed, 'part' | 'content'>>
 
-/** Numbers and sends this page's messages and shared values, with backpressure. */
+/**
+ * The sending half of a page's channel protocol. It splits messages into numbered parts, applies
+ * backpressure, and rate-limits shared values (presence state, such as a cursor).
+ */
 export class Sender {
   readonly #router: Router
   readonly #time: Timetable
@@ -30,7 +33,7 @@ export class Sender {
     this.#time = time
   }
 
-  /** Sends the newest shared value, or waits until it is time. */
+  /** Sends a shared value now, or holds it back until the rate limit allows it. */
   share(own: LocalStream, content: Uint8Array): void {
     const at = this.#shareAt(own)
     const late = this.#time.now - at
@@ -57,7 +60,7 @@ export class Sender {
     this.#toAll(own, { kind: 'share', number: own.shared.version, part: 'whole', content })
   }
 
-  /** Sends as much of the outbox as the link takes. Returns the number of bytes sent. */
+  /** Sends as much of the outbox as the link accepts. Returns the number of bytes sent. */
   send(own: LocalStream): number {
     let total = 0
     // A pending shared value is sent first, so that the next message does not overtake it.
@@ -82,18 +85,24 @@ export class Sender {
     return total
   }
 
-  /** Sends this stream's sequence numbers and shared value to a page that is new, or has asked. */
+  /**
+   * Sends this stream's sequence numbers and shared value to a page that is new or has requested
+   * them.
+   */
   greet(own: LocalStream, other: RemoteStream): void {
     this.toOne(own, other, { kind: 'state', number: own.last, content: encodeState(other.sent, own.shared) })
   }
 
-  /** Sends the last sequence numbers, because no later message would reveal a loss of the last. */
+  /**
+   * Sends the last sequence numbers, so that receivers can detect the loss of the final message,
+   * which leaves no gap.
+   */
   check(own: LocalStream): void {
     own.checkAt = Number.POSITIVE_INFINITY
     this.#toAll(own, { kind: 'check', number: own.last, part: 'whole', content: encodeVersion(own.shared.version) })
     for (const other of own.others.values())
       if (other.sent.number > 0) this.toOne(own, other, { kind: 'check', number: other.sent.number })
-    // What is still to be sent may wait for a report that was lost.
+    // Keep checking while the outbox is not empty: it may be blocked by a lost acknowledgement.
     if (own.outbox.length > 0) this.checkLater(own)
   }
 

@@ -1,4 +1,7 @@
-/** The time, as the host tells it, and when something is due next. Monotonic milliseconds. */
+/**
+ * The current time and the earliest deadline of the channel protocol, which has no clock of its
+ * own. The host sets `now`, and calls back at `dueAt`. Times are monotonic milliseconds.
+ */
 export class Timetable {
   now = 0
   dueAt: number = Number.POSITIVE_INFINITY

@@ -1,7 +1,10 @@
 import { KeeperError } from '../base/errors.ts'
 import type { FileKeeper, FileRef, StoredRef } from '../files/api.ts'
 
-/** Keeps the files of tasks in memory, until the ensemble is closed. */
+/**
+ * The file store of a TestEnsemble. It keeps the files of tasks in memory until the ensemble is
+ * closed.
+ */
 export class MemoryFiles implements FileKeeper {
   readonly browser = 'test'
   readonly #files = new Map<string, Blob>()
@@ -17,7 +20,7 @@ export class MemoryFiles implements FileKeeper {
     return null
   }
 
-  /** A task may name the file, so it stays. */
+  /** Does nothing, because a task may still refer to the file. */
   async drop(): Promise<void> {}
 
   async has({ id }: FileRef): Promise<boolean> {

@@ -13,7 +13,10 @@ import { portByteChannel } from '../transport/port-byte-channel.ts'
 import { memoryPorts } from './memory-ports.ts'
 import type { MemoryServer } from './memory-server.ts'
 
-/** What serves one keeper of a TestEnsemble: a connection to its server. */
+/**
+ * The backend of one keeper in a TestEnsemble. It connects the keeper to the shared in-memory
+ * server, channel relay and file store.
+ */
 export class MemoryPage extends ClientBackend {
   override readonly keptByHost = true
   readonly goneAfter = 0
@@ -58,15 +61,15 @@ export class MemoryPage extends ClientBackend {
     return { port, signal: this.over.signal }
   }
 
-  /** Nothing that this page sends arrives any more, and it gets no other connection. */
+  /** Simulates a crash: closes the page's connections, and refuses new ones. */
   cut(reason: string): void {
-    // With this code the client asks for no other session.
+    // The code SessionExpired keeps the client from opening a new session.
     this.failure = new KeeperError('SessionExpired', reason)
     this.#pipe?.close()
     this.over.abort()
   }
 
-  /** With all that the server knows. */
+  /** Extends a client's inspection with the server's sessions and tree statistics. */
   override async inspect(client: ZnodeClient): Promise<Inspection> {
     const { sessions, znodes, dataBytes, watches, digest } = this.#server.status()
     return {

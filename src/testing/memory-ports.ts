@@ -2,8 +2,9 @@ import { microtask } from '../client/microtask.ts'
 import type { Port } from '../transport/port-byte-channel.ts'
 
 /**
- * The two ends of a MessageChannel within one thread. A test runner's environment may have none,
- * and Node's own would keep a process alive. Each message arrives in a microtask, in order.
+ * Returns the two ends of an in-memory replacement for MessageChannel. A test environment may lack
+ * MessageChannel, and Node's would keep the process alive. Messages arrive in order, each in a
+ * microtask.
  */
 export function memoryPorts(): [Port, Port] {
   const one = new MemoryPort()
@@ -23,7 +24,7 @@ class MemoryPort implements Port {
     microtask(() => this.other?.onmessage?.({ data }))
   }
 
-  // Both ends say why they close, so this event tells nothing new.
+  // No `close` event is needed, because each end sends its reason as a message when it closes.
   addEventListener(): void {}
 
   close(): void {

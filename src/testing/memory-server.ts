@@ -19,17 +19,23 @@ import { ownerKind, ttlOf } from '../tree/owner.ts'
 type Fact = () => readonly ServerOrder[]
 
 /**
- * After this many turns, one waits for a timer. Otherwise a test with an endless loop of calls
- * could not even time out, because microtasks come before everything else.
+ * Every this many turns, the server yields to a timer instead of a microtask. Otherwise a test with
+ * an endless loop of calls could not even time out, because microtasks would starve its timer.
  */
 const TURNS_IN_MICROTASKS = 5000
 
-/** The timer as it was when this module was loaded: fake timers would stop that pause. */
+/**
+ * The real `setTimeout`, captured at load time, because that yield would hang under fake timers.
+ */
 const pause = setTimeout
 
 /**
- * The server of a replica that leads alone, without Zab and without a log. Each request is prepared
- * with the next zxid and applied at once. All of that happens in microtasks, so it needs no timers.
+ * The server of a TestEnsemble: the real tree and session logic (`Server`), without Zab or a log.
+ * Each request gets the next zxid and is applied immediately. Everything runs in microtasks, so it
+ * needs no timers.
+ *
+ * `Server` is pure. This class queues its inputs (*facts*), and carries out the commands (*orders*)
+ * that it returns.
  */
 export class MemoryServer {
   readonly #clock: Clock
@@ -54,7 +60,7 @@ export class MemoryServer {
     this.#server.serving(true)
   }
 
-  /** Takes a connection. Returns true, because this server always serves. */
+  /** Accepts a client's connection. Always returns true, because this server is always serving. */
   clientConnected(pipe: FramePipe, info: ConnectionInfo): boolean {
     const id = ++this.#connection
     this.#pipes.set(id, pipe)
@@ -68,14 +74,17 @@ export class MemoryServer {
     return true
   }
 
-  /** See RunningReplica. */
+  /**
+   * Registers the task dispatcher's listener for the changes below a path, replacing the previous
+   * listener.
+   */
   followPrepared(below: string, listener: PreparedListener): void {
     this.#listener?.(null)
     this.#server.followPrepared(below)
     this.#listener = listener
   }
 
-  /** See RunningReplica. */
+  /** Returns the node at `path` in the applied tree, or null. The task dispatcher uses this. */
   nodeAt(path: string): AppliedNode | null {
     return this.#server.nodeAt(path)
   }
@@ -155,9 +164,9 @@ export class MemoryServer {
   }
 
   /**
-   * Deletes containers and nodes with a time to live as a leader does, which looks for them once a
-   * minute. Here it does so only after a write: a timer that never ends would keep tests from
-   * running all timers.
+   * Schedules the deletion of empty containers and expired TTL nodes. A real leader checks once a
+   * minute. Here each write sets one-shot timers instead, because a test could never "run all
+   * timers" if one repeated forever.
    */
   #reapLater(txn: Uint8Array): void {
     const { body } = txnOf(txn)

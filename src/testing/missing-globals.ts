@@ -1,5 +1,5 @@
-// The environment `jsdom` of Jest lacks a few things that Node and all browsers have, and that the
-// library needs. This provides them where they are missing.
+// Polyfills for Jest's `jsdom` environment, which lacks a few globals that the library needs and
+// that Node and all browsers have.
 
 interface NodeUtil {
   readonly TextEncoder: typeof TextEncoder
@@ -12,7 +12,9 @@ const util = process?.getBuiltinModule?.('node:util')
 if (!('TextEncoder' in globalThis) && util !== undefined) {
   const { TextDecoder } = util
   class LocalTextEncoder extends util.TextEncoder {
-    /** Node's arrays are no instances of the class `Uint8Array` that the test knows. */
+    /**
+     * Copies the result, because Node's arrays are not instances of the test realm's `Uint8Array`.
+     */
     override encode(text?: string): Uint8Array<ArrayBuffer> {
       return new Uint8Array(super.encode(text))
     }

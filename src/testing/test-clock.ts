@@ -1,8 +1,8 @@
 import type { Clock } from '../client/clock.ts'
 
 /**
- * The time of a test. It looks up the global timers at each call, so that it follows the fake ones
- * of a test runner while they are in force.
+ * The clock of a TestEnsemble. It looks up the global timers on every call, so that it follows a
+ * test runner's fake timers while they are installed.
  */
 export class TestClock implements Clock {
   #timers = setTimeout
@@ -11,7 +11,8 @@ export class TestClock implements Clock {
 
   now(): number {
     const read = performance.now()
-    // Fake timers begin their own count, so the difference says nothing after a change of timers.
+    // Fake timers have their own time origin, so skip the difference when the timers have been
+    // swapped.
     if (setTimeout === this.#timers) this.#now += Math.max(0, read - this.#read)
     this.#timers = setTimeout
     this.#read = read
@@ -21,16 +22,17 @@ export class TestClock implements Clock {
   after(ms: number, then: () => void): () => void {
     const at = this.now() + ms
     const timer = setTimeout(() => {
-      // Some tests replace the timers and leave `performance` as it is.
+      // Advance the time explicitly, because some tests fake the timers but not `performance`.
       this.#now = Math.max(this.now(), at)
       then()
     }, ms)
-    // The timer may outlive the global functions that belong to it.
+    // Capture the matching `clearTimeout`, because the globals may be swapped before the timer is
+    // cancelled.
     const stop = clearTimeout
     return () => stop(timer)
   }
 
-  /** As `after`, and a process that only waits for this ends. */
+  /** The same clock, but its timers do not keep a Node process alive. */
   readonly background: Clock = {
     now: () => this.now(),
     after: (ms, then) => {

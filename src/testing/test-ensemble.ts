@@ -16,12 +16,15 @@ import { TestClock } from './test-clock.ts'
 const random: Random = (into) => crypto.getRandomValues(into)
 const wallTime = (): number => Date.now()
 
-/** What the keepers of an ensemble share. */
+/** The state that all keepers of one TestEnsemble share. */
 class Shared {
   readonly clock = new TestClock()
   readonly server = new MemoryServer(this.clock.background)
   readonly files = new MemoryFiles()
-  /** It has no timer: that would keep a test from running all timers. */
+  /**
+   * The relay of channel messages. It has no periodic timer, which would keep a test from running
+   * all timers.
+   */
   readonly relay = new ChannelRelay(1 as ReplicaId, 1, { now: () => this.clock.now(), every: null }, null)
   readonly #dispatcher = new LeadersDispatcher({ clock: this.clock.background, random, wallTime })
 
@@ -36,19 +39,19 @@ class Shared {
 }
 
 /**
- * An ensemble in memory, for the tests of an application. Each keeper that it opens stands for a
- * tab: all of them share one tree, with its recipes and its task queues. There is no worker, no
- * network and no storage, so it also works in Node, jsdom and happy-dom.
+ * An in-memory ensemble for testing applications. Each keeper that it opens stands for one tab, and
+ * all of them share one tree, with its recipes and task queues. It uses no Web Worker, network or
+ * storage, so it also works in Node, jsdom and happy-dom.
  *
- * Calls need no timers. What takes time, such as the pause before a task is tried again, follows
- * the fake timers of the test runner while they are in force.
+ * Calls complete without timers. Delays, such as the backoff before a task is retried, follow the
+ * test runner's fake timers while they are installed.
  */
 export class TestEnsemble {
   readonly #pages = new Map<Keeper, { readonly page: MemoryPage; readonly sessions: Sessions }>()
   #shared: Shared | null = null
   #opened = 0
 
-  /** Opens a keeper, as `Keeper.open` does in another tab. */
+  /** Opens a keeper, as `Keeper.open` would in a new tab. Resolves when it has a session. */
   async open(): Promise<Keeper> {
     this.#shared ??= new Shared()
     const { clock, files } = this.#shared
@@ -71,9 +74,9 @@ export class TestEnsemble {
       { options: { ensemble: 'test' }, backend: page, sessions, context, notices: [] } as unknown as KeeperParts,
     ])
     this.#pages.set(keeper, { page, sessions })
-    // Queues, channels and leases load this code on first use. Here it is loaded before, because a
-    // test with fake timers may not wait for modules.
-    // The chunks load in turn, because Jest fails at concurrent imports that share a module.
+    // Preload the lazy chunks of queues, channels and leases, because a test with fake timers may
+    // not wait for modules to load. They load sequentially, because Jest fails on concurrent
+    // imports that share a module.
     const load = async (): Promise<void> => {
       await import('../tasks/queue/queue-chunk.ts')
       await import('../keeper/channels/channels-chunk.ts')
@@ -84,10 +87,11 @@ export class TestEnsemble {
   }
 
   /**
-   * Ends a keeper as the crash of its tab does. The others see that its ephemeral nodes, locks and
-   * memberships are gone, and its tasks run again. Its own calls reject with SessionExpired.
-   * Resolves when the others can see it. Rejects with BadArguments for a keeper that is not open in
-   * this ensemble.
+   * Simulates a crash of a keeper's tab. Its ephemeral nodes, locks and memberships disappear, and
+   * the tasks that it was running are run again. Its own calls reject with `SessionExpired`.
+   * Resolves when the other keepers can observe the crash.
+   *
+   * @throws `KeeperError` with the code `BadArguments` if the keeper is not open in this ensemble.
    */
   async crash(keeper: Keeper): Promise<void> {
     const found = this.#pages.get(keeper)
@@ -100,8 +104,8 @@ export class TestEnsemble {
   }
 
   /**
-   * Closes all its keepers, and forgets all data: call it after each test. The next `open` begins
-   * anew.
+   * Closes all keepers and discards all data. Call it after each test. The next `open` starts with
+   * an empty tree.
    */
   async close(): Promise<void> {
     const shared = this.#shared
@@ -110,6 +114,7 @@ export class TestEnsemble {
     shared?.close()
   }
 
+  /** Calls {@link TestEnsemble.close}, for `await using`. */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
