@@ -1,4 +1,4 @@
-// What all commands need to read their arguments.
+// Argument parsing and signal handling, shared by all subcommands of `tabkeeper`.
 import { type ParseArgsConfig, parseArgs } from 'node:util'
 import { KeeperError } from '../base/errors.ts'
 import { probablyMeant } from '../client/known-options.ts'
@@ -40,6 +40,7 @@ export function positive(text: string, argument: string, least: 0 | 1 = 1): numb
   return value
 }
 
+/** Turns `--address-header` into the option `addressOf`, for spreading into a server's options. */
 export function addressFrom(
   header: string | undefined,
   argument = '--address-header',

@@ -9,12 +9,12 @@ import { backup, init, listOrDelete, signal } from './signal/commands.ts'
 import { usage } from './usage.ts'
 
 /**
- * Runs one command to its end, and resolves with the exit code. Rejects with BadArguments, which
- * names the argument, or with the error that ended the command.
+ * Runs a subcommand of `tabkeeper` to completion, and resolves with the exit code. Rejects with
+ * BadArguments, which names the bad argument, or with the error that ended the command.
  */
 export async function runCommand(args: readonly string[]): Promise<number> {
   const [command, ...rest] = args
-  // Options after a command of the shell belong to that command.
+  // In `tabkeeper shell ls -h`, the `-h` belongs to `ls`, so look only at what precedes `ls`.
   const own = command === 'shell' ? rest.slice(0, commandAt(rest)) : rest
   if (own.some((arg) => /^(-h|--help)$/.test(arg))) {
     process.stdout.write(usage(command))
@@ -87,14 +87,14 @@ async function gateway(args: readonly string[]): Promise<number> {
     notice: (message) => void process.stderr.write(`${message}\n`),
   })
   const started = await starting.catch((error: unknown) => {
-    // The user has interrupted the start: that is no failure.
+    // The user interrupted the startup, which is not a failure.
     if (abort.signal.aborted && error instanceof KeeperError && error.code === 'Aborted') return null
     throw error
   })
   if (started === null) return 0
   process.stdout.write(`serving ZooKeeper clients at ${formatAddress(started.address)}\n`)
   const why = await Promise.race([started.ended, stopped])
-  // Also if the replica has ended by itself: otherwise the open port would keep the process alive.
+  // Close even if the replica has stopped by itself, or the open port would keep the process alive.
   await started.close()
   if (why instanceof KeeperError) throw why
   return 0
@@ -125,7 +125,7 @@ function memberOf(given: EnsembleArguments): Pick<GatewayOptions, 'ensemble'> {
   return { ensemble: { name, secret, signal, create, iceServers, voters: Number(voters) as 1 | 3 | 5 } }
 }
 
-/** Arguments take precedence over the environment. */
+/** Returns the ensemble's secret. Arguments take precedence over environment variables. */
 function secretOf(given: EnsembleArguments): string | Uint8Array {
   const { TABKEEPER_SECRET, TABKEEPER_SECRET_BYTES } = process.env
   const isGiven = given.secret !== undefined || given['secret-bytes'] !== undefined
@@ -184,7 +184,7 @@ async function shell(args: readonly string[]): Promise<number> {
   })
 }
 
-/** Options come before the command. Everything after it belongs to the command. */
+/** Splits the shell's own options from the command to run (such as `ls /`) and its arguments. */
 function parseShell(args: readonly string[]) {
   const at = commandAt(args)
   const { values } = parse(args.slice(0, at), { server: { type: 'string', short: 's' }, timeout: { type: 'string' } })

@@ -159,8 +159,8 @@ const ALL = `usage: tabkeeper <command> [OPTION]...
 `
 
 /**
- * The text of `tabkeeper <command> --help`. Without a command, or with an unknown one, it lists the
- * commands.
+ * Returns the text of `tabkeeper <command> --help`. Without a command, or with an unknown one, it
+ * returns the list of commands.
  */
 export function usage(command?: string): string {
   const one = COMMANDS.get(command ?? '')

@@ -3,7 +3,7 @@ import { mkdir, open, readdir, rm, stat, statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Folder } from '../../files/folder-store.ts'
 
-/** Handles the error of a missing file or folder by returning `value`. */
+/** Returns a `catch` handler that turns ENOENT into `value`, and rethrows other errors. */
 const ifMissing =
   <T>(value: T) =>
   (error: unknown): T => {
@@ -11,7 +11,10 @@ const ifMissing =
     throw error
   }
 
-/** The folder in which a gateway keeps the content of files. It is created when it is needed. */
+/**
+ * Implements `Folder` on Node's file system. A gateway stores the content of the ensemble's files
+ * in it. The directory is created on demand.
+ */
 export const serverFolder = (path: string): Folder => ({
   async find(name) {
     const found = await stat(join(path, name)).catch(ifMissing(null))
@@ -39,7 +42,7 @@ export const serverFolder = (path: string): Folder => ({
   async files() {
     const names = await readdir(path).catch(ifMissing<string[]>([]))
     const found = names.map(async (name) => {
-      // Null: it was removed since the folder was read.
+      // The result is null if the file was removed after `readdir`.
       const file = await stat(join(path, name)).catch(ifMissing(null))
       return file === null ? [] : [{ name, bytes: file.size }]
     })

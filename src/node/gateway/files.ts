@@ -8,8 +8,8 @@ import { serverFolder } from './file-folder.ts'
 import { nodeClock } from './node-platform.ts'
 
 /**
- * Runs one piece of work at a time under each name, in the order of the calls. This process need
- * not lock out others: only one process can have a gateway's directory open.
+ * Returns an in-process mutex by name: calls with the same name run one at a time, in order. No
+ * lock between processes is needed, because only one process can have a gateway's directory open.
  */
 function exclusiveHere(): Exclusive {
   const last = new Map<string, Promise<unknown>>()
@@ -30,8 +30,8 @@ function exclusiveHere(): Exclusive {
 }
 
 /**
- * The files that a gateway keeps for the pages of its ensemble, in the folder `files` of its log's
- * directory.
+ * Sets up the gateway's store for the files that the pages of its ensemble share. Their content
+ * goes into the folder `files` of the data directory.
  */
 export const gatewayFiles = (
   data: string,

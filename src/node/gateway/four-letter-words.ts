@@ -1,3 +1,5 @@
+// ZooKeeper's "four-letter words": monitoring commands such as `ruok` or `mntr`, sent as plain text
+// to the client port. The gateway answers in ZooKeeper's format, so that existing tools work.
 import { RELEASE } from '../../base/build.ts'
 import type { ReplicaState } from '../../replica/api.ts'
 import type { ConnectionReport } from './tcp-connection.ts'
@@ -11,28 +13,28 @@ export const isWord = (text: string): text is Word => (WORDS as readonly string[
 const OTHER_WORDS = ['crst', 'dirs', 'dump', 'gtmk', 'hash', 'srst', 'stmk', 'wchc', 'wchp', 'wchs']
 
 /**
- * ZooKeeper's answer to a word that is switched off, which monitoring programs look for. Null if
- * the gateway answers the word, or if ZooKeeper has no such word.
+ * Returns ZooKeeper's response to a disabled word, which monitoring tools look for. Returns null if
+ * the gateway supports the word, or if ZooKeeper has no such word.
  */
 export const refusalOf = (text: string): string | null =>
   OTHER_WORDS.includes(text) ? `${text} is not executed because it is not in the whitelist.\n` : null
 
 /**
- * Begins with the version of ZooKeeper whose client protocol the gateway speaks: clients decide by
- * it which requests they may send.
+ * The reported version. It starts with the ZooKeeper version whose client protocol the gateway
+ * speaks, because clients use it to decide which requests they may send.
  */
 const VERSION = `3.8.0-${RELEASE.replace(' ', '-')}`
 
 const NOT_SERVING = 'This ZooKeeper instance is not currently serving requests\n'
 
 /**
- * The answer of a gateway that has no replica yet, because it waits for a member of its ensemble.
- * It runs as it should, so whatever watches it must not start it again.
+ * Answers for a gateway that has no replica yet, because it is waiting for a member of its
+ * ensemble. That is normal, so `ruok` succeeds and a supervisor does not restart the gateway.
  */
 export const answerWhileWaiting = (word: Word): string =>
   word === 'ruok' ? 'imok' : word === 'isro' ? 'null' : NOT_SERVING
 
-/** What the answers are made of. */
+/** The data from which the answers are built. */
 export interface Report {
   readonly state: ReplicaState
   readonly connections: readonly ConnectionReport[]
@@ -40,14 +42,12 @@ export interface Report {
   readonly settings: Readonly<Record<string, string | number>>
 }
 
-/**
- * The answer to a four-letter word, in ZooKeeper's format. ZooKeeper: the package server.command.
- */
+/** Returns the answer to a four-letter word. ZooKeeper: the package server.command. */
 export function answerWord(word: Word, report: Report): string {
   const { needsService, answer } = ANSWERS[word]
   const { role, serving } = report.state
-  // A replica that has ended by itself answers every word like this, `ruok` included, so that
-  // monitoring programs see that it is not healthy.
+  // A replica that has stopped answers every word with NOT_SERVING, even `ruok`, so that monitoring
+  // tools see that it is unhealthy.
   if (role === 'stopped' || (needsService && !serving)) return NOT_SERVING
   return answer(report)
 }
@@ -92,8 +92,8 @@ function server({ state, connections, traffic }: Report): string[] {
 const sum = (numbers: readonly number[]): number => numbers.reduce((total, each) => total + each, 0)
 
 /**
- * In ZooKeeper's format: whole milliseconds, except for the average, which always has a decimal
- * point.
+ * Formats latencies as ZooKeeper does: in whole milliseconds, except for the average, which always
+ * has a decimal point.
  */
 function shownLatency({ min, average, max }: Traffic['latency']): Readonly<Record<'min' | 'average' | 'max', string>> {
   const shown = String(Math.round(average * 10_000) / 10_000)
@@ -114,8 +114,9 @@ const brief = ({ address, received, sent, outstanding }: ConnectionReport): stri
   ` /${address}[1](queued=${outstanding},recved=${received},sent=${sent})`
 
 /**
- * One line of `cons`. The fields and their order are ZooKeeper's, because the regular expression of
- * go-zookeeper expects all of them. A connection without a session has only the first ones.
+ * Formats one line of `cons`. The fields and their order are ZooKeeper's, because a regular
+ * expression in go-zookeeper expects all of them. A connection without a session gets the brief
+ * form.
  */
 function long(one: ConnectionReport): string {
   if (one.session === 0n) return brief(one)
@@ -137,7 +138,7 @@ function long(one: ConnectionReport): string {
   return `${brief(one).slice(0, -1)}${shown.join('')})`
 }
 
-/** As an unsigned 64-bit number. */
+/** Formats a value as an unsigned 64-bit hexadecimal number. */
 const hex = (value: bigint): string => `0x${BigInt.asUintN(64, value).toString(16)}`
 
 const figures = ({ state, connections, traffic }: Report): Readonly<Record<string, string | number>> => ({

@@ -24,55 +24,80 @@ import { nodeClock, nodePlatform } from './node-platform.ts'
 import { QuorumNotice } from './quorum-notice.ts'
 import { TcpListener } from './tcp-listener.ts'
 
+/** Options for {@link Gateway.start}. */
 export interface GatewayOptions {
-  /** The address for ZooKeeper clients; port 0 takes any free one. */
+  /** The address at which ZooKeeper clients connect. Port 0 picks any free port. */
   readonly listen: Address
   /**
-   * The directory of the log. If it is empty, the gateway founds an ensemble; with `ensemble`, see
-   * `create` there.
+   * The directory of the gateway's log. It is created if it does not exist. If it is empty, a
+   * standalone gateway creates a new ensemble, and a gateway with `ensemble` follows
+   * {@link EnsembleOptions.create}.
    */
   readonly data: string
-  /** The user that passes every ACL check: `user:base64(sha1(user:password))`. */
+  /**
+   * The superuser, who passes every ACL check, as `user:base64(sha1(user:password))`.
+   *
+   * @defaultValue no superuser
+   */
   readonly superDigest?: string
   /**
-   * Whether the limits in /zookeeper/quota are enforced, or only shown (as in ZooKeeper). Default
-   * false. Not with `ensemble`: there the leader decides, and pages only show them.
+   * Whether to enforce the quotas in `/zookeeper/quota`. Otherwise they are only reported, as in
+   * ZooKeeper. It cannot be combined with `ensemble`, because the leader enforces quotas, and a
+   * page that leads does not.
+   *
+   * @defaultValue false
    */
   readonly enforceQuota?: boolean
   /**
-   * Makes the gateway a member of an ensemble of pages. They connect directly if the package
-   * `node-datachannel` is installed, else through the signaling server. If left out, the gateway is
-   * an ensemble of its own.
+   * Makes the gateway a member of an ensemble of pages. They connect directly over WebRTC if the
+   * package `node-datachannel` is installed, and otherwise through the signaling server.
+   *
+   * @defaultValue the gateway is standalone: an ensemble of one
    */
   readonly ensemble?: EnsembleOptions
-  /** Aborts the start, which may wait until a member of the ensemble answers. */
+  /**
+   * Aborts the startup, which may otherwise wait indefinitely for a member of the ensemble to
+   * answer. It has no effect once the gateway has started.
+   */
   readonly abort?: AbortSignal
   /**
-   * Gets a message when something is wrong, and when a lost quorum is back. By default there are no
-   * messages.
+   * Receives a message when something is wrong, and when a lost quorum is restored.
+   *
+   * @defaultValue no messages
    */
   readonly notice?: (message: string) => void
 }
 
+/** Describes the ensemble of pages that a {@link Gateway} joins or creates. */
 export interface EnsembleOptions {
-  /** The ensemble's name, as pages give it to `Keeper.open`. */
+  /** The ensemble's name, as pages pass it to `Keeper.open`. */
   readonly name: string
-  /** The ensemble's secret, as pages have it: a password, or 16 to 64 bytes. */
+  /** The ensemble's secret, the same as in its pages: a password, or 16 to 64 bytes. */
   readonly secret: string | Uint8Array
-  /** Addresses of signaling servers, `ws:` or `wss:`. */
+  /** The `ws:` or `wss:` URLs of the signaling servers; at least one. */
   readonly signal: readonly string[]
   /**
-   * What to do if the directory is empty. `always`: found a new ensemble. `never` (default): wait
-   * until a member answers, and join its ensemble.
+   * What to do if the data directory is empty. `'always'` creates a new ensemble. `'never'` waits
+   * until a member answers, and joins its ensemble.
+   *
+   * @defaultValue `'never'`
    */
   readonly create?: 'always' | 'never'
   /**
-   * STUN and TURN servers; default none. They need the package `node-datachannel`. Give a function
-   * for credentials that expire. It is called before a connection when its last answer is a minute
-   * old, or 5 s after it failed. The connection waits for the answer, 5 s at most.
+   * STUN and TURN servers. They require the package `node-datachannel`.
+   *
+   * Pass a function for credentials that expire. It is called before a connection is opened if its
+   * last result is a minute old, or if it failed at least 5 s ago. The connection waits up to 5 s
+   * for the result.
+   *
+   * @defaultValue none
    */
   readonly iceServers?: IceServers
-  /** The intended number of voters while this replica leads: 1, 3 (default) or 5. */
+  /**
+   * The target number of voters while this gateway is the leader.
+   *
+   * @defaultValue 3
+   */
   readonly voters?: 1 | 3 | 5
 }
 
@@ -87,9 +112,11 @@ const GATEWAY: WrongNames<GatewayOptions> = {
 }
 
 /**
- * A replica outside a browser. Its log is in LevelDB, and any ZooKeeper client can connect over
- * TCP. Alone it is an ensemble of one. With `ensemble` it is a member of an ensemble of pages, and
- * stays when the last page is closed. TCP clients have sessions and ACLs, but no vote.
+ * A replica that runs in Node. It stores its log in LevelDB, and any ZooKeeper client can connect
+ * to it over TCP. TCP clients have sessions and ACLs, but do not vote.
+ *
+ * A standalone gateway is an ensemble of one. With the option `ensemble`, it is a member of an
+ * ensemble of pages, and stays online after the last page has closed.
  */
 export class Gateway {
   readonly #replica: Replica
@@ -98,17 +125,26 @@ export class Gateway {
   readonly #options: GatewayOptions
   #address: Address
   /**
-   * Resolves with the reason if the replica has ended by itself: then it serves no client, and
-   * `close` frees the port. Resolves with null after `close`.
+   * Resolves with the error if the replica stops by itself. The gateway then serves no clients;
+   * call `close` to free the port. Resolves with null after a normal `close`. Never rejects.
    */
   readonly ended: Promise<KeeperError | null>
 
   /**
-   * Resolves when the gateway serves clients. A member of an ensemble resolves as soon as it has
-   * its log: it may still wait for a quorum, and closes its clients' connections until then.
-   * Rejects with BadArguments (also if `ensemble` is missing, and the log has other voters),
-   * StorageFailed, UpdateNeeded, WrongSecret, Unsupported (the package for LevelDB is missing,
-   * or that for WebRTC, with `iceServers`), Aborted, or as a listening socket does.
+   * Starts a gateway. A standalone gateway resolves once it serves clients. A member of an ensemble
+   * resolves as soon as it has its log: it may still be waiting for a quorum, and closes client
+   * connections until it has one.
+   *
+   * @throws `KeeperError` `BadArguments` if an option is invalid, or if `ensemble` is omitted
+   * although the log has other voters.
+   * @throws `KeeperError` `StorageFailed` if the data directory is locked, damaged or cannot be
+   * written.
+   * @throws `KeeperError` `UpdateNeeded` if the log has the format of a newer release.
+   * @throws `KeeperError` `WrongSecret` if the secret does not match the log or the ensemble.
+   * @throws `KeeperError` `Unsupported` if LevelDB is not available, or if `iceServers` is set
+   * without the package `node-datachannel`.
+   * @throws `KeeperError` `Aborted` if `options.abort` fires.
+   * @throws Node's own error, such as `EADDRINUSE`, if the address cannot be bound.
    */
   static async start(options: GatewayOptions): Promise<Gateway> {
     check(options)
@@ -131,7 +167,7 @@ export class Gateway {
   ): Promise<Gateway> {
     const { log, recovered } = await openLevelLog(options.data, {
       newIdentity: async () => {
-        // The wait for a member may take days, and health checks ask this port meanwhile.
+        // Listen early: the wait for a member may take days, and health checks probe this port.
         if (ensembleMember !== null) await clients.listen(options.listen)
         return newIdentity(ensembleMember, options.abort)
       },
@@ -144,13 +180,15 @@ export class Gateway {
         `(--ensemble) is missing: the log in ${options.data} belongs to an ensemble with other members`,
       )
     }
-    // A gateway alone has nobody to wait for.
+    // A restored log may be stale, so its replica first waits for other members. A standalone
+    // gateway has none to wait for.
     const copied = recovered.copied === true && ensembleMember !== null
     if (copied)
       options.notice?.(
         `WentBackwards: ${options.data} was copied since the gateway last ran, so pages may know more. It waits ten seconds for them, and then goes on.`,
       )
-    // No page can fail together with this replica, so it has a value of its own.
+    // Replicas with the same browser id can fail together. No page fails together with a gateway,
+    // so it gets an id of its own.
     const browser = `node-${recovered.replica}`
     const dispatcher = new LeadersDispatcher({
       clock: nodeClock,
@@ -166,7 +204,7 @@ export class Gateway {
       resolveServing = resolve
       rejectServing = reject
     })
-    // A member does not wait for this promise, and may be closed before it serves.
+    // A member of an ensemble does not await this promise, and may be closed before it serves.
     untilServing.catch(() => undefined)
     const ended = new Promise<KeeperError | null>((resolve) => {
       resolveEnded = resolve
@@ -185,8 +223,8 @@ export class Gateway {
         quorumNotice.serving(state.serving)
         if (state.serving) resolveServing?.()
       },
-      // A gateway alone is like a ZooKeeper server: its clients run the dispatchers themselves.
-      // The pages of an ensemble expect the leader's process to run them.
+      // Pages expect the leader's process to run the task dispatchers. A standalone gateway runs
+      // none: as with a ZooKeeper server, its clients run the dispatchers themselves.
       leading: () => ensembleMember !== null && dispatcher.start(replica),
       notLeading: () => {
         serverLog.wake()
@@ -265,19 +303,19 @@ export class Gateway {
     })
   }
 
-  /** The address that the gateway is bound to, with the port that was chosen for port 0. */
+  /** The address that the gateway is bound to. If port 0 was requested, it has the actual port. */
   get address(): Address {
     return this.#address
   }
 
-  /** The state of the gateway's replica and of its links, as plain data. */
+  /** Returns the state of the gateway's replica and its links, as plain data, for diagnostics. */
   inspect(): Promise<ReplicaState> {
     return this.#replica.inspect()
   }
 
   /**
-   * Accepts no more clients, closes the connections, and ends the replica after its last write.
-   * Idempotent.
+   * Shuts the gateway down: stops accepting clients, closes their connections, and stops the
+   * replica once its pending writes are done. Idempotent.
    */
   async close(): Promise<void> {
     await this.#listener.close()
@@ -304,7 +342,7 @@ export class Gateway {
   }
 }
 
-/** Throws BadArguments. GatewayMember checks the options of the ensemble. */
+/** Throws BadArguments if an option is invalid. GatewayMember checks the option `ensemble`. */
 function check(options: GatewayOptions): void {
   const { listen, data, superDigest, abort, ensemble, enforceQuota, notice } = checkOptions(options, GATEWAY)
   checkAddress(listen, 'listen')
@@ -317,8 +355,8 @@ function check(options: GatewayOptions): void {
 }
 
 /**
- * Whether the newest configuration in the log has this replica as its only voter. Otherwise a
- * gateway alone would wait for the other voters for ever.
+ * Returns true if this replica is the only voter in the log's newest configuration. Otherwise a
+ * standalone gateway would wait for the other voters forever.
  */
 function votesAlone({ replica, entries, baseConfig }: Recovered): boolean {
   const config = entries.findLast(({ kind }) => kind === 'config') ?? baseConfig

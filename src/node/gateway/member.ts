@@ -15,7 +15,7 @@ import type { EnsembleOptions } from './gateway.ts'
 import { signalDial } from './signal-dial.ts'
 
 /**
- * A native package, loaded only if the gateway joins or founds an ensemble of pages. The name is a
+ * A native package, loaded only if the gateway joins or creates an ensemble of pages. The name is a
  * variable, so that no bundler follows the import.
  */
 const WEBRTC = 'node-datachannel'
@@ -23,7 +23,7 @@ const WEBRTC = 'node-datachannel'
 /** How long a gateway that creates an ensemble waits for its signaling server, in milliseconds. */
 const SERVER_WAIT = 2000
 
-/** Null, after a notice, if the package is missing or does not run on this machine. */
+/** Loads WebRTC. Emits a notice and returns null if the package is missing or fails to load. */
 async function loadWebRtc(notice: (message: string) => void): Promise<NativeWebRtc | null> {
   try {
     const [{ PeerConnection }, { RTCDataChannel }] = await Promise.all([import(WEBRTC), import(`${WEBRTC}/polyfill`)])
@@ -45,7 +45,7 @@ const ENSEMBLE: WrongNames<EnsembleOptions> = {
   voters: 'members replicas',
 }
 
-/** Throws BadArguments. */
+/** Throws BadArguments if an option is invalid. */
 function check(options: EnsembleOptions): void {
   const {
     name,
@@ -69,7 +69,11 @@ function check(options: EnsembleOptions): void {
 const isSocketAddress = (url: unknown): boolean =>
   typeof url === 'string' && URL.canParse(url) && /^wss?:$/.test(new URL(url).protocol) && new URL(url).hash === ''
 
-/** Connects a gateway with the pages of its ensemble. */
+/**
+ * Connects a gateway to the pages of its ensemble. `Gateway.start` calls `open` to set up signaling
+ * and WebRTC, `seek` to find the ensemble if the data directory is empty, and `member` to create
+ * the object that links the running replica to the other members.
+ */
 export class GatewayMember {
   readonly #options: EnsembleOptions
   readonly #setup: SecretSetup
@@ -84,8 +88,8 @@ export class GatewayMember {
     const webRtc = await loadWebRtc(notice)
     if (webRtc === null && (typeof iceServers === 'function' || iceServers.length > 0))
       throw new KeeperError('Unsupported', `iceServers (--ice) need WebRTC: npm install ${WEBRTC}`)
-    // If `iceServers` is a function, its answers cannot be checked yet. A connection that they
-    // spoil fails by itself.
+    // If `iceServers` is a function, its results cannot be checked yet. A bad result makes only the
+    // connection that uses it fail.
     if (webRtc !== null && typeof iceServers !== 'function') checkIceServers(webRtc, iceServers)
     const retired = new AbortController()
     const setup = await setUpNetworkSignaling({
@@ -115,14 +119,17 @@ export class GatewayMember {
     this.#notice = notice
   }
 
-  /** The tag by which the data directory recognises the secret. */
+  /**
+   * Returns a hash of the secret. It is stored with the log, to detect a start with another secret.
+   */
   secretTag(): Promise<string> {
     return secretTag(this.#setup.key.link)
   }
 
   /**
-   * The id of the ensemble to join, once a member of one answers; null if this gateway is to found
-   * one. Rejects with WrongSecret, and with Aborted when `signal` aborts.
+   * Waits until a member answers, and returns the id of its ensemble. Returns null if this gateway
+   * should create the ensemble instead. Rejects with WrongSecret, or with Aborted when `signal`
+   * fires.
    */
   async seek(signal: AbortSignal | undefined): Promise<EnsembleId | null> {
     const { create, name } = this.#options
@@ -143,7 +150,10 @@ export class GatewayMember {
     })
   }
 
-  /** A gateway whose disk is missing would otherwise serve a second, empty ensemble without a word. */
+  /**
+   * Emits a notice if the signaling server already knows the ensemble. A gateway whose disk is
+   * missing would otherwise silently serve a second, empty ensemble.
+   */
   async #warnIfExists(signal: AbortSignal | undefined): Promise<void> {
     const { servers, topic } = this.#setup
     const waited = sleep(SERVER_WAIT, undefined, { signal, ref: false }).catch(() => undefined)

@@ -11,14 +11,14 @@ export const nodePlatform: Platform = {
     const timer = setInterval(tick, ms)
     return () => clearInterval(timer)
   },
-  // `setImmediate` runs after all sockets that are readable now, so that everything they hold is
-  // handled in one turn.
+  // `setImmediate` runs after all currently readable sockets have been read, so the replica handles
+  // all their data in one turn of its loop.
   soon: (turn) => void setImmediate(turn),
 }
 
 const elapsed = new ElapsedTime(nodePlatform)
 
-/** A monotonic clock that also counts the time in which the machine sleeps. */
+/** A monotonic clock that keeps counting while the machine is suspended. */
 export const nodeClock: Clock = {
   now: () => elapsed.now(),
   after: (ms, then) => {

@@ -1,14 +1,14 @@
 import type { Clock } from '../../client/clock.ts'
 
 /**
- * Milliseconds. Longer than an election takes, and longer than a live replica needs to adopt the
- * vote of a dead tab.
+ * How long an outage lasts before it is reported, in milliseconds. This is longer than an election
+ * takes, and longer than a live replica needs to take over the vote of a dead tab.
  */
 const NO_QUORUM_MS = 8000
 
 /**
- * Reports that a replica has not served for `NO_QUORUM_MS`, and later that it serves again: each
- * once for each time without service.
+ * Reports when a gateway's replica has been unable to serve clients for `NO_QUORUM_MS`, and again
+ * when it has recovered. Each outage is reported once.
  */
 export class QuorumNotice {
   readonly #clock: Clock
@@ -21,7 +21,7 @@ export class QuorumNotice {
     this.#report = report
   }
 
-  /** To be called with each new state of the replica: does it serve clients? */
+  /** Call this on every state change of the replica, with whether it now serves clients. */
   serving(serving: boolean): void {
     if (!serving) {
       this.#stop ??= this.#clock.after(NO_QUORUM_MS, () => {

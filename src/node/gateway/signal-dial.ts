@@ -2,27 +2,28 @@ import { WebSocket } from 'ws'
 import { dialFailure } from '../net/address.ts'
 
 /**
- * Milliseconds. `ServerConnection` gives up after 10 s, without a reason. This is shorter, so that
- * the reason is reported here.
+ * The handshake timeout, in milliseconds. It is shorter than the 10 s after which
+ * `ServerConnection` gives up without a reason, so that the failure is reported here with its
+ * reason.
  */
 const OPEN_WITHIN = 9000
 
 /**
- * Makes the function that connects to signaling servers. If a server cannot be reached, `notice`
- * gets the reason, once until the next success.
+ * Returns the function with which a gateway opens WebSockets to signaling servers. If a server is
+ * unreachable, `notice` receives the reason, but only once until a connection succeeds again.
  */
 export function signalDial(notice: (message: string) => void): (url: string) => WebSocket {
   const reported = new Set<string>()
   return (url) => {
     const socket = new WebSocket(url, { handshakeTimeout: OPEN_WITHIN })
     socket.on('open', () => void reported.delete(url))
-    // `close` follows each `error`, and makes `ServerConnection` dial again. The listener is needed
-    // because an `error` event without one ends the process.
+    // An `error` event without a listener would crash the process. No retry is needed here: `close`
+    // follows each `error`, and makes `ServerConnection` reconnect.
     socket.on('error', (error) => {
-      // Without `onclose`, the caller has closed the socket before it opened, and needs no reason.
+      // If `onclose` is unset, the caller itself closed the socket before it opened.
       if (socket.onclose === null || reported.has(url)) return
       reported.add(url)
-      // The rest of the URL may hold a token.
+      // Omit the query, which may contain a token.
       const { origin, pathname } = new URL(url)
       notice(`LinkFailed: no signaling server at ${origin}${pathname}: ${dialFailure(error)}`)
     })

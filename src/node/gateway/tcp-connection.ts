@@ -4,50 +4,54 @@ import type { ClientPipe } from '../../replica/api.ts'
 import type { TcpPipe } from '../net/tcp-pipe.ts'
 import { ConnectionTraffic, type LastAnswer, type Latencies, type Traffic } from './traffic.ts'
 
-/** What the four-letter word `cons` shows of one client's connection. */
+/** The statistics of one client connection, as the four-letter word `cons` shows them. */
 export interface ConnectionReport {
   /** `address:port`. */
   readonly address: string
-  /** Packets from the client. */
+  /** The number of packets received from the client. */
   readonly received: number
-  /** Packets to the client. */
+  /** The number of packets sent to the client. */
   readonly sent: number
-  /** Requests that have no answer yet. */
+  /** The number of requests that are not answered yet. */
   readonly outstanding: number
-  /** 0n until the session is established. */
+  /** The session id, or 0n until the session is established. */
   readonly session: bigint
-  /** The negotiated session timeout, milliseconds. */
+  /** The negotiated session timeout, in milliseconds. */
   readonly timeout: number
-  /** When the connection was accepted: wall clock, milliseconds. */
+  /** When the connection was accepted, in milliseconds since 1970. */
   readonly since: number
-  /** Here `at` is by the wall clock, in milliseconds since 1970. */
+  /** The latest response. Here its `at` is wall-clock time, in milliseconds since 1970. */
   readonly last: LastAnswer
   readonly latency: Pick<Latencies, 'last' | 'min' | 'average' | 'max'>
 }
 
 /**
- * Bytes of answers that may wait for one client to read them. Above it, the gateway postpones the
- * client's further requests; far above it (`linkQueueBytesMax`), it closes the connection.
+ * The bytes of responses that may be buffered for one client. Above this limit, the gateway
+ * postpones the client's further requests. Far above it (`linkQueueBytesMax`), it closes the
+ * connection.
  */
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024
 /**
- * Bytes of postponed requests. Above it, the gateway stops reading from the socket. It has room for
- * the pings of an hour.
+ * The bytes of postponed requests above which the gateway stops reading from the socket. This is
+ * enough for an hour of pings.
  */
 const POSTPONED_BYTES_MAX = 64 * 1024
 
 interface Terms {
   readonly address: string
   readonly traffic: Traffic
-  /** The connect request is answered. */
+  /** Called when the connect response is sent. */
   readonly established: () => void
   readonly closed: () => void
 }
 
-/** In bytes, after its length: the connect request without its password and the byte `readOnly`. */
+/** The size of a connect request in bytes, without length prefix, password and `readOnly` byte. */
 const CONNECT_REQUEST = 28
 
-/** Does this frame begin with a connect request that lacks `readOnly`, as those before 3.4 do? */
+/**
+ * Returns true if the frame starts with a connect request that lacks the `readOnly` byte, as
+ * clients before ZooKeeper 3.4 send it.
+ */
 function lacksReadOnly(frame: Uint8Array): boolean {
   if (frame.length < 4 + CONNECT_REQUEST) return false
   const view = new DataView(frame.buffer, frame.byteOffset)
@@ -55,8 +59,9 @@ function lacksReadOnly(frame: Uint8Array): boolean {
 }
 
 /**
- * The frame without the last byte of its first packet, the connect response. That is `readOnly`,
- * and a client that did not send it expects none. ZooKeeper: ZooKeeperServer.finishSessionInit.
+ * Returns the frame without the `readOnly` byte that ends its first packet, the connect response. A
+ * client that did not send this byte does not expect it. ZooKeeper:
+ * ZooKeeperServer.finishSessionInit.
  */
 function withoutReadOnly(frame: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
   const length = new DataView(frame.buffer, frame.byteOffset).getInt32(0) - 1
@@ -68,10 +73,10 @@ function withoutReadOnly(frame: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer
 }
 
 /**
- * A client's connection that counts packets, and limits what a client can make the gateway store. A
- * client that reads no answers is closed. From a client with too many unanswered requests the
- * gateway stops reading for a while (ZooKeeper: globalOutstandingLimit): otherwise requests would
- * fill the memory while the quorum is slow.
+ * A ZooKeeper client's connection to the gateway. It counts packets, and limits the memory that the
+ * client can occupy. A client that does not read its responses is disconnected. If a client has too
+ * many outstanding requests, the gateway pauses reading from it (ZooKeeper:
+ * globalOutstandingLimit). Otherwise requests would fill the memory while the quorum is slow.
  */
 export class CountedPipe implements ClientPipe {
   onframe: ((frame: Uint8Array) => void) | null = null
@@ -83,12 +88,12 @@ export class CountedPipe implements ClientPipe {
   #session = 0n
   #timeout = 0
   /**
-   * True while the socket is not read because too many requests are unanswered. Reading goes on
-   * when half of them are answered.
+   * True while reading is paused because too many requests are outstanding. Reading resumes when
+   * they have dropped to half the limit.
    */
   #paused = false
   #expectsReadOnly = true
-  /** Requests that arrived while too many answers waited for the client. */
+  /** Requests that arrived while too many responses were buffered for the client. */
   #postponed: Uint8Array[] = []
   #postponedBytes = 0
 
@@ -151,8 +156,8 @@ export class CountedPipe implements ClientPipe {
   }
 
   /**
-   * Keeps the frame for later. The replica gets an empty frame instead, which shows that the client
-   * is alive, so that its session does not end.
+   * Queues the frame until the client has read its responses. The replica gets an empty frame
+   * instead, which shows that the client is alive, so that its session does not expire.
    */
   #postpone(frame: Uint8Array): void {
     this.#postponed.push(frame)
@@ -161,13 +166,13 @@ export class CountedPipe implements ClientPipe {
     this.#flow()
   }
 
-  /** Reads from the socket, or stops reading. */
+  /** Pauses or resumes the socket, according to the outstanding and the postponed requests. */
   #flow(): void {
     if (this.#paused || this.#postponedBytes > POSTPONED_BYTES_MAX) this.#tcp.pause()
     else this.#tcp.resume()
   }
 
-  /** Begins or ends the pause, by how many requests are unanswered. */
+  /** Updates `#paused` from the number and size of the outstanding requests. */
   #regulate(): void {
     const { outstanding, outstandingBytes } = this.#packets
     const load = Math.max(

@@ -8,7 +8,7 @@ import { answerWhileWaiting, isWord, refusalOf, type Word } from './four-letter-
 import { type ConnectionReport, CountedPipe } from './tcp-connection.ts'
 import { Traffic } from './traffic.ts'
 
-/** Milliseconds. A connection without a session is closed when it was silent for this long. */
+/** A connection without a session is closed after this many milliseconds of silence. */
 const SILENT_MS = 10_000
 
 export interface ListenerTerms {
@@ -17,12 +17,13 @@ export interface ListenerTerms {
 }
 
 /**
- * ZooKeeper's client port. A connection carries either a client's session or one four-letter word.
- * Until `serve` is called it turns clients away, and answers `ruok`.
+ * The gateway's equivalent of ZooKeeper's client port. A connection carries either a client's
+ * session or one four-letter word (a monitoring command such as `ruok`). Until `serve` is called,
+ * the listener disconnects clients, but already answers `ruok`.
  */
 export class TcpListener {
-  // Half-open connections are allowed: a program that sends a four-letter word may end its side at
-  // once, and still wants the answer.
+  // Half-open connections are allowed: a program that sends a four-letter word may close its side
+  // immediately, and still expects the answer.
   readonly #server = createServer({ noDelay: true, keepAlive: true, allowHalfOpen: true }, (socket) =>
     this.#accept(socket),
   )
@@ -30,7 +31,7 @@ export class TcpListener {
   #listening: Promise<Address> | null = null
   readonly #sockets = new Set<Socket>()
   readonly #connections = new Set<CountedPipe>()
-  /** Over all connections since the start, closed ones included. */
+  /** The totals over all connections since the start, including closed ones. */
   readonly traffic: Traffic = new Traffic()
 
   constructor(terms: ListenerTerms | null = null) {
@@ -42,20 +43,20 @@ export class TcpListener {
   }
 
   /**
-   * Resolves with the address that the server is bound to; port 0 takes any free one. Rejects if it
-   * cannot be bound. Only the first call counts.
+   * Starts listening, and resolves with the bound address. Port 0 picks any free port. Rejects if
+   * the address cannot be bound. Later calls return the first call's promise.
    */
   listen(address: Address): Promise<Address> {
     this.#listening ??= listenAt(this.#server, address)
     return this.#listening
   }
 
-  /** What `cons` shows: one element for each client's connection. */
+  /** Returns the statistics of each client connection, for the four-letter word `cons`. */
   connections(): ConnectionReport[] {
     return [...this.#connections].map((pipe) => pipe.report())
   }
 
-  /** Accepts no more connections, and cuts those that have not ended after 200 ms. */
+  /** Stops accepting connections and closes the open ones, by force after 200 ms. */
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#server.close(resolve))
     for (const connection of this.#connections) connection.close()

@@ -25,21 +25,24 @@ export class Latencies {
   }
 }
 
-/** Packets over all connections of one listener, closed ones included. ZooKeeper: ServerStats. */
+/**
+ * Packet counts and latencies over all connections of one listener, including closed ones.
+ * ZooKeeper: ServerStats.
+ */
 export class Traffic {
   received = 0
   sent = 0
   readonly latency: Latencies = new Latencies()
 }
 
-/** The newest answer over one connection, as `cons` shows it. */
+/** The latest response on one connection, as the four-letter word `cons` shows it. */
 export interface LastAnswer {
   /** ZooKeeper's short name of the request; `NA` before the first answer. */
   readonly operation: string
-  /** The xid of the newest request that had one of its own. Pings have none. */
+  /** The xid of the last answered request that had a regular xid. Pings have a reserved one. */
   readonly xid: number
   readonly zxid: bigint
-  /** By the monotonic clock, milliseconds. */
+  /** When the response was sent, in monotonic milliseconds. */
   readonly at: number
 }
 
@@ -119,8 +122,8 @@ interface Unanswered {
 const CONNECT = Number.MAX_SAFE_INTEGER
 
 /**
- * The names of requests in ZooKeeper's `cons`, by opcode. Requests without a name are not shown
- * there.
+ * The names of requests in ZooKeeper's `cons`, by opcode. Requests without a name do not appear
+ * there as the last operation.
  */
 const SHORT_NAMES: ReadonlyMap<number, string> = new Map([
   [OPCODES.createSession, 'SESS'],
@@ -155,7 +158,7 @@ interface Head {
   readonly xid: number
   readonly type: number
   readonly bytes: number
-  /** The offset of the packet's length in the frame. */
+  /** The offset in the frame at which the packet's length prefix starts. */
   readonly start: number
   /** The value of the packet's last byte. */
   readonly end: number
@@ -170,7 +173,7 @@ function* heads(frame: Uint8Array): Generator<Head> {
   }
 }
 
-/** The zxid of a reply. It follows the packet's length and the xid. */
+/** Reads the zxid of the reply at `start`. It follows the length prefix and the xid. */
 function zxidAt(frame: Uint8Array, start: number): bigint {
   const from = start + 8
   return from + 8 <= frame.length ? new DataView(frame.buffer, frame.byteOffset).getBigInt64(from) : 0n

@@ -1,13 +1,14 @@
-// LevelDB skips damaged records of its write-ahead log when it opens a folder, and then deletes that
-// log. classic-level has no option against this, so the log is checked before LevelDB sees it.
+// When LevelDB opens a folder, it silently skips damaged records in its write-ahead log, and then
+// deletes that log. classic-level has no option to prevent this, so this file checks the log before
+// LevelDB sees it.
 import { copyFile, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 
-/** Records never cross the border of a block. A larger write is split into several records. */
+/** A record never crosses a block boundary. A larger write is split into several records. */
 const BLOCK_BYTES = 32 * 1024
 /** A record's header: its checksum (4 bytes), the length of its content (2), and its type (1). */
 const HEADER_BYTES = 7
-/** The types of the records with which a write begins. */
+/** The record types that start a write: a whole write, or the first fragment of a split one. */
 const FULL = 1
 const FIRST = 2
 
@@ -43,7 +44,8 @@ function damagedAt(log: Buffer): number | null {
   let firstBad: number | null = null
   for (let at = 0; at < log.length; ) {
     const beginsWrite = log[at + 6] === FULL || log[at + 6] === FIRST
-    // After a bad record the lengths cannot be trusted, so every offset may begin a write.
+    // After a bad record the lengths cannot be trusted, so try every offset as the start of a
+    // write.
     const end = firstBad === null || beginsWrite || at % BLOCK_BYTES === 0 ? recordEnd(log, at) : null
     if (end === null) {
       firstBad ??= at
@@ -64,7 +66,8 @@ interface Damage {
 async function findDamage(directory: string): Promise<Damage[]> {
   const found: Damage[] = []
   for (const name of (await readdir(directory)).filter((one) => /^\d+\.log$/.test(one)).sort()) {
-    // LevelDB reports a file that cannot be read, and a folder that another process is changing.
+    // Skip an unreadable file. LevelDB reports that itself, as it does a folder that another
+    // process is changing.
     const log = await readFile(join(directory, name)).catch(() => null)
     const at = log === null ? null : damagedAt(log)
     if (at !== null) found.push({ name, at })
@@ -83,7 +86,10 @@ export async function checkWriteAheadLogs(directory: string): Promise<void> {
   )
 }
 
-/** Copies each damaged write-ahead log, because LevelDB will delete it, and returns the damage. */
+/**
+ * Saves a copy of each damaged write-ahead log, because LevelDB will delete the original. Returns
+ * the positions of the damage and the names of the copies.
+ */
 export async function setAsideDamagedLogs(directory: string): Promise<(Damage & { readonly copy: string })[]> {
   const found = (await findDamage(directory)).map((damage) => ({ ...damage, copy: `${damage.name}.damaged` }))
   for (const { name, copy } of found) await copyFile(join(directory, name), join(directory, copy))

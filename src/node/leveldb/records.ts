@@ -1,3 +1,5 @@
+// The binary encodings of the records in a gateway's LevelDB: the replica's identity and state, log
+// records, and snapshot chunks.
 import { crc32 } from 'node:zlib'
 import { KeeperError } from '../../base/errors.ts'
 import { type EnsembleId, isEnsembleId, isReplicaId, type ReplicaId } from '../../base/ids.ts'
@@ -10,7 +12,7 @@ import type { Entry } from '../../zab/entry.ts'
 import { decodeEntries, encodeEntries, readOptionalEntry, readZxid, writeOptionalEntry } from '../../zab/entry-codec.ts'
 import { storageFailed } from './store.ts'
 
-/** The format of the data directory. A program that finds a later format changes nothing there. */
+/** The format version of the data directory. A directory with a newer one is left untouched. */
 const FORMAT = 1
 
 export interface Identity {
@@ -22,7 +24,7 @@ export interface Identity {
 export const encodeIdentity = ({ ensemble, replica, incarnation }: Identity): Uint8Array =>
   new Writer(64).int(FORMAT).string(ensemble).long(replica).int(incarnation).finish()
 
-/** Throws UpdateNeeded or StorageFailed. */
+/** Throws UpdateNeeded for a newer format, and StorageFailed for a corrupt record. */
 export function decodeIdentity(bytes: Uint8Array): Identity {
   const identity = readRecord('identity', bytes, (from) =>
     decode(from, (reader) => {
@@ -61,14 +63,18 @@ export const decodeState = (bytes: Uint8Array): StateRecord =>
       snapshotChunks: reader.int(),
       baseConfig: readOptionalEntry(reader),
       journal: 0,
-      // States that were written before these fields existed end here.
+      // A record from an older version ends here, without these fields.
       ...(reader.remaining === 0
         ? { demoted: false, memory: [] }
         : { demoted: reader.bool(), memory: readMemory(reader) }),
     })),
   )
 
-/** What `encodeState` leaves out of `memory`: which epochs each replica led. */
+/**
+ * Encodes the lineage: which epochs each replica led. It is part of `memory`, the replica's
+ * knowledge of its peers, but is stored separately because older versions cannot read a longer
+ * state record.
+ */
 export function encodeLineage({ currentEpoch, memory }: StateRecord): Uint8Array {
   const leaders = memory.filter(({ led = [] }) => led.length > 0)
   return new Writer(256)
@@ -77,7 +83,10 @@ export function encodeLineage({ currentEpoch, memory }: StateRecord): Uint8Array
     .finish()
 }
 
-/** Adds the lineage to a state, unless an earlier build has gone on with the log since. */
+/**
+ * Merges the stored lineage into the state. A lineage from another epoch is ignored: an older
+ * version, which does not update it, has used the log since.
+ */
 export function withLineage(state: StateRecord, bytes: Uint8Array | undefined): StateRecord {
   if (bytes === undefined) return state
   const { epoch, leaders } = readRecord('lineage', bytes, (from) =>
@@ -106,8 +115,8 @@ const readMemory = (reader: Reader): PeerProgress[] =>
   )
 
 /**
- * A record of the log: the zxid up to which the entries are known to be committed (which may be too
- * low), a checksum, and consecutive entries.
+ * Encodes a log record: the zxid up to which entries are known to be committed (a lower bound), a
+ * checksum, and consecutive entries.
  */
 export function encodeLogRecord(entries: readonly Entry[], committed: Zxid): Uint8Array {
   const bytes = encodeEntries(entries)
@@ -123,7 +132,7 @@ export interface LogRecord {
   readonly entries: readonly Entry[]
 }
 
-/** Throws StorageFailed. */
+/** Throws StorageFailed if the record is corrupt. */
 export const decodeLogRecord = (key: string, bytes: Uint8Array): LogRecord =>
   readRecord(key, bytes, (from) =>
     decode(from, (reader) => {
@@ -135,10 +144,11 @@ export const decodeLogRecord = (key: string, bytes: Uint8Array): LogRecord =>
     }),
   )
 
-/** Throws StorageFailed if `read` finds the record garbled. */
+/** Decodes a record with `read`, and turns a DecodeError into StorageFailed. */
 function readRecord<T>(name: string, bytes: Uint8Array, read: (bytes: Uint8Array) => T): T {
   try {
-    // LevelDB returns Buffers. The `slice` of a Buffer is no copy, but receivers rely on one.
+    // LevelDB returns Buffers. Callers rely on `slice` making a copy, which `Buffer.slice` does
+    // not.
     return read(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length))
   } catch (error) {
     if (error instanceof DecodeError) throw storageFailed(`the record ${name} is garbled: ${error.message}`, error)
@@ -146,7 +156,7 @@ function readRecord<T>(name: string, bytes: Uint8Array, read: (bytes: Uint8Array
   }
 }
 
-/** A chunk of a snapshot, after its checksum. */
+/** Encodes a snapshot chunk: a checksum, followed by the bytes. */
 export const encodeChunk = (bytes: Uint8Array): Uint8Array =>
   new Writer(4 + bytes.length)
     .int(crc32(bytes) | 0)

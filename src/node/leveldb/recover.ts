@@ -1,3 +1,5 @@
+// Creates a gateway's log in LevelDB, and reads and validates it at startup. Each start *claims*
+// the log by raising its *incarnation*, a number that fences off earlier writers.
 import { assert } from '../../base/assert.ts'
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { follows, type Zxid } from '../../base/zxid.ts'
@@ -33,7 +35,8 @@ import {
 } from './store.ts'
 
 /**
- * Each incarnation has this many snapshot serials of its own, so that no two snapshots share one.
+ * Each incarnation gets its own range of this many snapshot serial numbers, so that no two
+ * snapshots share a number.
  */
 const SERIALS = 2 ** 20
 const DURABLE = { sync: true } as const
@@ -44,8 +47,8 @@ export interface StoredLog {
 }
 
 /**
- * Whether the directory holds a replica. If not, it is empty: rejects with StorageFailed if it has
- * other content, such as the records of a signaling server.
+ * Returns true if the directory holds a replica, and false if it is empty. Rejects with
+ * StorageFailed if it has other content, such as the records of a signaling server.
  */
 export async function holdsReplica({ db, directory }: LevelStore): Promise<boolean> {
   if ((await db.get(IDENTITY)) !== undefined) return true
@@ -55,16 +58,19 @@ export async function holdsReplica({ db, directory }: LevelStore): Promise<boole
 }
 
 /**
- * Whether the log was founded or joined with this secret. If the directory has no tag (earlier
- * builds wrote none, and a gateway without `ensemble` writes none), every secret is accepted: to
- * record the first one that comes could record a mistyped one, and shut out the right one.
+ * Returns true if `tag`, the hash of a secret, matches the one stored when the log was created. If
+ * none is stored (older versions and standalone gateways write none), every secret is accepted. The
+ * tag is not stored afterwards either, because a mistyped secret would then lock out the correct
+ * one.
  */
 export async function knowsSecret(store: LevelStore, tag: string): Promise<boolean> {
   const kept = await store.db.get(SECRET)
   return kept === undefined || fromUtf8(kept) === tag
 }
 
-/** Writes a new identity with its first entries: on disk when this resolves, all or nothing. */
+/**
+ * Atomically writes a new identity and its first log entries. They are on disk when this resolves.
+ */
 export async function createLog(
   store: LevelStore,
   identity: Pick<Identity, 'ensemble' | 'replica'>,
@@ -84,11 +90,12 @@ export async function createLog(
 }
 
 /**
- * Makes the caller the only writer of the log, and reads it: checks the log, raises the incarnation
- * on disk, and then reads everything. Must run within `LevelStore.inTurn`. Rejects with
- * UpdateNeeded, and has written nothing, if the directory has a later format or `demandReadable`
- * throws that. Rejects with StorageFailed if anything is garbled or missing, and never guesses.
- * (LevelDB itself removes a last write that a crash has torn.)
+ * Makes the caller the only writer of the log: validates the log, raises the incarnation on disk,
+ * and then reads everything. Must run within `LevelStore.inTurn`.
+ *
+ * Rejects with UpdateNeeded, before writing anything, if the directory has a newer format or
+ * `demandReadable` throws that error. Rejects with StorageFailed if anything is corrupt or missing,
+ * and attempts no repair. (LevelDB itself discards a last write that a crash has torn.)
  */
 export async function claim(store: LevelStore, demandReadable: DemandReadable): Promise<StoredLog> {
   const { db } = store
@@ -96,7 +103,7 @@ export async function claim(store: LevelStore, demandReadable: DemandReadable): 
   if (kept === undefined || stateBytes === undefined) throw storageFailed('the directory holds no replica')
   const before = decodeIdentity(kept)
   const state = withLineage(decodeState(stateBytes), lineage)
-  // Checked before anything is written: a log of a later format must stay as it is.
+  // Validate before writing anything: a log in a newer format must stay untouched.
   await readLog(db, before, state, [], demandReadable)
   const identity = { ...before, incarnation: nextIncarnation(before.incarnation, Date.now()) }
   await db.put(IDENTITY, encodeIdentity(identity), DURABLE)
@@ -105,7 +112,10 @@ export async function claim(store: LevelStore, demandReadable: DemandReadable): 
   return readLog(db, identity, state, snapshot, demandReadable)
 }
 
-/** `unreadable` may throw a better reason than a garbled record, such as a later log format. */
+/**
+ * Decodes a log record. If that fails, `unreadable` is called first, and may throw a more precise
+ * error, such as that the log has a newer format.
+ */
 function readLogRecord(key: string, value: Uint8Array, unreadable: () => void): ReturnType<typeof decodeLogRecord> {
   try {
     return decodeLogRecord(key, value)

@@ -3,13 +3,16 @@ import { join } from 'node:path'
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { type LevelStore, reasonOf, storageFailed } from './store.ts'
 
-/** A file that is never changed, in the directory of a log. */
+/**
+ * The name of a marker file that is never modified, and the key that stores the file's identity.
+ */
 const MARKER = 'place'
 
 /**
- * Was this directory copied since it was last open? A copy of a file has another number and another
- * time of its creation than the log remembers. So a log that was restored from a backup is noticed,
- * unless the whole disk was. Directories that earlier builds made count as not copied, once.
+ * Returns true if the directory was copied since it was last open. A copy of the marker file has a
+ * different inode number and creation time than the database has recorded. This detects a restore
+ * from a backup, unless the whole disk was restored. A directory without a record, such as one from
+ * an older version, counts as not copied and gets a record now.
  */
 export async function wasCopied({ db, directory }: LevelStore): Promise<boolean> {
   const path = join(directory, MARKER)

@@ -9,12 +9,16 @@ import { encodeFormat, HIGHEST_FORMAT } from '../../zab/membership.ts'
 import { encodeChunk, encodeIdentity, encodeState } from './records.ts'
 import { chunkKey, IDENTITY, LevelStore, STATE } from './store.ts'
 
-/** The folder, in the directory of a log, with the trees that its replica has set aside. */
+/**
+ * The subfolder of a log's directory that holds the set-aside trees: backup copies that the replica
+ * has made of its tree, which outlive the log.
+ */
 export const COPIES = 'set-aside'
 
 /**
- * Stores a tree as the log of a new ensemble, in a directory of its own: a gateway without
- * `ensemble` can open it, and so can people with their usual tools. The sessions of the tree end.
+ * Stores a backup copy of a tree as the log of a new ensemble, in a directory of its own. A
+ * standalone gateway can open it, so that people can inspect it with their usual ZooKeeper tools.
+ * The tree's sessions are ended in the copy.
  */
 export async function writeCopy(
   directory: string,

@@ -1,3 +1,5 @@
+// Opens a LevelDB directory, for a gateway's log or a signaling server's store, and defines the
+// keys under which a gateway stores its log.
 import { mkdir, realpath } from 'node:fs/promises'
 import type { ClassicLevel } from 'classic-level'
 import { KeeperError } from '../../base/errors.ts'
@@ -10,20 +12,20 @@ export type Level = ClassicLevel<string, Uint8Array>
 export const IDENTITY = 'identity'
 export const STATE = 'state'
 /**
- * Which replicas led the epochs of the log. A record of its own, because earlier builds could not
- * read a longer state; they leave this one as it is.
+ * The key of the record of which replica led each epoch of the log. It is separate from `STATE`,
+ * because older versions cannot read a longer state record. They leave this record untouched.
  */
 export const LINEAGE = 'lineage'
 /**
- * The tag of the secret with which the ensemble was founded or joined: see `secretTag`. Absent if
- * there was no secret, or if an earlier build wrote the directory.
+ * The key of the hash (`secretTag`) of the secret with which the ensemble was created or joined.
+ * The record is absent if there was no secret, or if an older version wrote the directory.
  */
 export const SECRET = 'secret'
 
 const digits = (value: number): string => value.toString(16).padStart(14, '0')
 /**
- * Numbers in keys have a fixed length, so that LevelDB's order of the keys is that of the numbers;
- * `~` sorts after them. `serial`: a snapshot's own number, which is never used again.
+ * Numbers in keys have a fixed width, so that LevelDB sorts the keys numerically, and `~` sorts
+ * after them. In the keys of snapshots, `serial` is a unique number for each snapshot.
  */
 export const logKey = (zxid: Zxid): string => `log/${digits(zxid)}`
 export const LOG_END = 'log/~'
@@ -43,9 +45,11 @@ export const storageFailed = (what: string, cause?: unknown): KeeperError =>
 const openHere = new Set<string>()
 
 /**
- * The database in one directory. LevelDB's lock keeps other processes out. Within this process,
- * `inTurn` runs one piece of work at a time. Only the newest claim may write: a log compares its
- * own incarnation with `incarnation` before it writes.
+ * The LevelDB database in one directory. LevelDB's file lock keeps other processes out. Within this
+ * process, `inTurn` serializes the work.
+ *
+ * Each time a replica claims the log for writing, it gets a higher incarnation number. Only the
+ * newest claim may write, so a log compares its own number with `incarnation` before each write.
  */
 export class LevelStore {
   readonly directory: string
@@ -63,10 +67,12 @@ export class LevelStore {
   }
 
   /**
-   * Makes the directory if it does not exist. Rejects with StorageFailed, also if its write-ahead
-   * log is damaged or a process has it open, or with Unsupported if there is no LevelDB for this
-   * platform. `maxOpenFiles`: the files that LevelDB keeps open, with their indexes in memory.
-   * `check` replaces the check of the write-ahead log.
+   * Opens the directory, and creates it if it does not exist. Rejects with StorageFailed if it
+   * cannot be opened, which includes a damaged write-ahead log and a directory that is already
+   * open. Rejects with Unsupported if there is no LevelDB for this platform.
+   *
+   * `maxOpenFiles` limits the files that LevelDB keeps open, with their indexes in memory. `check`
+   * replaces the default check of the write-ahead log.
    */
   static async open(
     directory: string,
@@ -84,7 +90,7 @@ export class LevelStore {
       throw refused(error)
     }
     const { ClassicLevel } = await import('classic-level').catch((error: unknown) => {
-      // The package brings classic-level for the usual platforms: see scripts/leveldb.ts.
+      // The package bundles classic-level for the common platforms: see scripts/leveldb.ts.
       throw new KeeperError(
         'Unsupported',
         `This package has no LevelDB that works on ${process.platform}-${process.arch}, and a replica outside a ` +
@@ -105,7 +111,7 @@ export class LevelStore {
     return new LevelStore(real, db)
   }
 
-  /** Runs `work` after all work that was passed before. */
+  /** Runs `work` once all previously queued work has settled. */
   inTurn<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#last.then(work)
     this.#last = done.catch(() => undefined)
@@ -113,9 +119,9 @@ export class LevelStore {
   }
 
   /**
-   * Gives back the disk space of the log up to `upTo`, and of the snapshots before this one, all of
-   * which were deleted. LevelDB by itself keeps some 100 MB of what was deleted. Other work goes on
-   * meanwhile, and only `close` waits for it.
+   * Reclaims the disk space of the deleted log records up to `upTo`, and of the deleted snapshots
+   * before the given one. Without this compaction, LevelDB retains about 100 MB of deleted data. It
+   * runs in the background, and only `close` waits for it.
    */
   freeSpace(upTo: Zxid, snapshot: Zxid, serial: number): void {
     this.#deleted = [
@@ -131,7 +137,7 @@ export class LevelStore {
     while (this.#deleted.length > 0) {
       const ranges = this.#deleted
       this.#deleted = []
-      // Nothing depends on it. If the disk has failed, the next write says so.
+      // Compaction is optional. If the disk has failed, the next write reports that.
       for (const [from, to] of ranges) await this.db.compactRange(from, to).catch(() => undefined)
     }
   }
@@ -145,7 +151,7 @@ export class LevelStore {
   }
 }
 
-/** The message of an error, and of its cause, which holds LevelDB's actual reason. */
+/** Returns the message of an error and that of its cause, which holds LevelDB's actual reason. */
 export function reasonOf(error: unknown): string {
   if (!(error instanceof Error)) return String(error)
   return error.cause instanceof Error ? `${error.message} (${error.cause.message})` : error.message

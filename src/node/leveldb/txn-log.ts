@@ -1,3 +1,5 @@
+// The gateway's transaction log (`TxnLog`) in LevelDB. To write to a log, a replica first *claims*
+// it. Each claim raises the log's *incarnation* number, which fences off earlier writers.
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { KeeperError } from '../../base/errors.ts'
@@ -25,12 +27,12 @@ export interface NewIdentity {
 export interface LevelLogOptions {
   /**
    * Called if the directory is empty. Returns the identity of the new replica. `entries` are the
-   * first records of the ensemble that it founds, or empty if it joins one.
+   * first log entries of the ensemble that it creates, or empty if it joins an existing one.
    */
   newIdentity(): Promise<NewIdentity> | NewIdentity
   /**
-   * The tag of the ensemble's secret. A log that was founded or joined with another secret is
-   * refused. If left out, every log is accepted.
+   * A hash of the ensemble's secret. A log that was created with another secret is refused. If
+   * omitted, every log is accepted.
    */
   readonly secretTag?: string
 }
@@ -63,8 +65,8 @@ export async function openLevelLog(
 }
 
 /**
- * Makes the caller the only writer of an open store's log: earlier logs of this store cannot write
- * any more. Closing the log leaves the store open.
+ * Makes the caller the only writer of an open store's log: logs from earlier claims can no longer
+ * write. Closing the log leaves the store open.
  */
 export const claimLevelLog = (
   store: LevelStore,
@@ -76,12 +78,16 @@ export const claimLevelLog = (
   })
 
 /**
- * How much of a snapshot one write has. With less, the snapshot of a large tree would take long
- * while large values are written, and the log would grow meanwhile.
+ * The bytes of a snapshot that go into one LevelDB write. With smaller parts, the snapshot of a
+ * large tree would take long while large values are being written, and the log would grow
+ * meanwhile.
  */
 const PART_BYTES = 2_000_000
 
-/** Each group of writes is one LevelDB batch. It is synchronous unless all of them are relaxed. */
+/**
+ * Creates the log with group commit: each group of writes is one LevelDB batch. The batch is
+ * fsynced unless all of its writes are `relaxed`.
+ */
 function levelTxnLog(store: LevelStore, incarnation: number, layout: Layout): TxnLog {
   let snapshots: Promise<unknown> = Promise.resolve()
 
@@ -108,7 +114,7 @@ function levelTxnLog(store: LevelStore, incarnation: number, layout: Layout): Tx
 
   const writes = new GroupCommit(commit, asFailure)
 
-  /** Writes a part of the chunks at a time, so that writes of the log can run between two parts. */
+  /** Writes the snapshot in parts, so that log writes can run in between. */
   const saveSnapshot: TxnLog['saveSnapshot'] = async (zxid, config, chunks, dropUpTo) => {
     const written = layout.beginSnapshot()
     let count = 0

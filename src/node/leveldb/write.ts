@@ -4,11 +4,14 @@ import type { Entry } from '../../zab/entry.ts'
 import { decodeLogRecord, encodeChunk, encodeLogRecord } from './records.ts'
 import { chunkKey, chunkPrefix, type Level, LOG_END, logKey, SNAPSHOTS, storageFailed } from './store.ts'
 
-/** Collects steps for one LevelDB batch. Each step sees the result of the steps before it. */
+/**
+ * Translates the steps that `Layout` plans for a log write into one atomic LevelDB batch. Each step
+ * sees the result of the steps before it.
+ */
 export class WriteBatch {
   readonly #db: Level
   readonly #committed: Zxid
-  /** Null deletes the key. */
+  /** The pending writes by key. A null value deletes the key. */
   readonly #changes = new Map<string, Uint8Array | null>()
 
   constructor(db: Level, committed: Zxid) {
@@ -44,8 +47,8 @@ export class WriteBatch {
   }
 
   /**
-   * With `sync`, the batch is on disk when this resolves; otherwise the operating system may still
-   * hold it in memory.
+   * Writes the batch. With `sync`, it is on disk when this resolves; otherwise it may still be in
+   * the operating system's cache.
    */
   async write(sync: boolean): Promise<void> {
     if (this.#changes.size === 0) return
@@ -57,7 +60,7 @@ export class WriteBatch {
     await batch.write({ sync })
   }
 
-  /** Cuts the record that begins at `first`: only its entries up to `zxid` stay. */
+  /** Truncates the log record that starts at `first`, keeping only its entries up to `zxid`. */
   async #shorten(first: Zxid, zxid: Zxid): Promise<void> {
     const key = logKey(first)
     const bytes = this.#changes.get(key) ?? (await this.#db.get(key))

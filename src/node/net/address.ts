@@ -2,14 +2,17 @@ import type { IncomingMessage } from 'node:http'
 import { KeeperError } from '../../base/errors.ts'
 import { refuse } from '../../client/arguments.ts'
 
+/** A TCP address to listen at or to connect to. */
 export interface Address {
+  /** A host name or an IP address. An IPv6 address is written without brackets. */
   readonly host: string
+  /** The port, from 0 to 65535. For listening, 0 picks any free port. */
   readonly port: number
 }
 
 /**
- * Reads `host:port`, `[v6]:port`, or, if there is a default port, `host`. Throws BadArguments with
- * the argument's name.
+ * Parses `host:port`, `[v6]:port`, or, if there is a default port, `host`. Throws BadArguments,
+ * which names `argument`.
  */
 export function parseAddress(text: string, argument: string, defaultPort?: number): Address {
   const match = /^(?:\[(?<v6>[0-9a-fA-F:.]+)\]|(?<host>[^:[\]\s]*))(?::(?<port>\d{1,5}))?$/.exec(text)
@@ -23,13 +26,14 @@ export function parseAddress(text: string, argument: string, defaultPort?: numbe
   return { host, port }
 }
 
-/** Reads several addresses, separated by commas. */
+/** Parses a comma-separated list of addresses. */
 export const parseAddresses = (text: string, argument: string, defaultPort?: number): readonly Address[] =>
   text.split(',').map((one) => parseAddress(one.trim(), argument, defaultPort))
 
 /**
- * Throws BadArguments with the argument's name. Without this check, a server would listen on all
- * interfaces if the host is missing, and on any free port if the port is.
+ * Throws BadArguments, which names `argument`, if the address is invalid. Without this check, Node
+ * would listen on all interfaces if the host is missing, and on any free port if the port is
+ * missing.
  */
 export function checkAddress(address: Address, argument: string): void {
   if (typeof address !== 'object' || address === null) throw refuse(argument, 'must be { host, port }')
@@ -40,8 +44,8 @@ export function checkAddress(address: Address, argument: string): void {
 }
 
 /**
- * The reason why a connection failed. If a name has several addresses, Node's error has an empty
- * message, and only the code says why.
+ * Describes why a connection attempt failed. If a host name resolves to several addresses, Node's
+ * error has an empty message, so its code is used instead.
  */
 export function dialFailure(error: unknown): string {
   const { message, code } = error as { readonly message?: string; readonly code?: string }
@@ -51,12 +55,13 @@ export function dialFailure(error: unknown): string {
 export const formatAddress = ({ host, port }: Address): string =>
   host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 
-/** Writes an IPv4 address in its usual form if the socket gives it as an IPv6 address. */
+/** Converts an IPv4-mapped IPv6 address (`::ffff:1.2.3.4`) to plain IPv4. */
 export const plainAddress = (address: string | undefined): string => (address ?? '').replace(/^::ffff:/, '')
 
 /**
- * Reads the client's address from a header that a reverse proxy sets. Of a list, the last entry
- * counts: the proxy has added it, and clients can write all others. Empty without that header.
+ * Returns a function that reads the client's address from a header set by a reverse proxy, or an
+ * empty string if the header is missing. If the header is a list, the last entry is used: the proxy
+ * appended it, whereas clients can forge all others.
  */
 export const addressInHeader =
   (name: string) =>
@@ -67,8 +72,8 @@ export const addressInHeader =
       ?.trim() ?? ''
 
 /**
- * The address by which a client's connections are counted. If `addressOf` gives none, it is that of
- * the socket.
+ * Returns the address under which a client's connections are counted: the result of `addressOf`, or
+ * else the socket's remote address.
  */
 export const addressOfClient = (
   request: IncomingMessage,

@@ -1,3 +1,5 @@
+// Admission control for WebSocket connections, shared by the signaling server and the proxy: origin
+// and token checks, the count of connections per address, and ways to refuse a connection.
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
@@ -12,16 +14,16 @@ export type HttpRefusal =
   | '429 Too Many Requests'
 
 /**
- * Answers an upgrade request with an HTTP error. The socket is destroyed as soon as the answer has
- * left: the other side might never end it.
+ * Answers an upgrade request with an HTTP error. The socket is destroyed as soon as the response is
+ * flushed, because the client might never close it.
  */
 export function refuseUpgrade(socket: Duplex, refusal: HttpRefusal): void {
   socket.end(`HTTP/1.1 ${refusal}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`, () => socket.destroy())
 }
 
 /**
- * Closes a WebSocket with a code and a reason, which a page can read. One that does not answer is
- * cut off after a second.
+ * Closes a WebSocket with a code and a reason that a page can read. The socket is terminated if the
+ * closing handshake takes more than a second.
  */
 export function dismiss(socket: WebSocket, code: number, reason: string): void {
   socket.on('error', () => socket.terminate())
@@ -31,12 +33,12 @@ export function dismiss(socket: WebSocket, code: number, reason: string): void {
 }
 
 /**
- * The most connections from one address. A school, an office or a proxy has one address for all
- * of its visitors.
+ * The default limit of connections from one address. It is high because all users in a school or an
+ * office, or behind a proxy, share one address.
  */
 export const CONNECTIONS_PER_ADDRESS = 1000
 
-/** What a server says, once, when an address has too many connections. */
+/** The notice that a server logs when an address reaches its connection limit. */
 export const crowdedNotice = (address: string, most: number): string =>
   `Connections are refused: ${most} are open from ${address}, the most for one address ` +
   '(connectionsPerAddress, --connections-per-address). If that is a proxy before this server, name the header in ' +
@@ -64,8 +66,8 @@ export class OpenByAddress {
 const TOKEN_PROTOCOL = 'token.'
 
 /**
- * Makes the check that decides, by origin and token, whether a request may connect. It returns null
- * if so. Throws BadArguments.
+ * Returns a function that checks a request's origin and token, and returns the HTTP status with
+ * which to refuse it, or null to admit it. Throws BadArguments if `terms` is invalid.
  */
 export function admission(terms: {
   readonly origins?: readonly string[]
@@ -77,8 +79,8 @@ export function admission(terms: {
   const origins = terms.origins === undefined ? null : new Set(terms.origins.map((one) => one.replace(/\/$/, '')))
   const wanted = terms.token === undefined ? null : digest(terms.token)
   return ({ headers, url }) => {
-    // A browser always sends the origin, and scripts cannot change it. Other programs can send any
-    // origin, so leaving it out gains them nothing.
+    // A browser always sends the origin, and scripts cannot change it. Requests without an origin
+    // pass, because other programs could send an allowed origin anyway.
     if (origins !== null && headers.origin !== undefined && !origins.has(headers.origin)) return '403 Forbidden'
     if (wanted === null) return null
     const given = tokens(url ?? '/', headers['sec-websocket-protocol'])

@@ -3,8 +3,8 @@ import type { Server } from 'node:net'
 import type { Address } from './address.ts'
 
 /**
- * Starts a server. Resolves with the address that it is bound to; port 0 takes any free one.
- * Rejects if it cannot be bound.
+ * Makes the server listen, and resolves with the bound address. Port 0 picks any free port. Rejects
+ * if the address cannot be bound.
  */
 export function listenAt(server: Server, { host, port }: Address): Promise<Address> {
   return new Promise((resolve, reject) => {
@@ -17,27 +17,28 @@ export function listenAt(server: Server, { host, port }: Address): Promise<Addre
   })
 }
 
-/** The path of the request's URL; empty if that cannot be parsed. Never throws. */
+/** Returns the path of the request's URL, or an empty string if it is malformed. Never throws. */
 export function pathOf({ url = '/' }: IncomingMessage): string {
   return URL.canParse(url, 'http://server') ? new URL(url, 'http://server').pathname : ''
 }
 
-/**
- * Answers `GET /health` with `health` as JSON, and refuses all else: the rest needs a WebSocket.
- */
+/** Answers `GET /health` with `health` as JSON, and refuses every other plain HTTP request. */
 export function answerHealth(request: IncomingMessage, response: ServerResponse, health: object): void {
   if (pathOf(request) !== '/health') return refuseRequest(request, response)
   response.writeHead(200, { 'content-type': 'application/json', 'cache-control': 'no-store' })
   response.end(`${JSON.stringify(health)}\n`)
 }
 
-/** Refuses an ordinary request. `path`: where WebSockets are accepted. */
+/**
+ * Refuses a plain HTTP request: with 426 at `/` and at `path`, where WebSockets are accepted, and
+ * with 404 elsewhere.
+ */
 export function refuseRequest(request: IncomingMessage, response: ServerResponse, path = '/'): void {
   const status = ['/', path].includes(pathOf(request)) ? 426 : 404
   response.writeHead(status, { 'content-type': 'text/plain' }).end('a WebSocket is needed\n')
 }
 
-/** Writes one line to stderr, with the time. */
+/** Writes one line to stderr, with a timestamp. */
 export function logLine(message: string): void {
   process.stderr.write(`${new Date().toISOString()} ${message.replace(/\p{Cc}+/gu, ' ')}\n`)
 }

@@ -4,15 +4,18 @@ import type { FramePipe } from '../../client/frame-pipe.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 
 /**
- * Bytes. ZooKeeper limits packets to 1 MiB (jute.maxbuffer), so a packet longer than this is
- * garbage.
+ * The default limit for a packet, in bytes. ZooKeeper limits packets to 1 MiB (jute.maxbuffer), so
+ * a length above this one is garbage.
  */
 const PACKET_BYTES_MAX = 16 * 1024 * 1024
 
 /**
- * Connects to a ZooKeeper server, or to any program that speaks its client protocol over TCP.
- * Rejects with BadArguments, or if the connection fails. A frame that the pipe delivers holds whole
- * packets, each still with its 4-byte length.
+ * Opens a TCP connection to a ZooKeeper server, or to any program that speaks its client protocol,
+ * such as a {@link Gateway}. Resolves with a pipe that delivers frames. Each frame holds one or
+ * more whole packets, including their 4-byte length prefixes.
+ *
+ * @throws `KeeperError` `BadArguments` if an option is invalid.
+ * @throws An `Error` if the connection fails or times out.
  */
 export function connectTcp(host: string, port: number, options: ConnectOptions = {}): Promise<TcpPipe> {
   return new Promise((resolve, reject) => {
@@ -28,39 +31,65 @@ export function connectTcp(host: string, port: number, options: ConnectOptions =
   })
 }
 
+/** Options for {@link connectTcp}. */
 export interface ConnectOptions {
-  /** Milliseconds until the attempt is given up; by default the operating system decides. */
+  /**
+   * How long to wait for the connection, in milliseconds.
+   *
+   * @defaultValue the operating system's timeout
+   */
   readonly timeout?: number
 }
 
 const CONNECT: WrongNames<ConnectOptions> = { timeout: 'connectTimeout ms' }
 
+/** Settings of a TCP pipe. */
 export interface TcpPipeTerms {
-  /** The largest packet that is accepted, in bytes; default 16 MiB. */
+  /**
+   * The largest packet that is accepted, in bytes. A larger one closes the connection.
+   *
+   * @defaultValue 16 MiB
+   */
   readonly packetBytesMax?: number
-  /** What to call the other end in error messages; default `the server`. */
+  /**
+   * The name of the other end in error messages.
+   *
+   * @defaultValue `'the server'`
+   */
   readonly peer?: string
 }
 
-/** A frame pipe over a connected socket. */
+/**
+ * A TCP connection that delivers its byte stream as frames of whole ZooKeeper packets.
+ * {@link connectTcp} creates it.
+ */
 export class TcpPipe implements FramePipe {
+  /**
+   * Called with each received frame: one or more whole packets, including their length prefixes.
+   */
   onframe: ((frame: Uint8Array) => void) | null = null
+  /** Called once, with the reason, when the connection ends. A call of `close` also triggers it. */
   onclose: ((reason: string) => void) | null = null
   /**
-   * Called when all that was sent has left this process, if more of it had to wait than Node's
-   * limit for a socket (`writableHighWaterMark`).
+   * Called when the send buffer is empty again, after it had exceeded the socket's
+   * `writableHighWaterMark`. Use it for backpressure.
    */
   ondrain: (() => void) | null = null
   readonly #socket: Socket
   readonly #packetBytesMax: number
   readonly #peer: string
-  /** The beginning of a packet whose end has not arrived. */
+  /** The received part of an incomplete packet. */
   #rest: Buffer[] = []
   #restBytes = 0
   /** `#rest` can hold a whole packet only once it has this many bytes. */
   #needed = 4
   #closed = false
 
+  /**
+   * Wraps a connected socket.
+   *
+   * @hidden
+   */
   constructor(socket: Socket, terms: TcpPipeTerms = {}) {
     this.#socket = socket
     this.#packetBytesMax = terms.packetBytesMax ?? PACKET_BYTES_MAX
@@ -71,16 +100,20 @@ export class TcpPipe implements FramePipe {
     socket.on('drain', () => this.ondrain?.())
   }
 
-  /** Bytes that were sent and have not left this process. */
+  /** The number of bytes that were passed to `send` and are still buffered in this process. */
   get bufferedBytes(): number {
     return this.#socket.writableLength
   }
 
+  /** Sends a frame of whole packets, including their length prefixes. Does nothing once closed. */
   send(frame: Uint8Array<ArrayBuffer>): void {
     if (!this.#closed) this.#socket.write(frame)
   }
 
-  /** What was sent before still leaves, if the other end reads it within a second. */
+  /**
+   * Closes the connection. Data that was already passed to `send` is still delivered if the other
+   * end reads it within a second. Idempotent.
+   */
   close(): void {
     if (this.#closed) return
     this.#closed = true
@@ -95,6 +128,7 @@ export class TcpPipe implements FramePipe {
     this.#socket.pause()
   }
 
+  /** Resumes reading from the socket after `pause`. */
   resume(): void {
     this.#socket.resume()
   }
@@ -120,8 +154,8 @@ export class TcpPipe implements FramePipe {
     const rest = bytes.subarray(whole)
     this.#rest = rest.length > 0 ? [rest] : []
     this.#restBytes = rest.length
-    // The frame must be a plain Uint8Array: receivers rely on `slice` making a copy, and the
-    // `slice` of a Buffer makes none.
+    // The frame must be a plain Uint8Array: receivers rely on `slice` making a copy, which
+    // `Buffer.slice` does not.
     if (whole > 0) this.onframe?.(new Uint8Array(bytes.buffer, bytes.byteOffset, whole))
   }
 

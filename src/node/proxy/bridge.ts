@@ -6,15 +6,15 @@ import type { Address } from '../net/address.ts'
 import { connectTcp, type TcpPipe } from '../net/tcp-pipe.ts'
 
 /**
- * WebSocket close codes: the message was not made of whole packets; no ZooKeeper server could be
- * reached.
+ * WebSocket close codes. `BAD_DATA`: a message did not consist of whole packets. `NO_SERVER`: no
+ * ZooKeeper server could be reached.
  */
 const BAD_DATA = 1007
 const NO_SERVER = 1013
 /**
- * If more bytes than this wait for the slower side, the faster side is not read. A page is read
- * again when nothing waits for the server any more, and a server when no more than this waits for
- * the page.
+ * Backpressure: the bridge stops reading from one side while more than this many bytes are buffered
+ * for the other. It resumes reading from the page when the server's buffer is empty, and from the
+ * server when the page's buffer is back within this limit.
  */
 const BUFFERED_BYTES_MAX = 1024 * 1024
 /** How long one server may take to accept the connection, in milliseconds. */
@@ -28,13 +28,13 @@ export interface BridgeTerms {
 }
 
 /**
- * Connects one page with one server. Every frame holds whole packets, in both directions. When one
- * side ends, the bridge ends the other.
+ * Connects one page's WebSocket to one ZooKeeper server, and forwards frames of whole packets in
+ * both directions. When one side closes, the bridge closes the other.
  */
 export function bridge(page: WebSocket, terms: BridgeTerms): void {
   let over = false
   page.binaryType = 'nodebuffer'
-  // Until a server is connected.
+  // Do not read from the page until a server is connected.
   page.pause()
   page.on('error', () => page.terminate())
   page.on('close', () => {
@@ -98,7 +98,7 @@ function join(page: WebSocket, server: TcpPipe, bytesPerSecond: number): void {
   }
   server.onclose = (reason) => {
     end()
-    // A paused page would not notice that the connection is closed.
+    // A paused WebSocket would not notice that the connection has closed.
     page.resume()
     page.close(1000, reason.slice(0, 100))
   }

@@ -17,35 +17,60 @@ import {
 import { answerHealth, listenAt } from '../net/http-server.ts'
 import { bridge } from './bridge.ts'
 
+/** Options for {@link WebSocketProxy.start}. */
 export interface ProxyOptions {
+  /** The address at which pages connect. Port 0 picks any free port. */
   readonly listen: Address
-  /** The ensemble's servers. For each connection the proxy chooses one at random. */
+  /**
+   * The ZooKeeper servers; at least one. For each connection, the proxy tries them in random order.
+   */
   readonly zookeeper: readonly Address[]
   /**
-   * Origins of pages that may connect, such as `https://example.org`. Default: any. Programs that
-   * send no origin may always connect.
+   * The origins whose pages may connect, such as `https://example.org`. Clients that send no
+   * `Origin` header, which are not browsers, always pass this check.
+   *
+   * @defaultValue any origin
    */
   readonly origins?: readonly string[]
   /**
-   * If given, a connection must bring it: `?token=…`, or a subprotocol `token.…` in addition to
-   * `tabkeeper`. Default: none is needed.
+   * A token that every connection must present: in its URL as `?token=…`, or as a WebSocket
+   * subprotocol `token.…` in addition to the subprotocol `tabkeeper`.
+   *
+   * @defaultValue no token is required
    */
   readonly token?: string
-  /** The most connections from one address; default 1000. */
+  /**
+   * The maximum number of concurrent connections from one address.
+   *
+   * @defaultValue 1000
+   */
   readonly connectionsPerAddress?: number
   /**
-   * The client's address, by which connections are limited. Needed behind a reverse proxy, where
-   * the socket has the proxy's address. If it returns an empty text, the socket's address counts.
+   * Returns the client's address, for the limit `connectionsPerAddress`. Set it behind a reverse
+   * proxy, where every socket has the proxy's address. If it returns an empty string, the socket's
+   * address is used.
+   *
+   * @defaultValue the socket's remote address
    */
   readonly addressOf?: (request: IncomingMessage) => string
-  /** The largest WebSocket message, in bytes; default 2 MiB, more than the largest packet. */
+  /**
+   * The largest WebSocket message that a page may send, in bytes.
+   *
+   * @defaultValue 2 MiB, which is more than ZooKeeper's largest packet
+   */
   readonly frameBytesMax?: number
   /**
-   * The most bytes a second, for each connection and direction. The proxy reads a faster sender
-   * more slowly. Default: no limit.
+   * The rate limit for each connection and direction, in bytes per second. A faster sender is
+   * slowed down by backpressure.
+   *
+   * @defaultValue no limit
    */
   readonly bytesPerSecond?: number
-  /** Gets a message when an address has too many connections, once. */
+  /**
+   * Receives a message the first time that any address exceeds `connectionsPerAddress`.
+   *
+   * @defaultValue no messages
+   */
   readonly notice?: (message: string) => void
 }
 
@@ -65,9 +90,9 @@ const PROTOCOL = 'tabkeeper'
 const FRAME_BYTES_MAX = 2 * 1024 * 1024
 
 /**
- * Connects pages with a ZooKeeper ensemble: for each WebSocket it opens one TCP connection, and
- * passes whole packets on without looking into them. Sessions, ACLs and watches are the server's.
- * `GET /health` returns the proxy's state as JSON.
+ * A proxy that lets pages use ZooKeeper servers. For each WebSocket it opens one TCP connection,
+ * and forwards whole packets without interpreting them. Sessions, ACLs and watches are handled by
+ * ZooKeeper. `GET /health` returns the proxy's state as JSON.
  */
 export class WebSocketProxy {
   readonly #http: Server
@@ -76,11 +101,16 @@ export class WebSocketProxy {
   readonly #admit: (request: IncomingMessage) => HttpRefusal | null
   readonly #openByAddress = new OpenByAddress()
   #address: Address
-  /** How often no ZooKeeper server could be reached. */
+  /** The number of connections for which no ZooKeeper server could be reached. */
   #failures = 0
   #reported = false
 
-  /** Resolves when the proxy listens. Rejects with BadArguments, or as a listening socket does. */
+  /**
+   * Starts a proxy. Resolves once it is listening.
+   *
+   * @throws `KeeperError` `BadArguments` if an option is invalid.
+   * @throws Node's own error, such as `EADDRINUSE`, if the address cannot be bound.
+   */
   static async start(options: ProxyOptions): Promise<WebSocketProxy> {
     const { listen, zookeeper } = checkOptions(options, PROXY)
     checkAddress(listen, 'listen')
@@ -110,7 +140,7 @@ export class WebSocketProxy {
     this.#http.on('upgrade', (request, socket, head) => this.#upgrade(request, socket, head))
   }
 
-  /** The address that the proxy is bound to, with the port that was chosen for port 0. */
+  /** The address that the proxy is bound to. If port 0 was requested, it has the actual port. */
   get address(): Address {
     return this.#address
   }
@@ -142,9 +172,9 @@ export class WebSocketProxy {
     const address = addressOfClient(request, this.#options.addressOf)
     const open = this.#openByAddress.count(address)
     const places = this.#options.connectionsPerAddress ?? CONNECTIONS_PER_ADDRESS
-    // If the proxy refused the WebSocket handshake, the page would learn no reason. So a page above
-    // the limit gets a WebSocket that closes with the reason. That is a connection too, so above
-    // twice the limit the request gets an HTTP error.
+    // A page cannot see why a WebSocket handshake was refused. So a page above the limit gets a
+    // WebSocket that closes with the reason. That also takes a connection, so above twice the limit
+    // the request gets an HTTP error.
     const refusal = open >= 2 * places ? ('429 Too Many Requests' as const) : this.#admit(request)
     if (open >= places && !this.#reported) {
       this.#reported = true

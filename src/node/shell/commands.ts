@@ -1,3 +1,5 @@
+// The commands of `tabkeeper shell`, such as `ls`, `get` and `create`, modeled on ZooKeeper's
+// zkCli.
 import { parseArgs } from 'node:util'
 import { KeeperError } from '../../base/errors.ts'
 import type { CreateMode, WatchNotice } from '../../client/api.ts'
@@ -8,11 +10,11 @@ export interface ShellContext {
   readonly client: Client
   readonly print: (line: string) => void
   /**
-   * Whether the shell reads further commands after this one, and can print notices meanwhile. If
-   * not, `watch` runs until the watch ends.
+   * True if the shell reads further commands after this one, so that watch events can be printed in
+   * the background. If false, `watch` blocks until the watch ends.
    */
   readonly interactive: boolean
-  /** Gets a warning that does not belong into the output. */
+  /** Receives warnings, which do not belong in the output. */
   readonly notice: ((message: string) => void) | undefined
 }
 
@@ -46,14 +48,14 @@ const watching = (context: ShellContext, flags: Flags) =>
 const show = (context: ShellContext, lines: readonly string[]): void =>
   lines.forEach((line) => void context.print(line))
 
-/** With -R, -s shows nothing, as in zkCli. */
+/** Warns that -s has no effect together with -R, as is the case in zkCli. */
 function warnOfStats({ notice }: ShellContext, flags: Flags): void {
   if (flags['s'] === true) notice?.('-s shows nothing with -R')
 }
 
 /**
- * This path and all paths below it, parents first. Nodes that are deleted meanwhile are left out;
- * if `top` does not exist, this throws NoNode. `options`: for the read of each node's children.
+ * Yields `top` and all paths below it, parents first. Nodes that are deleted during the walk are
+ * skipped, but a missing `top` throws NoNode. `options` is passed to each `getChildren`.
  */
 async function* below(client: Client, top: string, options: ReturnType<typeof watching> = {}): AsyncGenerator<string> {
   const { children } = await client.getChildren(top, options)
@@ -68,8 +70,8 @@ async function* below(client: Client, top: string, options: ReturnType<typeof wa
 }
 
 /**
- * Leaves nodes with another version of their ACL as they are, as zkCli does, and prints an error
- * for each. The last one is thrown.
+ * Sets the ACL of `top` and all nodes below it. As in zkCli, a node whose ACL version does not
+ * match is skipped. Each such error is printed, except for the last, which is thrown.
  */
 async function setAclBelow(
   { client, print }: ShellContext,

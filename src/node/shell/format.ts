@@ -3,7 +3,7 @@ import type { Acl, Permission, Stat } from '../../client/api.ts'
 
 const hex = (value: number | bigint): string => `0x${value.toString(16)}`
 
-/** The lines in which ZooKeeper's zkCli shows a Stat, but with ISO times. */
+/** Formats a Stat as ZooKeeper's zkCli does, but with ISO timestamps. */
 export const showStat = (stat: Stat): string[] => [
   `cZxid = ${hex(stat.czxid)}`,
   `ctime = ${new Date(stat.ctime).toISOString()}`,
@@ -18,7 +18,7 @@ export const showStat = (stat: Stat): string[] => [
   `numChildren = ${stat.numChildren}`,
 ]
 
-/** The data as text, or in hexadecimal if it is not UTF-8. */
+/** Formats node data as text, or as hexadecimal if it is not valid UTF-8. */
 export function showData(data: Uint8Array | null): string {
   if (data === null) return 'null'
   try {
@@ -36,7 +36,7 @@ const LETTERS: readonly (readonly [string, Permission])[] = [
   ['a', 'admin'],
 ]
 
-/** As zkCli shows an ACL, with its unclosed quotes. */
+/** Formats an ACL as zkCli does, including its unclosed quotes. */
 export const showAcl = (acl: readonly Acl[]): string[] =>
   acl.flatMap(({ scheme, id, permissions }) => [
     `'${scheme},'${id}`,
@@ -46,8 +46,8 @@ export const showAcl = (acl: readonly Acl[]): string[] =>
   ])
 
 /**
- * Reads `scheme:id:perms`, several separated by commas. `perms` are letters of `cdrwa`. The id may
- * contain colons.
+ * Parses a comma-separated list of `scheme:id:perms`, where `perms` consists of letters from
+ * `cdrwa`. The id may contain colons.
  */
 export const parseAcl = (text: string): Acl[] =>
   text.split(',').map((one) => {

@@ -10,29 +10,30 @@ import { tokenize } from './tokenize.ts'
 
 export interface ShellOptions {
   readonly server: Address
-  /** The session timeout, milliseconds; default 30 000. */
+  /** The session timeout, in milliseconds. The default is 30 000. */
   readonly timeout?: number
-  /** The command to run before the shell ends. If empty, the shell reads commands from `input`. */
+  /** A single command to run before exiting. If empty, the shell reads commands from `input`. */
   readonly command: readonly string[]
   readonly input: Readable & { readonly isTTY?: boolean }
   readonly output: Writable
   /**
-   * Gets the warnings of commands, and the reason when an attempt to connect fails before there is
-   * a session, but that only once. The shell goes on trying.
+   * Receives the warnings of commands. It also receives the reason for the first failed attempt to
+   * connect, if there is no session yet. The shell keeps retrying.
    */
   readonly notice?: (message: string) => void
 }
 
-/** The commands that the shell itself carries out. */
+/** The commands that the shell handles itself, without the server. */
 const OWN = ['help', 'close', 'quit', 'history']
 /** How long the server may take to accept the connection, in milliseconds. */
 const DIAL_MS = 5000
-/** How long the first session may take, in milliseconds. */
+/** How long the shell waits for its first session, in milliseconds. */
 const FIRST_SESSION_MS = 15_000
 
 /**
- * Resolves with the exit code: 1 if a line of the input failed, unless the input is a terminal.
- * Rejects if there is no session within FIRST_SESSION_MS, or if `command` fails.
+ * Runs `tabkeeper shell`, a client like zkCli for a gateway or a ZooKeeper server. Resolves with
+ * the exit code: 1 if a line failed and the input is not a terminal, otherwise 0. Rejects if there
+ * is no session within FIRST_SESSION_MS, or if `command` fails.
  */
 export async function runShell(options: ShellOptions): Promise<number> {
   const { server, output } = options
@@ -80,8 +81,8 @@ export async function runShell(options: ShellOptions): Promise<number> {
 }
 
 /**
- * Reads command lines and prints the answers. Events of watches are printed in between, and leave
- * the line that the user is typing as it is.
+ * Reads command lines and prints the results. Watch events are printed in between, without
+ * disturbing the line that the user is typing.
  */
 class Shell {
   readonly #options: ShellOptions
@@ -89,7 +90,7 @@ class Shell {
   readonly #context: ShellContext
   readonly #inTerminal: boolean
   #failed = false
-  /** No more lines are read: the input or the session has ended, or the user has quit. */
+  /** True once no more lines are read: the input or the session has ended, or the user has quit. */
   #over = false
   #history: string[] = []
 
@@ -113,7 +114,7 @@ class Shell {
     this.#lines.once('close', () => {
       this.#over = true
     })
-    // The reader of the output may go away, as `head` does.
+    // The output pipe may close early, for example with `| head`.
     options.output.once('error', () => this.#lines.close())
     this.#context = { client, print: (line) => this.#print(line), interactive: true, notice: options.notice }
     client.onState(({ state, reason }) => {
@@ -175,14 +176,14 @@ class Shell {
   }
 
   /**
-   * Prompts for a line, unless the input has ended: then `prompt` would resume the input, which
-   * would keep the process alive, and Node would throw from 24.2 on.
+   * Prompts for a line, unless the input has ended. In that case `prompt` would resume the input
+   * and keep the process alive, and Node 24.2 and later would throw.
    */
   #prompt(preserveCursor = false): void {
     if (!this.#over) this.#lines.prompt(preserveCursor)
   }
 
-  /** Completes the first word to a command, and a later one with a slash to a znode's path. */
+  /** Tab completion: of command names for the first word, and of znode paths for later words. */
   async #complete(line: string): Promise<[string[], string]> {
     const last = /\S*$/.exec(line)?.[0] ?? ''
     if (last === line) return [[...Object.keys(COMMANDS), ...OWN].filter((name) => name.startsWith(last)), last]

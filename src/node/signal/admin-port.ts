@@ -1,6 +1,7 @@
-// LevelDB lets one process open a folder, so commands reach a running server through a port on the
-// loopback interface. The port and a random token are in a file that only its owner can read. A
-// request is one line of JSON, and the answer has a line for each item and a last one.
+// LevelDB lets only one process open a folder, so the commands `list`, `delete` and `backup` reach
+// a running signaling server through a port on the loopback interface. The port and a random token
+// are in a file in that folder, which only its owner can read. A request is one line of JSON. The
+// response is a line that accepts the request, a line for each item, and a line with the outcome.
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { once } from 'node:events'
 import { readFile, rm, stat, writeFile } from 'node:fs/promises'
@@ -16,13 +17,13 @@ import type { Admin, LogFilter } from './admin.ts'
 const FILE = 'admin.json'
 const HOST = '127.0.0.1'
 const REQUEST_BYTES_MAX = 4096
-/** Each side gives up after this silence before the request is accepted, in milliseconds. */
+/** Until a request is accepted, each side times out after this many milliseconds of silence. */
 const GREETING_WITHIN = 10_000
 
 interface Contact {
   readonly port: number
   readonly token: string
-  /** Identifies the folder, because a copy of it has this file, too. */
+  /** The folder's device and inode. A copy of the folder has this file too, and must not match. */
   readonly folder: string
 }
 
@@ -39,7 +40,7 @@ async function identityOf(folder: string): Promise<string> {
   return `${dev} ${ino}`
 }
 
-/** Serves the commands for this folder. Returns what ends that. */
+/** Serves the admin commands for this folder. Resolves with a function that stops serving. */
 export async function serveAdmin(
   folder: string,
   admin: Admin,
@@ -50,7 +51,7 @@ export async function serveAdmin(
   const server = createServer((socket) => {
     sockets.add(socket)
     socket.on('close', () => sockets.delete(socket)).on('error', () => socket.destroy())
-    // The command reports a connection that ends without its last line.
+    // The client reports the failure, because the response ends without its last line.
     answer(socket, token, admin).catch(() => socket.destroy())
   }).unref()
   const file = join(folder, FILE)
@@ -65,7 +66,7 @@ export async function serveAdmin(
   return async () => {
     server.close()
     for (const socket of sockets) socket.destroy()
-    // A file that stays only makes the next command find a closed port.
+    // A leftover file is harmless: the next command just finds the port closed.
     await rm(file, { force: true }).catch(() => undefined)
   }
 }
@@ -92,13 +93,16 @@ async function answer(socket: Socket, token: string, admin: Admin): Promise<void
   }, socket)
 }
 
-/** The commands of the server that has this folder open. Null: none runs on this machine. */
+/**
+ * Returns a client for the server that has this folder open, or null if no such server runs on this
+ * machine.
+ */
 export async function remoteAdmin(folder: string): Promise<Admin | null> {
   let contact: Contact
   try {
     contact = JSON.parse(await readFile(join(folder, FILE), 'utf8')) as Contact
     if (contact.folder !== (await identityOf(folder))) return null
-    // A server that has crashed has left its file. No log has this id.
+    // A crashed server leaves its file behind, so probe the port with a filter that matches no log.
     await ask(contact, 'list', { id: '' }).next()
   } catch {
     return null

@@ -33,10 +33,13 @@ const FLAGS: Flags = {
 const OPEN_TIMEOUT = 30_000
 const PROGRESS_EVERY = 2000
 
-/** An empty variable counts as missing, because that is how many hosts unset one. */
+/** Reads an environment variable. An empty one counts as unset, as many hosts unset it that way. */
 const variable = (name: string): string | undefined => process.env[name] || undefined
 
-/** Flags take precedence over the environment. Errors name whichever gave the value. */
+/**
+ * Builds the server's options from flags and environment variables. Flags take precedence. An error
+ * names the flag or variable that supplied the bad value.
+ */
 export function signalOptionsOf(args: readonly string[]): SignalOptions & { readonly listen: Address } {
   const { values } = parse(args, FLAGS)
   const nameOf = (flag: string): string =>
@@ -53,7 +56,8 @@ export function signalOptionsOf(args: readonly string[]): SignalOptions & { read
       }),
     )
   const [path, token, data, keep, origins] = ['path', 'token', 'data', 'keep', 'origin'].map(text)
-  // A secret that a host has failed to fill in must not leave the server open, or without its data.
+  // These variables must not be empty. If the host failed to fill in a secret, the server would
+  // otherwise run unprotected, or without its data.
   for (const flag of ['token', 'keep', 'origin'])
     if (process.env[variableOf(flag)] === '' && values[flag] === undefined)
       throw refuse(variableOf(flag), 'is empty: give it a value, or unset it to run without')
@@ -104,7 +108,10 @@ const pauseNotice = (ms: number, data: string | undefined): string =>
   'If nothing does yet, start it with --first-start. ' +
   `${data === undefined ? 'With --data DIR it remembers, and' : 'From then on'} a restart needs no pause.`
 
-/** Reads the store's place, which may come from the environment, and `more` further places. */
+/**
+ * Parses the flags and the store locations ("places") of an admin command: STORE, which may come
+ * from the environment instead, and then one for each name in `more`.
+ */
 function parsePlaces<const Options extends Flags>(args: readonly string[], flags: Options, ...more: string[]) {
   const { values, positionals } = parse(args, flags, true)
   const extra = positionals[more.length + 1]
@@ -171,7 +178,7 @@ export async function backup(args: readonly string[]): Promise<number> {
   return 0
 }
 
-/** Asks the server that has the folder open, or else opens the store itself. */
+/** Runs `act` through the server that has the folder open, or else opens the store directly. */
 async function withAdmin(keep: string, data: string | undefined, act: (admin: Admin) => Promise<void>): Promise<void> {
   const remote = isPostgresUrl(keep) ? null : await remoteAdmin(keep)
   if (remote !== null) return act(remote)
@@ -179,7 +186,7 @@ async function withAdmin(keep: string, data: string | undefined, act: (admin: Ad
   try {
     const terms = { limits: DEFAULT_LIMITS, founding: GRANT_TERMS, isComplete: false, keepsLogs: true }
     const hub = new Hub({ ...terms, notice: logLine })
-    // A command does not count as a day on which the server ran.
+    // `alwaysOn` keeps this command from counting as a day of server uptime, by which logs expire.
     await hub.open({ ...stores, alwaysOn: true })
     await act(localAdmin(hub, stores))
   } finally {

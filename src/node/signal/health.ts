@@ -1,29 +1,35 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { pathOf } from '../net/http-server.ts'
 
-/** The state of a signaling server, and how often things have happened since its start. */
+/**
+ * The state of a signaling server, and its counters since it started. `GET /health` returns this as
+ * JSON.
+ */
 export interface SignalHealth {
-  /** `failing`: the store is not open yet, or cannot be written. `/health` answers 503 then. */
+  /**
+   * `failing` if the store is not open yet or cannot be written, or if the connection to the other
+   * processes of a PostgreSQL store is lost. `/health` then responds with status 503.
+   */
   readonly status: 'ok' | 'failing'
-  /** Clients that are connected now. */
+  /** The number of open connections. */
   readonly connections: number
-  /** Topics that have a subscriber now. */
+  /** The number of topics that currently have a subscriber. */
   readonly topics: number
-  /** Links between members that the server carries now. */
+  /** The number of links between members that the server is currently relaying. */
   readonly links: number
-  /** The ensembles of which the server keeps data, and how much. */
+  /** The number of ensembles whose logs the server stores, and their total size in bytes. */
   readonly kept: { readonly ensembles: number; readonly bytes: number }
-  /** Messages that clients have published. */
+  /** The number of signaling messages that clients have published. */
   readonly published: number
-  /** Permissions to found an ensemble. */
+  /** The number of times that a page was granted permission to create an ensemble. */
   readonly granted: number
-  /** Connections that were not accepted. */
+  /** The number of connections that were refused. */
   readonly refused: number
-  /** Connections that were closed because of what they sent. */
+  /** The number of connections that were closed for an invalid message or an exceeded limit. */
   readonly cut: number
   /**
-   * All refusals by their cause: the name of a limit's option, or `quota`, `origin`, `unauthorized`,
-   * `badMessage`, `splitLink` or `storeFailed`.
+   * The number of refused connections and requests, by cause. A cause is the option name of a
+   * limit, or `quota`, `origin`, `unauthorized`, `badMessage`, `splitLink` or `storeFailed`.
    */
   readonly refusals: { readonly [cause: string]: number | undefined }
 }
@@ -45,7 +51,7 @@ export function answerStatus(
   return true
 }
 
-/** Returns the text format of Prometheus. */
+/** Formats the state in the Prometheus text format. */
 function metricsOf(health: SignalHealth): string {
   const byCause = Object.entries(health.refusals).map(([cause, count]) => `{cause="${cause}"} ${count}`)
   const metrics: readonly (readonly [name: string, help: string, value: number | readonly string[]])[] = [

@@ -7,67 +7,106 @@ import { LIMIT_NAMES, type SignalLimits } from '../../server/limits.ts'
 import type { Address } from '../net/address.ts'
 import { isPostgresUrl } from '../stores/node-store.ts'
 
+/** Options for {@link SignalServer.start} and {@link attachSignal}. */
 export interface SignalOptions extends SignalLimits {
   /**
-   * The path that accepts connections, such as `/signal`. Default: every path. Requests to other
-   * paths are left to the server's other listeners.
+   * The URL path that accepts connections, such as `/signal`. With {@link attachSignal}, requests
+   * for other paths are left to the HTTP server's other listeners.
+   *
+   * @defaultValue every path
    */
   readonly path?: string
   /**
-   * Origins of pages that may connect, such as `https://example.org`. Default: any. Programs that
-   * send no origin may always connect.
+   * The origins whose pages may connect, such as `https://example.org`. Clients that send no
+   * `Origin` header, which are not browsers, always pass this check.
+   *
+   * @defaultValue any origin
    */
   readonly origins?: readonly string[]
-  /** If given, a connection must bring it: `?token=…`. Default: none is needed. */
+  /**
+   * A token that every connection must present in its URL, as `?token=…`.
+   *
+   * @defaultValue no token is required
+   */
   readonly token?: string
   /**
-   * Decides whether a request may connect, after its origin and token were accepted. `true` or an
-   * owner and a quota accept it. Anything else refuses it, and so does a rejection. `route` is
-   * `routeOf` the ensemble's name, as the page states it, or null for a page of an older release.
+   * Decides whether a request may connect. It is called after the origin and the token were
+   * accepted. Return `true`, or an {@link Authorization} with an owner or a quota, to accept the
+   * request. Any other value refuses it, and so does an exception or a rejection.
+   *
+   * `route` is {@link routeOf} the ensemble's name, as the page states it. It is null for a page of
+   * an older release.
+   *
+   * @defaultValue every request is accepted
    */
   readonly authorize?: (
     request: IncomingMessage,
     route: string | null,
   ) => boolean | Authorization | Promise<boolean | Authorization>
   /**
-   * The client's address, by which connections are limited. Needed behind a reverse proxy, where
-   * the socket has the proxy's address. If it returns an empty text, the socket's address counts.
+   * Returns the client's address, for the limit `connectionsPerAddress`. Set it behind a reverse
+   * proxy, where every socket has the proxy's address. If it returns an empty string, the socket's
+   * address is used.
+   *
+   * @defaultValue the socket's remote address
    */
   readonly addressOf?: (request: IncomingMessage) => string
   /**
-   * How often the server pings each client, in milliseconds; default 30 000. It disconnects a
-   * client that has sent nothing since the ping before.
+   * The interval at which the server pings each client, in milliseconds. A client that has sent
+   * nothing since the previous ping, not even a pong, is disconnected.
+   *
+   * @defaultValue 30000
    */
   readonly heartbeat?: number
   /**
-   * A directory in which the server records which topics have an ensemble, so that a restart needs
-   * no pause. Without records, no page may found an ensemble in the first 30 s, in which members
-   * report the existing ones. Default: nothing is recorded.
+   * A directory in which the server records which ensembles exist, so that pages can create
+   * ensembles immediately after a restart. Without such records, no page may create an ensemble in
+   * the first 30 s, while members report the existing ones. It cannot be combined with a PostgreSQL
+   * `keep`.
+   *
+   * @defaultValue nothing is recorded, unless `keep` is set
    */
   readonly data?: string
   /**
-   * A directory or a `postgres://` URL where the server keeps the data of all ensembles that have a
-   * secret, sealed by their pages. A device that is opened alone reads there what the others have
-   * saved. It has what `data` has, too. A directory serves one process, and a database any number.
-   * It must be initialized, by `tabkeeper init` or `firstStart`. Default: nothing is kept.
+   * A directory or a `postgres://` URL where the server stores the log of every ensemble that has a
+   * secret, encrypted by its pages. A device that is online alone reads there what the others have
+   * written. The store also holds the records that `data` would hold.
+   *
+   * A directory serves one process, and a database any number. The store must be initialized once,
+   * with `tabkeeper init` or `firstStart`.
+   *
+   * @defaultValue no logs are stored
    */
   readonly keep?: string
   /**
-   * States that no ensemble exists yet: `keep` is initialized, and the first page may create an
-   * ensemble immediately. Not for a restart.
+   * Declares that no ensemble exists yet. The server then initializes an empty `keep` store, and
+   * lets pages create ensembles immediately. Do not set it for a restart: a missing disk would be
+   * mistaken for a new, empty store.
+   *
+   * @defaultValue false
    */
   readonly firstStart?: boolean
   /**
-   * For how many milliseconds the start waits for a directory that another process still locks, or
-   * for a database that is away. Default: 0; the command waits for 30 000.
+   * How long startup waits for a directory that another process still locks, or for an unreachable
+   * database, in milliseconds.
+   *
+   * @defaultValue 0 (30000 for the command `tabkeeper signal`)
    */
   readonly openTimeout?: number
   /**
-   * Gets a message when the store fails or recovers, and at most once a minute for each limit that
-   * is reached. Default: it is written to stderr, with the time.
+   * Receives a message when the store fails or recovers, and at most once a minute for each limit
+   * that is reached.
+   *
+   * @defaultValue writes the message to stderr, with a timestamp
    */
   readonly notice?: (message: string) => void
-  /** The times and limits by which the server decides which page may found an ensemble. */
+  /**
+   * The timeouts and limits with which the server decides which page may create an ensemble. Times
+   * are in milliseconds.
+   *
+   * @defaultValue `youth` 30 s, `lease` 10 s, `keep` 7 days, and `topicsMax` 10 million (100000
+   * without a store)
+   */
   readonly founding?: Partial<GrantTerms>
 }
 
@@ -102,15 +141,18 @@ const SIGNAL: WrongNames<SignalOptions> = {
 const FOUNDING: WrongNames<GrantTerms> = { youth: 'grace', lease: 'ttl', keep: 'remember', topicsMax: 'maxTopics' }
 const SERVER: WrongNames<SignalOptions & { readonly listen: Address }> = { ...SIGNAL, listen: 'address port host' }
 
-/** It would become a directory, with the URL's password in its name. */
+/**
+ * Returns true for a URL that is not a PostgreSQL URL. It must be refused, or it would be treated
+ * as a path and create a directory with the URL's password in its name.
+ */
 export const isOtherUrl = (place: string): boolean => /^\w{2,}:\/\//.test(place) && !isPostgresUrl(place)
 
-/** The longest delay of a timer, milliseconds. */
+/** The longest delay that a timer supports, in milliseconds. */
 const TIMER_MAX = 2 ** 31 - 1
 
 /**
- * Throws BadArguments. `hasServer`: signaling is attached to an existing HTTP server, so there is
- * no `listen`.
+ * Throws BadArguments if an option is invalid. `hasServer` is true if signaling is attached to an
+ * existing HTTP server, in which case there is no `listen` option.
  */
 export function checkSignalOptions(options: SignalOptions, hasServer: boolean): void {
   checkOptions(options, hasServer ? SIGNAL : SERVER)

@@ -12,34 +12,48 @@ import { checkSignalOptions, type SignalOptions } from './options.ts'
 import { SignalSockets } from './sockets.ts'
 import { SignalStorage } from './storage.ts'
 
-/** Signaling on an HTTP server that the caller has. */
+/** A signaling server that {@link attachSignal} has added to your HTTP server. */
 export interface AttachedSignal {
+  /** The server's current state and counters, as `GET /health` returns them. */
   readonly health: SignalHealth
   /**
-   * Resolves once the store of `keep` or `data` is open. Rejects with StorageFailed, or with
-   * Unsupported if the driver is missing. The server keeps trying even then. Until it succeeds, it
-   * passes signals on, but is unhealthy and lets no page create an ensemble.
+   * Resolves once the store of `keep` or `data` is open. Rejects with a `KeeperError`:
+   * `StorageFailed`, or `Unsupported` if the database driver is missing.
+   *
+   * The server keeps trying to open the store even after a rejection. Until it succeeds, it
+   * forwards signaling messages, but reports itself as failing and lets no page create an ensemble.
    */
   readonly ready: Promise<void>
   /**
-   * For how many more milliseconds no page may found an ensemble; 0: pages may now. After a start
-   * without records, members first report the ensembles that exist.
+   * The milliseconds left until pages may create ensembles, or 0 if they may now. After a start
+   * without stored records, the server first waits for members to report the ensembles that exist.
    */
   readonly pause: number
-  /** Resolves after `close`, once the store is closed. Connections may take another half second. */
+  /**
+   * Resolves after `close`, once the store is closed. Connections may take another half second to
+   * end.
+   */
   readonly closed: Promise<void>
   /**
-   * Answers a request for `/health` or `/metrics` under `path`. Returns false, and does nothing,
-   * for any other request.
+   * Responds to a request for `/health` or `/metrics` under the option `path`. Call it from your
+   * request listener.
+   *
+   * @returns True if it has responded. For any other request it does nothing and returns false.
    */
   handle(request: IncomingMessage, response: ServerResponse): boolean
-  /** Closes the signaling connections and accepts no more; the HTTP server runs on. Idempotent. */
+  /**
+   * Closes the signaling connections and the store, and accepts no new connections. The HTTP server
+   * keeps running. Idempotent.
+   */
   close(): void
 }
 
 /**
- * Adds signaling to `server`. Ordinary requests, and upgrades to other paths than `path`, are left
- * to its other listeners. Throws BadArguments.
+ * Adds a signaling server to an existing HTTP server. Ordinary requests, and WebSocket upgrades for
+ * paths other than the option `path`, are left to the server's other listeners. The store opens in
+ * the background: see {@link AttachedSignal.ready}.
+ *
+ * @throws `KeeperError` `BadArguments` if an option is invalid.
  */
 export function attachSignal(server: Server, options: SignalOptions = {}): AttachedSignal {
   checkSignalOptions(options, true)
@@ -94,8 +108,12 @@ function attach(server: Server, options: SignalOptions, keepsTrying: boolean): A
 }
 
 /**
- * A signaling server with its own HTTP server. `GET /health` returns its state as JSON, and
- * `GET /metrics` for Prometheus. Both are also answered under `path`.
+ * A standalone signaling server, with its own HTTP server. Browsers find each other through it. It
+ * also relays links between members that cannot connect directly, and, with the option `keep`,
+ * stores the encrypted logs of ensembles. To use an existing HTTP server, see {@link attachSignal}.
+ *
+ * `GET /health` returns its state as JSON, and `GET /metrics` in the Prometheus format. Both are
+ * also served under the option `path`.
  */
 export class SignalServer {
   readonly #http: Server
@@ -103,8 +121,14 @@ export class SignalServer {
   #address: Address
 
   /**
-   * Resolves when the server listens. Rejects with BadArguments, with StorageFailed or Unsupported
-   * (`keep`, `data`), or with Node's error, such as EADDRINUSE.
+   * Opens the store, if any, and starts listening at `options.listen`. Resolves once the server
+   * accepts connections.
+   *
+   * @throws `KeeperError` `BadArguments` if an option is invalid.
+   * @throws `KeeperError` `StorageFailed` if the store of `keep` or `data` cannot be opened or is
+   * not initialized.
+   * @throws `KeeperError` `Unsupported` if the driver for PostgreSQL or LevelDB is missing.
+   * @throws Node's own error, such as `EADDRINUSE`, if the address cannot be bound.
    */
   static async start(options: SignalOptions & { readonly listen: Address }): Promise<SignalServer> {
     const { listen } = checkObject(options, 'options')
@@ -129,8 +153,8 @@ export class SignalServer {
         refuseRequest(request, response, options.path)
     })
     this.#attached = attach(this.#http, options, false)
-    // Signaling takes only upgrades to `path`. Nothing else answers the others here, and their
-    // sockets would stay open.
+    // Signaling handles only upgrades for `path`. This server has no other listener, so refuse the
+    // rest here, or their sockets would stay open.
     this.#http.on('upgrade', (request, socket) => {
       if (options.path === undefined || pathOf(request) === options.path) return
       socket.on('error', () => socket.destroy())
@@ -138,17 +162,20 @@ export class SignalServer {
     })
   }
 
-  /** The address that the server is bound to, with the port that was chosen for port 0. */
+  /** The address that the server is bound to. If port 0 was requested, it has the actual port. */
   get address(): Address {
     return this.#address
   }
 
-  /** What `GET /health` returns. */
+  /** The server's current state and counters, as `GET /health` returns them. */
   get health(): SignalHealth {
     return this.#attached.health
   }
 
-  /** See `AttachedSignal.pause`. */
+  /**
+   * The milliseconds left until pages may create ensembles, or 0 if they may now. See
+   * {@link AttachedSignal.pause}.
+   */
   get pause(): number {
     return this.#attached.pause
   }
@@ -157,8 +184,8 @@ export class SignalServer {
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#http.close(resolve))
     this.#attached.close()
-    // From now on Node answers upgrades as ordinary requests. `closed` would wait for a socket that
-    // was handed over.
+    // Without listeners, Node treats upgrades as ordinary requests. A socket that it handed to an
+    // upgrade listener would keep `closed` waiting.
     this.#http.removeAllListeners('upgrade')
     const cut = setTimeout(() => this.#http.closeAllConnections(), 500)
     await Promise.all([closed, this.#attached.closed])

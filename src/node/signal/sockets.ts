@@ -13,12 +13,18 @@ export interface SocketOptions extends Pick<SignalOptions, 'authorize' | 'addres
   readonly limits: Limits
   /** Checks the origin and the token. */
   readonly admit: (request: IncomingMessage) => HttpRefusal | null
-  /** Connections wait for this, so that the first pages do not find the store still closed. */
+  /**
+   * Resolves after the first attempt to open the store. Connections wait for it, so that the first
+   * pages do not find the store still closed.
+   */
   readonly attempted: Promise<unknown>
 }
 
 const HEARTBEAT = 30_000
-/** So many refused pages may be being told the reason; all others get an HTTP error. */
+/**
+ * The most refused pages that may concurrently get a WebSocket only to receive the reason. Further
+ * ones get an HTTP error.
+ */
 const DISMISSING_MAX = 100
 
 interface Upgrade {
@@ -27,7 +33,10 @@ interface Upgrade {
   readonly head: Buffer
 }
 
-/** Admits WebSockets, connects them with a hub, and closes those that fall silent. */
+/**
+ * The WebSocket layer of the signaling server. It admits or refuses connections, passes their
+ * messages to the hub (the server's logic), and closes connections that miss a heartbeat.
+ */
 export class SignalSockets {
   readonly #hub: Hub
   readonly #options: SocketOptions
@@ -40,7 +49,7 @@ export class SignalSockets {
   readonly #heartbeat: NodeJS.Timeout
   #dismissing = 0
   #isOpen = true
-  /** The number of connections that were not accepted. */
+  /** The number of connections that were refused. */
   refused = 0
 
   constructor(hub: Hub, options: SocketOptions) {
@@ -48,7 +57,8 @@ export class SignalSockets {
     this.#options = options
     this.#server = new WebSocketServer({
       noServer: true,
-      // The hub applies a lower limit to signals alone, because blocks of logs need this size.
+      // Log blocks need the default size, so the hub enforces a lower limit itself, and only for
+      // signaling messages.
       maxPayload: Math.max(options.limits.messageBytesMax, DEFAULT_LIMITS.messageBytesMax),
       perMessageDeflate: false,
       clientTracking: false,
@@ -74,7 +84,7 @@ export class SignalSockets {
     const address = addressOfClient(request, addressOf)
     const crowded = this.#crowded(address)
     if (crowded !== null) return this.#refuse(upgrade, '429 Too Many Requests', crowded)
-    // Requests count while they wait for `authorize`, too: otherwise many simultaneous ones would
+    // Requests also count while they wait for `authorize`. Otherwise many concurrent requests could
     // exceed the limits together.
     this.#waiting.add(socket)
     this.#openByAddress.add(address, socket)
@@ -102,13 +112,13 @@ export class SignalSockets {
       socket.close(1001, 'the server ends')
       setTimeout(() => socket.terminate(), 500).unref()
     }
-    // An HTTP server does not close sockets that it has handed over, but waits for them when it
-    // ends.
+    // An HTTP server does not close the sockets of upgrade requests, but waits for them when it
+    // shuts down.
     for (const socket of this.#waiting) socket.destroy()
     this.#server.close()
   }
 
-  /** Why there is no place for one more connection from this address. Null: there is one. */
+  /** Returns the reason if another connection from this address would exceed a limit, else null. */
   #crowded(address: string): string | null {
     const { connectionsPerAddress, connectionsMax } = this.#options.limits
     const { refusals } = this.#hub
@@ -123,8 +133,9 @@ export class SignalSockets {
   }
 
   /**
-   * Browsers hide the HTTP status from pages, so a page gets a WebSocket that closes with the
-   * `reason`, if there is one. Browsers send an origin, other programs need not.
+   * Refuses an upgrade. Browsers hide the HTTP status from pages, so if there is a `reason`, a page
+   * gets a WebSocket that closes with that reason. A page is recognized by its `Origin` header,
+   * which browsers always send and other programs need not.
    */
   #refuse({ request, socket, head }: Upgrade, refusal: HttpRefusal, reason: string | null): void {
     this.refused += 1
@@ -145,8 +156,8 @@ export class SignalSockets {
     })
     socket.on('pong', heard)
     socket.on('error', (error: NodeJS.ErrnoException) => {
-      // ws itself closes connections that send too large a message, or none of the WebSocket
-      // protocol.
+      // The `ws` package itself closes a connection that sends too large a message or violates the
+      // WebSocket protocol. Count that like the hub's own refusals.
       if (error.code?.startsWith('WS_ERR_')) {
         this.#hub.counts.cut += 1
         this.#hub.refusals.count(error.code.endsWith('_LENGTH') ? 'messageBytesMax' : 'badMessage')

@@ -12,21 +12,27 @@ import type { SignalOptions } from './options.ts'
 const RETRY_EVERY = 1000
 const CHECK_EVERY = 2000
 
-/** Opens the stores of a hub, keeps trying if that fails, and checks them until `close`. */
+/**
+ * Manages the stores of a signaling server: opens them for the hub (the server's logic), retries if
+ * that fails, and then runs health checks and maintenance until `close`.
+ */
 export class SignalStorage {
   readonly #hub: Hub
   readonly #options: SignalOptions
   readonly #notice: (message: string) => void
   readonly #ended = new AbortController()
   #stores: ServerStores | null = null
-  /** Resolves when the first attempt to open is over, whatever its outcome. */
+  /** Resolves when the first attempt to open the stores has finished, whatever its outcome. */
   readonly attempted: Promise<unknown>
-  /** See `AttachedSignal.ready`. */
+  /**
+   * Resolves once the stores are open. Transient errors are retried until `openTimeout`; after
+   * that, or on any other error, it rejects.
+   */
   readonly ready: Promise<void>
   /** Resolves after `close`, once the stores are closed. */
   readonly closed: Promise<void>
 
-  /** `keepsTrying`: attempts continue after `ready` has rejected. */
+  /** If `keepsTrying` is true, attempts to open the stores continue after `ready` has rejected. */
   constructor(hub: Hub, options: SignalOptions, notice: (message: string) => void, keepsTrying: boolean) {
     this.#hub = hub
     this.#options = options
@@ -38,7 +44,7 @@ export class SignalStorage {
     const opened = keepsTrying ? this.#retry(this.ready, () => true, false) : this.ready
     this.closed = opened.then(
       () => this.#run(),
-      // The failure was reported by `ready`.
+      // `ready` has reported the failure. Just wait for `close`.
       () => this.#pause(null),
     )
   }
@@ -61,7 +67,7 @@ export class SignalStorage {
       throw error instanceof KeeperError ? error : storageFailed(`the store cannot be read: ${reasonOf(error)}`, error)
     }
     this.#stores = stores
-    // The periodic check repeats this if it fails.
+    // Write the ensembles that members have reported so far. The periodic check retries on failure.
     await this.#hub.bootstrap.flush().catch(() => undefined)
     if (firstStart && stores.logs !== null && !stores.isNew)
       this.#notice(
@@ -69,7 +75,10 @@ export class SignalStorage {
       )
   }
 
-  /** `isAwaited`: the caller waits for the outcome, so the process must stay alive. */
+  /**
+   * Awaits the attempt `first`, and retries as long as `continues` accepts the error. `isAwaited`
+   * is true if a caller waits for the outcome, so that the retry timer must keep the process alive.
+   */
   async #retry(first: Promise<void>, continues: (error: unknown) => boolean, isAwaited: boolean): Promise<void> {
     let reported = ''
     for (let attempt = first; ; attempt = this.#open()) {
@@ -94,14 +103,14 @@ export class SignalStorage {
     const stores = this.#stores as ServerStores
     const isFolder = keep !== undefined && !isPostgresUrl(keep)
     const stopAdmin = isFolder ? await serveAdmin(keep, localAdmin(hub, stores), this.#notice) : null
-    // A store reports its own failure, and the work is due again when it has recovered.
+    // Errors are ignored here: a store reports its own failure, and the work is repeated.
     const repeat = async (work: () => Promise<unknown>): Promise<void> => {
       while (!this.#ended.signal.aborted) {
         await work().catch(() => undefined)
         await this.#pause(CHECK_EVERY)
       }
     }
-    // A sweep may take minutes. It must delay neither the health check nor the end.
+    // Maintenance may take minutes. It must delay neither the health check nor the shutdown.
     void repeat(async () => stores.works && hub.maintain())
     await repeat(() => stores.check().then(() => hub.bootstrap.flush()))
     await hub.bootstrap.flush().catch(() => undefined)
@@ -109,7 +118,10 @@ export class SignalStorage {
     await stores.close()
   }
 
-  /** Resolves after this time (null: never), or at `close`. `ref`: it keeps the process alive. */
+  /**
+   * Sleeps for `ms` milliseconds (indefinitely if null), or until `close`. With `ref`, the timer
+   * keeps the process alive.
+   */
   async #pause(ms: number | null, ref = false): Promise<void> {
     const { signal } = this.#ended
     if (ms !== null) await sleep(ms, undefined, { signal, ref }).catch(() => undefined)

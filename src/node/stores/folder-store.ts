@@ -7,25 +7,30 @@ import { LevelStore } from '../leveldb/store.ts'
 import type { NodeStore } from './node-store.ts'
 
 /**
- * A folder that could not be written is opened again after this number of milliseconds, if the disk
- * has so many free bytes. LevelDB needs some to open, and until then the folder can be read.
+ * After a failed write, the folder is reopened no sooner than `REOPEN_MS` milliseconds later, and
+ * only if the disk has `ROOM_BYTES` free. LevelDB needs free space to open, whereas the database
+ * that is still open can at least be read.
  */
 const REOPEN_MS = 5000
 const ROOM_BYTES = 16 * 1024 * 1024
 /**
- * LevelDB keeps the index of each file that it has open in memory, and maps the file itself. One
- * has 2 MB, so with its own limit of 1000 the memory would grow with what is stored.
+ * LevelDB keeps the index of each open file in memory, and memory-maps the file itself. A file has
+ * 2 MB, so with LevelDB's default limit of 1000 files, memory use would grow with the stored data.
  */
 const OPEN_FILES = 64
 /** Above this number of ranges, one compaction of the whole folder is faster than one for each. */
 const PURGED_RANGES_MAX = 600
 
-/** A store in a LevelDB folder. LevelDB's lock keeps other processes out. */
+/**
+ * The key-value store of a signaling server, in a LevelDB folder. Every write is a swap (a
+ * compare-and-swap), and `BatchingStore` groups the swaps for `commit`. LevelDB's file lock keeps
+ * other processes out.
+ */
 export class FolderStore extends BatchingStore implements NodeStore {
   readonly name: string
   readonly #ondamage: ((message: string) => void) | null
   #level: LevelStore
-  /** When a write last failed, in monotonic milliseconds, and why. Null: the disk works. */
+  /** When the last write failed, in monotonic milliseconds, and why. Null while the disk works. */
   #failed: { readonly at: number; readonly error: unknown } | null = null
   #purging: Promise<unknown> = Promise.resolve()
   #isClosed = false
@@ -38,15 +43,16 @@ export class FolderStore extends BatchingStore implements NodeStore {
   }
 
   /**
-   * Creates the folder if it does not exist. Rejects with StorageFailed or Unsupported. With
-   * `ondamage`, a damaged write-ahead log is reported there and not refused: a refusal would stop
-   * all ensembles, while pages can repair the few logs that are affected.
+   * Opens the folder, and creates it if it does not exist. Rejects with StorageFailed or
+   * Unsupported. If `ondamage` is given, a damaged write-ahead log is reported to it and the folder
+   * opens anyway: failing would stop all ensembles, whereas pages can repair the few logs that are
+   * affected.
    */
   static async open(directory: string, ondamage: ((message: string) => void) | null = null): Promise<FolderStore> {
     return new FolderStore(directory, await openLevel(directory, ondamage), ondamage)
   }
 
-  /** Was the folder copied since it was last open? */
+  /** Returns true if the folder was copied or restored since it was last open. */
   wasCopied(): Promise<boolean> {
     return wasCopied(this.#level)
   }
@@ -59,7 +65,7 @@ export class FolderStore extends BatchingStore implements NodeStore {
     yield* this.#level.db.iterator(range)
   }
 
-  /** An iterator of LevelDB reads from a snapshot. */
+  /** A LevelDB iterator already reads from a snapshot. */
   snapshot(): AsyncIterable<StoreEntry> {
     return this.entries(ALL_KEYS)
   }
@@ -69,9 +75,9 @@ export class FolderStore extends BatchingStore implements NodeStore {
       for (const { gte, lt } of ranges.length > PURGED_RANGES_MAX ? [ALL_KEYS] : ranges) {
         if (this.#isClosed) return
         const { db } = this.#level
-        // LevelDB leaves a file alone that it has just written to its deepest level, with the
-        // deleted values in it. Tombstones for two impossible keys around the range make it overlap a
-        // newer file, so the second compaction rewrites it.
+        // Compaction skips a file that LevelDB has just written to its deepest level, although the
+        // file contains deleted values. Tombstones for two impossible keys around the range make it
+        // overlap a newer file, so the second compaction rewrites it.
         const ends = [`${gte.slice(0, -1)}\0`, `${lt}\0`] as const
         await db.compactRange(...ends)
         await db.batch(ends.map((key) => ({ type: 'del', key })))

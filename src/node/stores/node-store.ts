@@ -1,13 +1,16 @@
 import type { BatchingStore } from '../../server/batching-store.ts'
 import type { StoreEntry } from '../../server/store.ts'
 
-/** A store that the command and `attachSignal` can open. */
+/**
+ * A signaling server's key-value store in Node: a LevelDB folder or a PostgreSQL table. The
+ * `tabkeeper` command and `attachSignal` open it.
+ */
 export interface NodeStore extends BatchingStore {
-  /** What messages call it. It contains no password. */
+  /** The store's name in notices and errors. It contains no password. */
   readonly name: string
-  /** All entries as they were at one moment, while writes continue. */
+  /** Yields all entries from a consistent snapshot, without blocking writes. */
   snapshot(): AsyncIterable<StoreEntry>
-  /** Closes the store after all swaps. */
+  /** Closes the store once all pending writes have settled. */
   close(): Promise<void>
 }
 

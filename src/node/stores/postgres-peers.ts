@@ -4,20 +4,21 @@ import type { Client } from 'pg'
 import type { PeerMessage, Peers } from '../../server/peers.ts'
 import { dialFailure } from '../net/address.ts'
 
-/** A notification may have 8000 bytes. */
+/** PostgreSQL limits the payload of a notification to 8000 bytes. */
 const PART_LENGTH = 7900
-/** Further messages are dropped while this many characters of signals wait for the database. */
+/** New messages are dropped while more than this many characters are queued for the database. */
 const WAITING_MAX = 8 * 1024 * 1024
 const ROUND_TRIP_MS = 100
-/** An idle connection is tested this often, and a broken one is replaced. */
+/** How often, in milliseconds, an idle connection is tested and a broken one is replaced. */
 const CHECK_EVERY = 1000
 
 const NOTIFY = 'SELECT pg_notify($1, part) FROM unnest($2::text[]) AS part'
 
 /**
- * The broadcast between processes, by LISTEN and NOTIFY. Messages that arrive during a statement
- * share the next one. The notifications of one statement arrive together and in order, so a batch
- * can be split into parts: `sender partsLeft base64`.
+ * Broadcasts messages between the signaling server processes that share a database, with LISTEN and
+ * NOTIFY. Messages that are sent while a statement runs are batched into the next statement. The
+ * notifications of one statement arrive together and in order, so a batch can be split into parts
+ * of the form `sender partsLeft base64`.
  */
 export class PostgresPeers implements Peers {
   readonly #newClient: () => Client
@@ -25,7 +26,7 @@ export class PostgresPeers implements Peers {
   readonly #notice: (message: string) => void
   readonly #self = randomBytes(8).toString('hex')
   readonly #listeners: ((message: PeerMessage) => void)[] = []
-  /** Null: the connection is broken. */
+  /** Null while the connection is broken. */
   #client: Client | null = null
   #waiting: PeerMessage[] = []
   #waitingLength = 0
@@ -40,7 +41,7 @@ export class PostgresPeers implements Peers {
     this.#notice = notice
   }
 
-  /** `channel` must be an identifier of SQL. */
+  /** Connects and starts listening. `channel` must be a valid SQL identifier. */
   static async open(
     newClient: () => Client,
     channel: string,
@@ -146,7 +147,7 @@ function parse(text: string): readonly PeerMessage[] {
     const messages: unknown = JSON.parse(text)
     return Array.isArray(messages) ? messages.filter((one) => typeof one?.type === 'string') : []
   } catch {
-    // Any user of the database may notify a channel.
+    // Ignore malformed payloads: any user of the database may notify a channel.
     return []
   }
 }

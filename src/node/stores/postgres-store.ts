@@ -5,29 +5,36 @@ import { ALL_KEYS, type KeyRange, type StoreEntry, type Swap } from '../../serve
 import type { NodeStore } from './node-store.ts'
 import { PostgresPeers } from './postgres-peers.ts'
 
-/** An optional peer. The name is a variable, so that no bundler follows the import. */
+/** An optional peer dependency. The name is a variable, so that no bundler follows the import. */
 const PACKAGE = 'pg'
 type Driver = typeof import('pg').default
 
 const CONNECT_WITHIN = 5000
 const ANSWER_WITHIN = 15_000
 const CONNECTIONS = 4
-/** A range is read in pages, which grow until one has about `bytes`. */
+/** A key range is read in pages of `first` to `most` rows, sized to hold about `bytes` each. */
 const PAGE = { first: 16, most: 1024, bytes: 1024 * 1024 } as const
 
 const DEADLOCK = '40P01'
 const NO_TABLE = '42P01'
-/** Another process has created the table at the same time. */
+/** The SQLSTATE codes that mean that another process created the table concurrently. */
 const CREATED_MEANWHILE: readonly unknown[] = ['23505', '42P07', '42710']
 
 const CREATE = 'CREATE TABLE IF NOT EXISTS tabkeeper (key text COLLATE "C" PRIMARY KEY, value bytea NOT NULL)'
-/** An answer to a page is a vote, so it must not leave before the commit is on the disk. */
+/**
+ * Turns `synchronous_commit` on if it is off. The server's acknowledgement of a write counts as a
+ * vote in a quorum, so it must not be sent before the commit is on disk.
+ */
 const DURABLE = `SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'`
 
 /**
- * One statement, so one transaction and one round trip. A process that stops in the middle holds no
- * lock. An UPDATE or DELETE that has waited for a row's lock checks its condition again, which
- * makes it a compare-and-swap.
+ * Runs a batch of compare-and-swaps, and returns the keys of those that succeeded (`won`). $1 to $3
+ * are the keys, expected values and new values. $4 to $6 are additional writes, each of which
+ * applies only if the swap of its `guard` key succeeded.
+ *
+ * It is a single statement, so it takes one transaction and one round trip, and a process that
+ * stalls halfway holds no lock. An UPDATE or DELETE that has waited for a row lock checks its
+ * condition again, which makes it a compare-and-swap.
  */
 const SWAP = `
   WITH s AS (SELECT * FROM unnest($1::text[], $2::bytea[], $3::bytea[]) AS s(key, expected, value)),
@@ -62,13 +69,16 @@ interface Row {
   readonly value: Buffer
 }
 
-/** A store in one table of a PostgreSQL database, which any number of processes may share. */
+/**
+ * The key-value store of a signaling server, in one PostgreSQL table. Any number of processes may
+ * share it, because every write is a compare-and-swap.
+ */
 export class PostgresStore extends BatchingStore implements NodeStore {
   readonly name: string
   readonly #driver: Driver
   readonly #config: ClientConfig
   readonly #pool: Pool
-  /** The connections on which commits are known to be durable. */
+  /** The connections on which `DURABLE` has run. */
   readonly #prepared = new WeakSet<ClientBase>()
 
   private constructor(driver: Driver, url: string) {
@@ -87,7 +97,7 @@ export class PostgresStore extends BatchingStore implements NodeStore {
     this.#pool.on('error', () => undefined).on('connect', (client) => client.on('error', () => undefined))
   }
 
-  /** Does not connect yet. Rejects with Unsupported if the package `pg` is missing. */
+  /** Loads the driver, but does not connect. Rejects with Unsupported if `pg` is not installed. */
   static async open(url: string): Promise<PostgresStore> {
     const { default: driver } = await import(PACKAGE).catch((cause: unknown) => {
       throw new KeeperError('Unsupported', `PostgreSQL needs its driver: npm install ${PACKAGE}`, { cause })
@@ -162,7 +172,8 @@ export class PostgresStore extends BatchingStore implements NodeStore {
         const won = new Set((await this.#query(SWAP, values)).map(({ key }) => key))
         return swaps.map(({ key }) => won.has(key))
       } catch (error) {
-        // Two processes have raced for two keys in opposite order, and this one was rolled back.
+        // Retry after a deadlock: two processes locked two keys in opposite order, and this
+        // transaction was rolled back.
         if (codeOf(error) !== DEADLOCK) throw error
       }
     }
@@ -177,14 +188,14 @@ export class PostgresStore extends BatchingStore implements NodeStore {
       client.release()
       return rows
     } catch (error) {
-      // The connection may be dead, or lead to a server that has become a standby.
+      // Discard the connection: it may be dead, or lead to a server that has become a standby.
       client.release(true)
       throw error
     }
   }
 }
 
-/** Omits the user, the password and the parameters. */
+/** Returns a name for the database that is safe to log: without user, password and parameters. */
 export function nameOfDatabase(url: string): string {
   if (!URL.canParse(url)) return 'the database'
   const { host, pathname } = new URL(url)

@@ -13,29 +13,31 @@ import { isPostgresUrl, type NodeStore } from './node-store.ts'
 import type { PostgresPeers } from './postgres-peers.ts'
 import { nameOfDatabase, PostgresStore } from './postgres-store.ts'
 
-/** The options `keep` and `data`. */
+/** The locations of the stores: the signaling server's options `keep` and `data`. */
 export interface StorePlaces {
   readonly keep?: string | undefined
   readonly data?: string | undefined
 }
 
 /**
- * `serve`: a store that was never initialized is refused, because its disk may be missing. `create`:
- * it is initialized. `inspect`: as `serve`, for a command that serves no pages. `fill`: it must be
- * empty, and is initialized by `fill`.
+ * How the log store is opened:
+ * - `serve`: it must be initialized already. An empty store may mean that its disk is not mounted.
+ * - `create`: it is initialized if it is empty.
+ * - `inspect`: like `serve`, for an admin command that serves no pages.
+ * - `fill`: it must be empty. `ServerStores.fill` then writes a backup into it and initializes it.
  */
 export type OpenMode = 'serve' | 'create' | 'inspect' | 'fill'
 
-/** This key exists in a log store that is initialized. */
+/** The key that marks a log store as initialized. */
 const MADE = 'made'
 const ID = 'id'
-/** See restore-detection.ts. */
+/** The key by which `wasCopied` (restore-detection.ts) notices that a folder was copied. */
 const PLACE = 'place'
 const FILL_BYTES = 4 * 1024 * 1024
 
 const isMark = (key: string): boolean => key === WHOLE || (key >= MARKS.gte && key < MARKS.lt)
 
-/** Will another attempt to open the store probably succeed? */
+/** Returns true if the store failed to open for a reason that a retry will probably overcome. */
 export function isTransient(error: unknown): boolean {
   for (let cause = error; cause instanceof Error; cause = cause.cause) {
     const code = String((cause as { readonly code?: unknown }).code)
@@ -46,16 +48,22 @@ export function isTransient(error: unknown): boolean {
 }
 
 /**
- * The stores of one server. A `keep` folder has two LevelDB databases: `logs`, and `founded` unless
- * `data` names another place for that. PostgreSQL has both in one table.
+ * Opens and owns the two stores of a signaling server. `logs` holds the encrypted logs of the
+ * ensembles. `marks` records which ensembles exist, so that none is created twice.
+ *
+ * A `keep` folder has a LevelDB database for each: `logs`, and `founded` for the marks unless
+ * `data` names another location. PostgreSQL has both in one table.
  */
 export class ServerStores implements HubStores {
   marks: Store = new MemoryStore()
   logs: NodeStore | null = null
+  /** The log store's random id, by which pages notice two different stores at one address. */
   id: string | null = null
+  /** The broadcast to other processes that share the database. Null without PostgreSQL. */
   peers: PostgresPeers | null = null
+  /** True if the log store's write-ahead log was damaged, so that earlier writes may be lost. */
   wasDamaged = false
-  /** The log store was initialized by this call of `open`. */
+  /** True if this call of `open` initialized the log store. */
   isNew = false
   readonly #opened: NodeStore[] = []
 
@@ -91,18 +99,21 @@ export class ServerStores implements HubStores {
     return this.#opened.every(({ failure }) => failure === null) && this.peers?.isConnected !== false
   }
 
-  /** Updates `works`, and lets a store that has failed recover. */
+  /** Probes the stores. This updates `works`, and lets a failed store recover. */
   async check(): Promise<void> {
     await Promise.all(this.#opened.map((store) => store.check()))
   }
 
-  /** What a backup contains. Each log is as it was at one moment. */
+  /** Yields the entries for a backup. Each log is read from a consistent snapshot. */
   async *dump(): AsyncGenerator<StoreEntry> {
     for (const store of this.#opened)
       for await (const entry of store.snapshot()) if (![MADE, ID, PLACE].includes(entry[0])) yield entry
   }
 
-  /** Writes a backup into empty stores. One that is interrupted cannot be served. */
+  /**
+   * Writes a backup into empty stores. The log store is marked as initialized last, so a server
+   * refuses to start from an interrupted backup.
+   */
   async fill(entries: AsyncIterable<StoreEntry>): Promise<void> {
     const logs = this.logs as NodeStore
     const write = async (store: Store, changes: Map<string, Uint8Array>): Promise<void> => {
@@ -111,7 +122,7 @@ export class ServerStores implements HubStores {
     }
     const [ofLogs, ofMarks] = [new Map<string, Uint8Array>(), new Map<string, Uint8Array>()]
     let bytes = 0
-    // A server that starts from this folder reports that it is a copy.
+    // This value matches no folder, so a server that starts from the backup reports it as a copy.
     if (logs instanceof FolderStore) ofLogs.set(PLACE, new Uint8Array(1))
     for await (const [key, value] of entries) {
       ;(isMark(key) ? ofMarks : ofLogs).set(key, value)
@@ -124,7 +135,7 @@ export class ServerStores implements HubStores {
     await logs.swap({ key: MADE, expected: null, value: '1' })
   }
 
-  /** Closes the stores after all writes. */
+  /** Closes the stores once all pending writes have settled. */
   async close(): Promise<void> {
     for (const store of this.#opened) store.onfailure = () => undefined
     await Promise.all([this.peers?.close(), ...this.#opened.map((store) => store.close())])
@@ -136,7 +147,7 @@ export class ServerStores implements HubStores {
       storageFailed(
         `${isPostgresUrl(keep) ? nameOfDatabase(keep) : `the folder ${keep}`} is empty. If this server has never kept anything, run \`tabkeeper init\` for it once, or start it with --first-start (firstStart: true). Otherwise its disk is missing`,
       )
-    // Nothing is created on the mount point of a missing disk.
+    // Check before opening, so that nothing is created on the mount point of a missing disk.
     if (!mayCreate && !isPostgresUrl(keep) && !existsSync(join(keep, 'logs'))) throw isEmpty()
     const logs = isPostgresUrl(keep)
       ? await PostgresStore.open(keep)
@@ -162,6 +173,10 @@ export class ServerStores implements HubStores {
     if (mode !== 'inspect') await this.#identify(logs, notice)
   }
 
+  /**
+   * Loads the store's id, or generates it for a new or copied store. With PostgreSQL, it also
+   * connects to the other processes.
+   */
   async #identify(logs: FolderStore | PostgresStore, notice: (message: string) => void): Promise<void> {
     const isCopy = logs instanceof FolderStore && (await logs.wasCopied())
     if (isCopy)
