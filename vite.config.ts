@@ -1,5 +1,5 @@
 import { defineConfig } from 'vite'
-import { manual } from './scripts/manual.ts'
+import { shownCode } from './scripts/shown-code.ts'
 import { slimPeer } from './scripts/slim-peer.ts'
 import { workerTexts } from './scripts/worker-texts.ts'
 
@@ -9,7 +9,7 @@ export default defineConfig({
   base: './',
   build: { outDir: 'dist-demo', target: 'es2022', rolldownOptions: { checks: { pluginTimings: false } } },
   worker: { format: 'es' },
-  plugins: [workerTexts(), slimPeer(), manual()],
+  plugins: [workerTexts(), slimPeer(), shownCode()],
   // Dependencies are served as they are: one that Vite discovers late would reload every page.
   optimizeDeps: { noDiscovery: true },
 })

@@ -1,10 +1,14 @@
 import type { TileInput } from './mandelbrot.ts'
 import type { TileAnswer } from './tile-worker.ts'
+import type { Maker, Painter, Picture } from './tiles.ts'
 
 type Waiting = { readonly resolve: (bytes: Uint8Array) => void; readonly reject: (error: Error) => void }
 
-/** The Web Worker in which one member computes tiles, one after the other. */
-export class Calculator {
+/** The number of threads for a device with only one page. The inviting page has three tabs. */
+export const DEVICE_THREADS: number = Math.min(3, navigator.hardwareConcurrency || 1)
+
+/** A Web Worker that computes tiles one after the other. */
+class Thread {
   readonly #worker = new Worker(new URL('./tile-worker.ts', import.meta.url), { type: 'module' })
   readonly #waiting = new Map<number, Waiting>()
   #next = 0
@@ -19,7 +23,10 @@ export class Calculator {
     this.#worker.addEventListener('error', () => this.#fail(new Error('The computing worker stopped.')))
   }
 
-  /** `picture`: the visitor's picture, if that is what is painted; null: the Mandelbrot set. */
+  get load(): number {
+    return this.#waiting.size
+  }
+
   compute(input: TileInput, picture: Blob | null): Promise<Uint8Array> {
     const id = this.#next++
     return new Promise((resolve, reject) => {
@@ -28,7 +35,6 @@ export class Calculator {
     })
   }
 
-  /** Ends the thread. `compute` rejects for the tiles that are not done. */
   terminate(): void {
     this.#worker.terminate()
     this.#fail(new Error('The computing worker was ended.'))
@@ -37,5 +43,34 @@ export class Calculator {
   #fail(error: Error): void {
     for (const { reject } of this.#waiting.values()) reject(error)
     this.#waiting.clear()
+  }
+}
+
+/** The threads in which one member or guest computes tiles. */
+export class Calculator {
+  readonly #threads: readonly Thread[]
+
+  constructor(threads: number) {
+    this.#threads = Array.from({ length: threads }, () => new Thread())
+  }
+
+  /** Returns the handler that paints as `maker`. It calls `began` at the start of each tile. */
+  painter(maker: Maker, began: (run: string, tile: number) => void): Painter {
+    return {
+      paint: async (tile, { shared }) => {
+        const { run, samples, photo }: Picture = shared
+        began(run, tile)
+        const thread = this.#threads.reduce((least, one) => (one.load < least.load ? one : least))
+        return { ...maker, bytes: await thread.compute({ run, tile, samples }, photo) }
+      },
+      // The extra tile waits in a thread, which is thus not idle while a result is committed.
+      slots: this.#threads.length + 1,
+      labels: { tab: maker.name, device: maker.device },
+    }
+  }
+
+  /** Ends the threads. The tiles that are not done fail. */
+  terminate(): void {
+    for (const thread of this.#threads) thread.terminate()
   }
 }

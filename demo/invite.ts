@@ -1,8 +1,16 @@
-import { byId, onPress } from './dom.ts'
+import { byId, h, onPress } from './dom.ts'
 import { settingOf, signalServer } from './open-keeper.ts'
 import type { MemberSession } from './own-member.ts'
+import { QUEUE } from './tiles.ts'
 
+/** Milliseconds for which a guest's link works. */
+const GUEST_LINK_LASTS = 60 * 60 * 1000
 const LOOPBACK = /^(localhost|127\.|\[::1\])/
+
+const TERMS = {
+  member: 'The device joins as a member: it paints, and has a copy of all data.',
+  guest: 'A guest only paints. It sees the picture, but no other data. The link works for an hour.',
+}
 
 /** The dialog with the link by which another browser or device joins. */
 export class InvitePanel {
@@ -13,7 +21,7 @@ export class InvitePanel {
   readonly #copy = byId('invite-copy', HTMLButtonElement)
 
   constructor() {
-    this.#link.addEventListener('focus', () => this.#link.select())
+    this.#link.addEventListener('focus', () => this.#link.setSelectionRange(0, this.#link.value.length, 'backward'))
     onPress(
       this.#copy,
       async () => {
@@ -28,13 +36,20 @@ export class InvitePanel {
     })
   }
 
-  /** Rejects as `keeper.invitation` does. */
-  async open({ keeper }: MemberSession): Promise<void> {
+  /** Shows the link for a member or for a guest. Rejects as `keeper.invitation` does. */
+  async open({ keeper }: MemberSession, role: 'member' | 'guest'): Promise<void> {
     const page = pageForOthers()
     const reachable = signalServer !== null
+    if (role === 'guest') page.searchParams.set('guest', '')
+    const invite = (): Promise<string> =>
+      role === 'guest'
+        ? keeper.invitation({ page, role: 'worker', queue: QUEUE, tasks: ['paint'], expires: GUEST_LINK_LASTS })
+        : keeper.invitation({ page })
     this.#copy.textContent = 'Copy the link'
-    this.#link.value = reachable ? await keeper.invitation({ page }) : location.href
-    this.#help.textContent = helpFor(page)
+    this.#link.value = reachable ? await invite() : location.href
+    byId('invite-title', HTMLElement).textContent = role === 'guest' ? 'Invite a guest' : 'Invite another device'
+    byId('invite-terms', HTMLElement).textContent = reachable ? TERMS[role] : ''
+    this.#help.replaceChildren(...helpFor(page))
     // Another device cannot reach this computer by a loopback name, so there is no code to scan.
     this.#code.hidden = !reachable || LOOPBACK.test(page.hostname)
     this.#dialog.showModal()
@@ -58,12 +73,19 @@ function pageForOthers(): URL {
   return page
 }
 
-function helpFor(page: URL): string {
+function helpFor(page: URL): readonly (string | Node)[] {
   if (signalServer === null)
-    return 'This page has no signaling server, so only tabs of this browser can join: open the address in another tab.'
+    return [
+      'This page has no signaling server, so only tabs of this browser can join: open the address in another tab.',
+    ]
   if (LOOPBACK.test(page.hostname))
-    return 'Open the link in another browser on this computer, or in a private window. For a phone, end the server and start it with: npm start -- --https'
+    return [
+      'Open the link in another browser on this computer, or in a private window. For a phone, restart the server with ',
+      h('code', {}, 'npm start -- --https'),
+    ]
   if (settingOf('host') !== null)
-    return 'Scan the code with a phone in the same network, or open the link in any browser. The browser warns of the certificate, because this computer made it: go on all the same.'
-  return 'Scan the code with a phone, or open the link in any browser. Whoever has the link can join.'
+    return [
+      'Scan the code with a phone in the same network, or open the link in any browser. The certificate is self-signed, so accept the warning.',
+    ]
+  return ['Scan the code with a phone, or open the link in any browser. Whoever has the link can join.']
 }

@@ -1,38 +1,47 @@
 import type { Canvas } from './canvas.ts'
-import { byId, plural } from './dom.ts'
+import { byId } from './dom.ts'
 import type { Gossip } from './gossip.ts'
 import { TILES } from './mandelbrot.ts'
-import { fromLetter, hexOf } from './names.ts'
-import type { DoneTile, Run, RunListener } from './run.ts'
+import { hexOf, letter } from './names.ts'
+import type { Run, RunListener } from './run.ts'
+import type { Maker, Tile } from './tiles.ts'
 
 export interface JobEnd {
   readonly run: Run
-  readonly seconds: number
+  /** Null if the run began before this page joined. */
+  readonly seconds: number | null
   /** The number of tiles of each member, in the order of the letters. */
   readonly counts: readonly (readonly [string, number])[]
 }
 
-/** Milliseconds over which the throughput is measured. */
-const RECENT = 2500
+interface JobListener {
+  /** The picture has a new tile, or was cleared. */
+  changed(): void
+  ended(end: JobEnd): void
+}
 
-/** The job's panel: picture, progress and throughput. */
+const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 50))
+
+/** The job's panel: the picture, its progress and its time. */
 export class JobPanel implements RunListener {
   readonly #canvas: Canvas
-  readonly #ended: (end: JobEnd) => void
+  readonly #listener: JobListener
   readonly #bar = byId('job-progress', HTMLProgressElement)
   readonly #text = byId('job-text', HTMLElement)
-  readonly #done = new Map<number, DoneTile>()
+  readonly #done = new Map<number, Maker>()
   /**
    * The member that is computing each tile, and its run. A member may begin before this page has
    * heard of the run.
    */
   readonly #computing = new Map<number, { readonly run: string; readonly name: number }>()
   #run: Run | null = null
-  #fresh = false
+  /** When this page saw the run begin and saw its latest tile, by `performance.now()`. */
+  #began: number | null = null
+  #latest = 0
 
-  constructor(canvas: Canvas, ended: (end: JobEnd) => void) {
+  constructor(canvas: Canvas, listener: JobListener) {
     this.#canvas = canvas
-    this.#ended = ended
+    this.#listener = listener
     setInterval(() => this.#write(), 250)
   }
 
@@ -44,23 +53,34 @@ export class JobPanel implements RunListener {
     return this.#done.size === TILES
   }
 
+  /** The maker of each finished tile. */
+  get finished(): readonly Maker[] {
+    return [...this.#done.values()]
+  }
+
   /** For each tile, the letter of the member that computed it. */
   get makers(): readonly (string | null)[] {
-    return Array.from({ length: TILES }, (_, tile) => this.#done.get(tile)?.by ?? null)
+    return Array.from({ length: TILES }, (_, tile) => this.#done.get(tile)).map((by) => (by ? letter(by.name) : null))
   }
 
   /** The number of tiles that each member has computed, by the index of its letter. */
   get tiles(): ReadonlyMap<number, number> {
-    return new Map(this.#counts().map(([by, count]) => [fromLetter(by), count]))
+    const counts = new Map<number, number>()
+    for (const { name } of this.#done.values()) counts.set(name, (counts.get(name) ?? 0) + 1)
+    return counts
   }
 
-  /**
-   * Resolves once this page shows `count` tiles of this run, and after five seconds in any case.
-   */
+  /** Resolves once this page shows `count` tiles of this run, or after five seconds. */
   async reach(run: string, count: number): Promise<void> {
     const isThere = (): boolean => this.#run?.id === run && this.#done.size >= count
-    for (const deadline = Date.now() + 5000; !isThere() && Date.now() < deadline; )
-      await new Promise((resolve) => setTimeout(resolve, 50))
+    for (const deadline = Date.now() + 5000; !isThere() && Date.now() < deadline; ) await pause()
+  }
+
+  /** Resolves with the seconds that this run took, or with null if another run replaces it. */
+  async timeOf(run: string): Promise<number | null> {
+    await this.reach(run, 0)
+    while (this.#run?.id === run && !this.complete) await pause()
+    return this.#run?.id === run ? this.#seconds() : null
   }
 
   /** How many tiles this member is computing. */
@@ -68,12 +88,10 @@ export class JobPanel implements RunListener {
     return [...this.#computing.values()].filter((one) => one.name === name).length
   }
 
-  began(run: Run): void {
+  began(run: Run, live: boolean): void {
     if (run.id === this.#run?.id) return
     this.#run = run
-    // A run that began more than a minute ago was probably over before this page came. So the page
-    // shows it, but does not announce its end.
-    this.#fresh = Date.now() - run.began < 60_000
+    this.#began = live ? performance.now() : null
     this.#done.clear()
     this.#canvas.clear()
     for (const [tile, at] of [...this.#computing]) {
@@ -81,17 +99,22 @@ export class JobPanel implements RunListener {
       else this.#computing.delete(tile)
     }
     this.#write()
+    this.#listener.changed()
   }
 
-  done(run: Run, tile: DoneTile): void {
-    if (run.id !== this.#run?.id || this.#done.has(tile.tile)) return
-    this.#done.set(tile.tile, tile)
-    this.#computing.delete(tile.tile)
-    const tint = hexOf(fromLetter(tile.by))
-    if (run.photo) void this.#canvas.painted(tile.tile, new Uint8Array(tile.bytes), tint)
-    else this.#canvas.done(tile.tile, tile.bytes, tint)
+  done(run: Run, index: number, { bytes, ...maker }: Tile): void {
+    if (run.id !== this.#run?.id || this.#done.has(index)) return
+    this.#done.set(index, maker)
+    this.#computing.delete(index)
+    this.#latest = performance.now()
+    const tint = hexOf(maker.name)
+    if (run.photo) void this.#canvas.painted(index, new Uint8Array(bytes), tint)
+    else this.#canvas.done(index, bytes, tint)
     this.#write()
-    if (this.complete && this.#fresh) this.#ended({ run, seconds: this.#seconds(), counts: this.#counts() })
+    this.#listener.changed()
+    if (!this.complete) return
+    const counts = [...this.tiles].sort(([a], [b]) => a - b).map(([name, count]) => [letter(name), count] as const)
+    this.#listener.ended({ run, seconds: this.#seconds(), counts })
   }
 
   heard(message: Gossip): void {
@@ -112,33 +135,16 @@ export class JobPanel implements RunListener {
     }
   }
 
-  #seconds(): number {
-    if (this.#run === null) return 0
-    const end = this.complete ? Math.max(...[...this.#done.values()].map(({ at }) => at)) : Date.now()
-    return Math.max(0, (end - this.#run.began) / 1000)
-  }
-
-  #counts(): (readonly [string, number])[] {
-    const counts = new Map<string, number>()
-    for (const { by } of this.#done.values()) counts.set(by, (counts.get(by) ?? 0) + 1)
-    return [...counts].sort(([a], [b]) => fromLetter(a) - fromLetter(b))
-  }
-
-  #rate(): number {
-    if (this.complete) return TILES / Math.max(0.001, this.#seconds())
-    const recent = [...this.#done.values()].filter(({ at }) => Date.now() - at < RECENT).length
-    return recent / Math.min(RECENT / 1000, Math.max(0.25, this.#seconds()))
+  #seconds(): number | null {
+    return this.#began === null ? null : ((this.complete ? this.#latest : performance.now()) - this.#began) / 1000
   }
 
   #write(): void {
-    const count = this.#done.size
-    this.#bar.value = count
+    this.#bar.value = this.#done.size
     this.#bar.max = TILES
-    const time = `${this.#seconds().toFixed(1)} s`
-    const rate = `${this.#rate().toFixed(1)} tiles/s`
-    const words = this.complete
-      ? `All ${TILES} tiles in ${time}, ${rate}`
-      : `${count} of ${plural(TILES, 'tile')}, ${time}, ${rate}`
+    const seconds = this.#seconds()
+    const count = this.complete ? `All ${TILES} tiles` : `${this.#done.size} of ${TILES} tiles`
+    const words = seconds === null ? count : `${count} in ${seconds.toFixed(1)} s`
     this.#text.textContent = this.#run === null ? 'Starting…' : words
     this.#bar.textContent = words
   }

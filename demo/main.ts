@@ -1,5 +1,6 @@
-import { KeeperError } from '../src/index.ts'
+import { KeeperError, type Labels } from '../src/index.ts'
 import { Canvas } from './canvas.ts'
+import { DevicesPanel } from './devices.ts'
 import { byId, h, onPress, saying } from './dom.ts'
 import { showFailure } from './failure.ts'
 import { Frames } from './frames.ts'
@@ -13,14 +14,16 @@ import { followKills, orderKill } from './kills.ts'
 import { MembersPanel } from './members.ts'
 import { letter } from './names.ts'
 import { Narrator } from './narrator.ts'
-import { invited, pageAddress } from './open-keeper.ts'
+import { invited, pageAddress, signalServer } from './open-keeper.ts'
 import { Outcome } from './outcome.ts'
 import { type MemberSession, OwnMember } from './own-member.ts'
 import { acceptPhotos, readPhoto } from './photo.ts'
+import { race } from './race.ts'
 import { Ring } from './ring.ts'
 import { Roster } from './roster.ts'
 import { followRuns, isRunning, startRun } from './run.ts'
 import { Story } from './story.ts'
+import { serveGuests } from './work.ts'
 
 /**
  * If "Kill the leader" has to start a picture first, the leader is killed after this number of
@@ -33,6 +36,8 @@ const BETWEEN_SESSIONS: readonly string[] = ['ConnectionLoss', 'SessionExpired',
 const REPLACED_AFTER = 2500
 /** Milliseconds for which "Kill the leader" waits until there is one. */
 const LEADER_WITHIN = 15_000
+
+const chosenSamples = (): number => Number(byId('samples', HTMLSelectElement).value)
 
 /**
  * Runs the page that visitors see. `?frames=` says how many members it embeds (default 2, or none
@@ -54,12 +59,15 @@ export function runPage(): void {
   })
   const story = new Story(narrator, new Outcome(byId('outcome', HTMLElement)), roster)
   const canvas = new Canvas(byId('picture', HTMLCanvasElement))
-  const job = new JobPanel(canvas, (end) => {
-    story.ended(end)
-    // The members' colours would spoil the visitor's own picture.
-    if (end.run.photo) tint(false)
-    draw()
+  const job = new JobPanel(canvas, {
+    changed: draw,
+    ended(end) {
+      story.ended(end)
+      // The members' colours would spoil the visitor's own picture.
+      if (end.run.photo) tint(false)
+    },
   })
+  const devices = new DevicesPanel(byId('devices', HTMLElement), roster)
   const ring = new Ring(byId('ring', SVGSVGElement), byId('ring-hint', HTMLElement), roster)
   const members = new MembersPanel(byId('members', HTMLElement), roster, kill)
   const inside = new InsidePanel(byId('inside', HTMLDetailsElement), byId('inspector', HTMLElement), roster)
@@ -73,6 +81,7 @@ export function runPage(): void {
   let begun = false
   /** "Kill the leader" waits for a leader. */
   let isKilling = false
+  let isRacing = false
   const handover = new Handover()
 
   const ownMember = new OwnMember('page', gossip, {
@@ -81,7 +90,12 @@ export function runPage(): void {
       inside.attach(session)
       const killHere = (replica: number): void => gossip.say({ kind: 'kill', replica })
       const follow = [roster.attach(session), followRuns(session, job), followKills(session, killHere)]
-      Promise.all(follow).catch(failed)
+      const guests = devices.attach(session, (arrived) => {
+        if (arrived) invitation.close()
+        story.say(arrived ? 'A guest joined.' : 'A guest left.')
+        draw()
+      })
+      Promise.all([...follow, guests, signalServer === null ? null : serveGuests(session.keeper)]).catch(failed)
       if (!begun) begin(session).catch(failed)
       begun = true
     },
@@ -111,7 +125,7 @@ export function runPage(): void {
 
   /**
    * If this page starts a picture, the members in its frames join when a tile of it is done; else
-   * at once.
+   * immediately.
    */
   async function begin(session: MemberSession): Promise<void> {
     try {
@@ -135,7 +149,10 @@ export function runPage(): void {
     ring.draw(seen, session?.replica ?? null)
     members.draw(seen, session, job.tiles)
     leaderButton.disabled = roster.members.length < 2 || isKilling
-    for (const button of [runButton, inviteButton]) button.disabled = session === null
+    byId('dare', HTMLElement).style.visibility = roster.members.length < 2 ? 'hidden' : ''
+    devices.draw(job.finished)
+    raceButton.disabled = session === null || isRacing || (roster.members.length < 2 && devices.count < 2)
+    for (const button of [runButton, inviteButton, guestButton]) button.disabled = session === null
   }
 
   function pill(kind: string, words: string): void {
@@ -189,11 +206,26 @@ export function runPage(): void {
   }
 
   /** Returns the id of the new picture's run. */
-  async function start(photo: Blob | null = null): Promise<string> {
+  async function start(photo: Blob | null = null, requires: Labels = {}, samples = chosenSamples()): Promise<string> {
     const { session } = ownMember
     if (session === null) throw new Error('Wait until this page has joined the others.')
     tint(true)
-    return startRun(session, Number(byId('samples', HTMLSelectElement).value), photo)
+    return startRun(session, { samples, photo }, requires)
+  }
+
+  async function measure(): Promise<void> {
+    const { session } = ownMember
+    if (session === null) return
+    const samples = chosenSamples()
+    const timed = async (requires: Labels) => job.timeOf(await start(null, requires, samples))
+    isRacing = true
+    draw()
+    try {
+      await race(byId('race', HTMLElement), session, devices.count, roster.members.length, timed)
+    } finally {
+      isRacing = false
+      draw()
+    }
   }
 
   function tint(on: boolean): void {
@@ -231,9 +263,11 @@ export function runPage(): void {
   }
   const runButton = press('run', async () => void (await start()))
   const leaderButton = press('kill-leader', killLeader)
-  const inviteButton = press('invite', () =>
-    ownMember.session === null ? undefined : invitation.open(ownMember.session),
-  )
+  const raceButton = press('measure', measure)
+  const invite = (role: 'member' | 'guest') => () =>
+    ownMember.session === null ? undefined : invitation.open(ownMember.session, role)
+  const inviteButton = press('invite', invite('member'))
+  const guestButton = press('invite-guest', invite('guest'))
   press('add', () => frames.add())
   press('save', () => h('a', { href: canvas.png(), download: 'tabkeeper.png' }).click())
   press('tab', () => {

@@ -25,8 +25,6 @@ export interface TileInput {
    * brush.
    */
   readonly samples: number
-  /** `photo`: paint the visitor's photograph (paint.ts). Default: compute the Mandelbrot set. */
-  readonly job?: 'photo'
 }
 
 /**

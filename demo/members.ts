@@ -1,7 +1,7 @@
 import { h, plural } from './dom.ts'
 import type { Status } from './gossip.ts'
 import { TILES } from './mandelbrot.ts'
-import { colourOf, letter } from './names.ts'
+import { colourOf, GUEST, letter } from './names.ts'
 import type { MemberHere, Roster } from './roster.ts'
 
 interface Row {
@@ -37,7 +37,9 @@ export class MembersPanel {
    */
   draw(view: Status | null, own: Own | null, tiles: ReadonlyMap<number, number>): void {
     const members = new Map(this.#roster.members.map((member) => [member.name, member]))
-    const names = [...new Set([...members.keys(), ...tiles.keys()])].sort((a, b) => a - b)
+    const names = [...new Set([...members.keys(), ...tiles.keys()])]
+      .filter((name) => name !== GUEST)
+      .sort((a, b) => a - b)
     for (const [name, { item }] of [...this.#rows]) {
       if (names.includes(name)) continue
       item.remove()

@@ -2,13 +2,19 @@ import { type Keeper, KeeperError, type ReplicaId } from '../src/index.ts'
 
 export const NAMES_PATH = '/demo/names'
 
+/** Guests have no letter. They share this index. */
+export const GUEST = -1
+
 /** The letter that stands for a replica, whose id is a large random number. Index 0 is A. */
 export const letter = (index: number): string =>
-  String.fromCharCode(65 + (index % 26)) + (index < 26 ? '' : String(Math.floor(index / 26)))
+  index === GUEST
+    ? 'guests'
+    : String.fromCharCode(65 + (index % 26)) + (index < 26 ? '' : String(Math.floor(index / 26)))
 
 /** The number of colours in style/page.css. */
 const COLOURS = 7
-export const colourOf = (index: number): string => `var(--member-${index % COLOURS})`
+const propertyOf = (index: number): string => (index === GUEST ? '--guest' : `--member-${index % COLOURS}`)
+export const colourOf = (index: number): string => `var(${propertyOf(index)})`
 
 /**
  * The index of this replica in the list of all replicas that were ever here. If it is not in the
@@ -17,8 +23,7 @@ export const colourOf = (index: number): string => `var(--member-${index % COLOU
 export async function claimName(keeper: Keeper, replica: ReplicaId): Promise<number> {
   await keeper.create(NAMES_PATH, '[]', { ifMissing: true, parents: true })
   for (;;) {
-    // The replica answers the requests of one page in order, so this read includes what `sync`
-    // brings.
+    // The replica answers a page's requests in order, so this read runs after `sync`.
     const [, { data, stat }] = await Promise.all([keeper.sync(NAMES_PATH), keeper.getData(NAMES_PATH)])
     const known = readNames(data)
     const place = known.indexOf(replica)
@@ -42,15 +47,6 @@ export function readNames(data: Uint8Array | null): readonly number[] {
   }
 }
 
-/** The index of a letter that `letter` has made; 0 for any other text. */
-export function fromLetter(name: string): number {
-  const first = name.charCodeAt(0) - 65
-  const round = Number(name.slice(1))
-  return first >= 0 && first < 26 && Number.isInteger(round) ? round * 26 + first : 0
-}
-
 /** The colour itself, for the canvas: `#rrggbb`. */
 export const hexOf = (index: number): string =>
-  getComputedStyle(document.documentElement)
-    .getPropertyValue(`--member-${index % COLOURS}`)
-    .trim()
+  getComputedStyle(document.documentElement).getPropertyValue(propertyOf(index)).trim()

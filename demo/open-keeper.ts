@@ -12,6 +12,14 @@ export const settingOf = (name: string): string | null =>
  */
 export const signalServer: string | null = addressOf(asked.get('signal') ?? settingOf('signaling'))
 
+/**
+ * The option `signaling`, if this page has a server. It replaces the address in a link, which is
+ * the server's address as the inviting device sees it.
+ */
+export const signaling: { readonly signaling?: string[] } = signalServer === null ? {} : { signaling: [signalServer] }
+
+export const isPhone: boolean = /Mobi/.test(navigator.userAgent)
+
 /** Whether this page was opened by an invitation. */
 export const invited: boolean = /tabkeeper(=|%3D)/i.test(location.hash)
 
@@ -27,7 +35,7 @@ interface OwnEnsemble {
   readonly ensemble: string
   readonly secret: Uint8Array
   /**
-   * Whether this page has just invented the ensemble. Then it founds it without waiting for other
+   * Whether this page has just invented the ensemble. Then it creates it without waiting for other
    * pages.
    */
   readonly isNew: boolean
@@ -52,9 +60,6 @@ async function ownEnsemble(): Promise<OwnEnsemble> {
 
 /** Opens a keeper: in the ensemble that the invitation names, otherwise in the browser's own. */
 export async function openKeeper(options: Pick<KeeperOpenOptions, 'worker' | 'onNotice'>): Promise<Keeper> {
-  // An invitation holds the server's address as the other device sees it, so this page uses its own
-  // setting if it has one.
-  const signaling = signalServer === null ? {} : { signaling: [signalServer] }
   if (invited) return Keeper.join(location.href, { ...options, ...signaling })
   if (signalServer === null || !isSecureContext) return Keeper.open({ ...options, ensemble: 'demo' })
   const { ensemble, secret, isNew } = await ownEnsemble()

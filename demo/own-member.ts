@@ -1,27 +1,11 @@
 import { type Keeper, KeeperError, type KeeperEvents } from '../src/index.ts'
-import { Calculator } from './calculator.ts'
+import { Calculator, DEVICE_THREADS } from './calculator.ts'
 import type { GossipChannel, Home, Status } from './gossip.ts'
-import type { TileInput } from './mandelbrot.ts'
-import { claimName, letter } from './names.ts'
-import { openKeeper } from './open-keeper.ts'
+import { claimName } from './names.ts'
+import { invited, isPhone, openKeeper } from './open-keeper.ts'
+import { help } from './work.ts'
 
-export const QUEUE = 'mandelbrot'
 export const GROUP = 'demo'
-
-/** The kinds of tasks in the queue. */
-export interface Jobs {
-  readonly tile: { readonly in: TileInput; readonly out: Uint8Array }
-  /** Returns the visitor's picture, so that each tab that paints a tile of it can fetch it. */
-  readonly photo: { readonly in: Blob; readonly out: Blob }
-}
-
-export const photoId = (run: string): string => `${run}-photo`
-/**
- * The path of a run's node. In the demo, a run is the painting of one picture: a task for each
- * tile.
- */
-export const runPath = (run: string): string => `/demo/runs/${run}`
-export const tilePath = (run: string, tile: number): string => `${runPath(run)}/${String(tile).padStart(2, '0')}`
 
 /** What this page has while its session lasts. */
 export interface MemberSession {
@@ -84,7 +68,7 @@ export class OwnMember {
 
   /**
    * Joins the ensemble, and joins again whenever its session has ended, also after `kill`. Resolves
-   * when an attempt has failed for good; the listener gets the error.
+   * when an attempt has failed permanently; the listener gets the error.
    */
   async run(): Promise<void> {
     for (;;) {
@@ -103,9 +87,7 @@ export class OwnMember {
     }
   }
 
-  /**
-   * Ends the replica's worker and the computing thread at once, as if the browser had killed them.
-   */
+  /** Terminates the replica's worker and the computing threads, as a crash would. */
   kill(): void {
     this.#replicaWorker?.terminate()
     this.#calculator?.terminate()
@@ -121,7 +103,7 @@ export class OwnMember {
       onNotice: (notice) => this.#listener.notice?.(notice),
     })
     const over = new AbortController()
-    const calculator = new Calculator()
+    const calculator = new Calculator(invited && this.#home === 'page' ? DEVICE_THREADS : 1)
     this.#calculator = calculator
     try {
       const ended = new Promise<void>((resolve) => {
@@ -133,9 +115,11 @@ export class OwnMember {
       const { replica, browser } = await keeper.inspect()
       const name = await claimName(keeper, replica)
       const session: MemberSession = { keeper, replica, name, browser, signal: over.signal }
-      const phone = /Mobi/.test(navigator.userAgent)
-      const member = JSON.stringify({ replica, name, home: this.#home, browser, phone })
-      const registered = Promise.all([this.#work(session, calculator), keeper.membership(GROUP).join(member)])
+      const member = JSON.stringify({ replica, name, home: this.#home, browser, phone: isPhone })
+      const painter = calculator.painter({ name, device: browser, phone: isPhone }, (run, tile) =>
+        this.#gossip.say({ kind: 'began', run, tile, name }),
+      )
+      const registered = Promise.all([help(keeper, painter), keeper.membership(GROUP).join(member)])
       this.#session = session
       this.#reportStatus(session)
       this.#listener.opened?.(session)
@@ -146,38 +130,6 @@ export class OwnMember {
       calculator.terminate()
       await keeper.close()
     }
-  }
-
-  async #work({ keeper, name }: MemberSession, calculator: Calculator): Promise<void> {
-    const queue = keeper.queue<Jobs>(QUEUE)
-    let latest: { readonly run: string; readonly picture: Promise<Blob> } | null = null
-    const pictureOf = (run: string): Promise<Blob> => {
-      if (latest?.run === run) return latest.picture
-      const picture = queue.handle('photo', photoId(run)).result()
-      latest = { run, picture }
-      // The next attempt at a tile requests the picture again.
-      picture.catch(() => {
-        latest = null
-      })
-      return picture
-    }
-    await queue.worker(
-      {
-        tile: async (input, context) => {
-          this.#gossip.say({ kind: 'began', run: input.run, tile: input.tile, name })
-          const picture = input.job === 'photo' ? await pictureOf(input.run) : null
-          const bytes = await calculator.compute(input, picture)
-          // This node is created in the transaction that completes the task, so a second completion
-          // would be refused.
-          context.alsoCommit([{ op: 'create', path: tilePath(input.run, input.tile), data: letter(name) }])
-          return bytes
-        },
-        photo: (picture) => picture,
-      },
-      // With two slots, the second tile waits in the computing thread, which is thus never idle
-      // while a completion is committed.
-      { slots: 2, labels: { member: letter(name) } },
-    )
   }
 
   #reportStatus(session: MemberSession): void {

@@ -48,11 +48,11 @@ export class Story {
   /** `first`: this page has only now heard of the members. */
   roster({ came, went }: RosterChange, first: boolean): void {
     for (const { replica, name } of went) {
-      if (!this.#killed.delete(replica)) this.#narrator.say(`${letter(name)} left; the others go on.`)
+      if (!this.#killed.delete(replica)) this.#narrator.say(`${letter(name)} left; the others continue.`)
     }
     for (const { replica } of came) this.#killed.delete(replica)
     if (came.length === 0 || first) return
-    this.#narrator.say(`${listed(came.map(({ name }) => letter(name)))} joined and helps.`)
+    this.#narrator.say(`${listed(came.map(({ name }) => letter(name)))} joined.`)
   }
 
   /** A short time without a leader is not reported, because every election has one. */
@@ -66,6 +66,7 @@ export class Story {
 
   ended({ run, seconds, counts }: JobEnd): void {
     this.#outcome.complete()
+    if (seconds === null) return
     const parts = counts.map(([who, tiles]) => `${who} ${tiles}`)
     const what = run.photo ? 'Your picture is painted' : 'The image is done'
     this.#narrator.say(`${what} in ${seconds.toFixed(1)} s, every tile once: ${listed(parts)}.`)

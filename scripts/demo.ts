@@ -1,7 +1,9 @@
 // `npm start` builds the demo and serves it, with a signaling server on the same port.
-// `npm run build:demo` only builds it, for any web host.
+// `npm run build:demo` only builds it, for any web host. Both add the manual and the examples.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import type { Server } from 'node:http'
-import { networkInterfaces } from 'node:os'
+import { constants, networkInterfaces, setPriority } from 'node:os'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
@@ -15,7 +17,7 @@ const USAGE = `npm start [-- OPTION…]            serves the demo to browsers o
   --host ADDRESS                  where it listens; browsers on other computers want --https
   --open                          opens a browser
   --headless [--kill]             computes the image in a browser without a window, and ends
-npm run build:demo [-- OPTION…]   writes the demo into dist-demo/, for any web host
+npm run build:demo [-- OPTION…]   writes the demo, the manual and the examples into dist-demo/
   --signal wss://ADDRESS          the signaling server by which other browsers join`
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '..')
@@ -56,6 +58,34 @@ const settings = (given: Readonly<Record<string, string | undefined>>): Plugin =
     ),
 })
 
+/** Builds the manual and the examples in a process of low priority. Resolves with its success. */
+async function buildSite(signal: string | undefined): Promise<boolean> {
+  const script = ['--import', 'tsx', 'scripts/site/main.ts', 'dist-demo', ...(signal === undefined ? [] : [signal])]
+  const child = spawn(process.execPath, script, { cwd: top, stdio: ['ignore', 'pipe', 'pipe'] })
+  if (child.pid !== undefined) setPriority(child.pid, constants.priority.PRIORITY_LOW)
+  process.on('exit', () => child.kill())
+  let printed = ''
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (text) => (printed += text))
+  const [code] = await once(child, 'close')
+  if (code !== 0) console.error(`${printed}\ndemo: the manual could not be built.`)
+  return code === 0
+}
+
+let site: 'building' | 'ready' | 'failed' = 'building'
+
+/** Answers requests for the manual and the examples until they are built. */
+const waitingPage: Plugin = {
+  name: 'tabkeeper:waiting-page',
+  configurePreviewServer({ middlewares }) {
+    middlewares.use((request, response, next) => {
+      if (site === 'ready' || !/^\/(manual|examples)\b/.test(request.url ?? '')) return next()
+      const headers = { 'content-type': 'text/plain', 'cache-control': 'no-store' }
+      if (site === 'failed') response.writeHead(500, headers).end('The manual could not be built: see the terminal.')
+      else response.writeHead(503, { ...headers, refresh: '2' }).end('The manual is being built. This takes a minute.')
+    })
+  },
+}
+
 /** The address by which other devices in the network reach this computer. */
 const ownAddress = (): string | undefined =>
   Object.values(networkInterfaces())
@@ -66,6 +96,7 @@ async function serve({ https, host, port, open, headless }: ReturnType<typeof op
   const pem = https ? await getCertificate(join(top, 'node_modules/.cache/tabkeeper'), 'tabkeeper-demo') : null
   const server = await preview({
     root: top,
+    plugins: [waitingPage],
     preview: {
       host: host ?? (https ? '0.0.0.0' : '127.0.0.1'),
       open,
@@ -73,7 +104,7 @@ async function serve({ https, host, port, open, headless }: ReturnType<typeof op
       ...(headless ? { port: 0 } : port === undefined ? {} : { port: Number(port) }),
     },
   })
-  // `firstStart`: the browsers know which ensembles exist, because each one founds its own, once.
+  // `firstStart`: the browsers know which ensembles exist, because each one creates its own, once.
   attachSignal(server.httpServer as Server, { path: '/signal', firstStart: true })
   return server
 }
@@ -87,6 +118,8 @@ const signaling = chosen.build ? chosen.signal : 'signal'
 const host = chosen.https ? ownAddress() : undefined
 await build({ root: top, logLevel: 'warn', plugins: [settings({ signaling, host })] })
 if (chosen.build) {
+  console.log('Building the manual and the examples…')
+  if (!(await buildSite(signaling))) process.exit(1)
   const joining =
     signaling === undefined
       ? 'It works within one browser. For others to join, name a signaling server: npm run build:demo -- --signal wss://…'
@@ -104,5 +137,7 @@ if (chosen.build) {
     console.log(`The demo is at ${address} (Ctrl-C ends it).`)
     if (chosen.https) for (const one of network) console.log(`On other devices: ${one}`)
     else console.log('For phones and other computers: npm start -- --https')
+    site = (await buildSite(undefined)) ? 'ready' : 'failed'
+    if (site === 'ready') console.log(`The manual is at ${address}manual/`)
   }
 }

@@ -1,0 +1,37 @@
+import { Calculator, DEVICE_THREADS } from './calculator.ts'
+import { byId, plural, saying } from './dom.ts'
+import { GUEST } from './names.ts'
+import { isPhone, signaling } from './open-keeper.ts'
+import { volunteer } from './work.ts'
+
+const ENDINGS = { closed: 'You have stopped.', revoked: 'The link was revoked.', expired: 'The link has expired.' }
+
+/** Runs the page behind a guest's link. It only computes tiles, and stores nothing. */
+export async function runGuest(): Promise<void> {
+  byId('page', HTMLElement).hidden = true
+  byId('guest', HTMLElement).hidden = false
+  const status = byId('guest-status', HTMLElement)
+  const notice = byId('guest-notice', HTMLElement)
+  const stop = byId('guest-stop', HTMLButtonElement)
+  const calculator = new Calculator(DEVICE_THREADS)
+  const device = crypto.randomUUID().slice(0, 8)
+  const painter = calculator.painter({ name: GUEST, device, phone: isPhone }, () => notice.replaceChildren())
+  try {
+    const onNotice = ({ message }: { readonly message: string }): void => notice.replaceChildren(message)
+    const guest = await volunteer(location.href, painter, { ...signaling, device, onNotice })
+    const painted = (): string => `You have painted ${plural(guest.done, 'tile')}.`
+    const timer = setInterval(() => {
+      status.textContent = `${guest.connected ? 'Connected.' : 'Looking for the page that invited you…'} ${painted()}`
+    }, 250)
+    stop.hidden = false
+    stop.addEventListener('click', () => void guest.close())
+    const ending = await guest.ended.finally(() => clearInterval(timer))
+    status.textContent = `${ENDINGS[ending]} ${painted()}`
+  } catch (error) {
+    status.textContent = 'This link does not work.'
+    notice.textContent = saying(error)
+  } finally {
+    stop.hidden = true
+    calculator.terminate()
+  }
+}

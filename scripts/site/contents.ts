@@ -1,0 +1,26 @@
+import { readdirSync } from 'node:fs'
+
+export const top: URL = new URL('../..', import.meta.url)
+
+const guides = (...names: string[]): string[] => names.map((name) => `docs/guides/${name}.md`)
+
+/** The folders of the examples that are pages. */
+export const EXAMPLES: readonly string[] = readdirSync(new URL('examples', top), { recursive: true, encoding: 'utf8' })
+  .flatMap((path) => /^([\w-]+)[/\\]index\.html$/.exec(path)?.[1] ?? [])
+  .sort()
+
+/** The manual's table of contents: its sections with their documents, in the order of reading. */
+export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
+  Start: ['README.md', ...guides('concepts', 'deployment'), 'examples/README.md'],
+  Work: guides('tasks', 'jobs', 'files', 'schedules', 'guests'),
+  Coordination: guides('data', 'recipes', 'talking'),
+  Devices: guides('signaling', 'hosting', 'turn', 'thin-clients', 'node', 'security'),
+  'In your application': guides('frameworks', 'react', 'places', 'testing', 'inspector'),
+  Reference: [...guides('limits', 'errors', 'waiting', 'disasters'), 'docs/benchmarks.md'],
+  Internals: [
+    ...['architecture', 'protocol', 'decisions/README', 'testing', 'simulation'].map((name) => `docs/${name}.md`),
+    ...['promises', 'known-bugs', 'dependencies', 'demo'].map((name) => `docs/${name}.md`),
+    'CONTRIBUTING.md',
+    'SECURITY.md',
+  ],
+}

@@ -1,0 +1,67 @@
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { Application, Converter, type TypeDocOptions } from 'typedoc'
+import { top } from './contents.ts'
+
+/** The entry points of the package, by the names of their declaration files. */
+const ENTRIES = ['index', 'react', 'inspector', 'testing', 'inline-worker', 'node', 'cloudflare']
+const importOf = (entry: string): string => (entry === 'index' ? 'tabkeeper' : `tabkeeper/${entry}`)
+
+const INTRODUCTION = `Start at [Keeper](tabkeeper/classes/Keeper.md), which opens an ensemble and has the tree, the
+recipes and the queues. Its options are [KeeperOpenOptions](tabkeeper/interfaces/KeeperOpenOptions.md).
+Tasks and jobs are in [TaskQueue](tabkeeper/classes/TaskQueue.md), and the error codes are in
+[Errors](../docs/guides/errors.md).
+`
+
+/**
+ * Writes the API reference as Markdown into `folder`/api, from the declarations that the package
+ * ships. `work` is a folder for temporary files. Throws if TypeDoc reports an error or a dead link.
+ */
+export async function writeReference(folder: string, work: string): Promise<void> {
+  const lib = fileURLToPath(new URL('lib', top))
+  const entryPoints = ENTRIES.map((entry) => join(lib, `${entry}.d.ts`))
+  if (!entryPoints.every(existsSync)) throw new Error('The package is not built: run `npm run build`.')
+  mkdirSync(work, { recursive: true })
+  const tsconfig = join(work, 'tsconfig.json')
+  const compilerOptions = {
+    target: 'esnext',
+    module: 'nodenext',
+    types: ['node'],
+    skipLibCheck: true,
+    paths: { tabkeeper: [join(lib, 'index.d.ts')] },
+  }
+  writeFileSync(tsconfig, JSON.stringify({ compilerOptions, files: entryPoints }))
+  const app = await Application.bootstrapWithPlugins({
+    plugin: ['typedoc-plugin-markdown', 'typedoc-vitepress-theme'].map((name) => import.meta.resolve(name)),
+    name: 'API reference',
+    entryPoints,
+    tsconfig,
+    out: join(folder, 'api'),
+    docsRoot: folder,
+    readme: 'none',
+    logLevel: 'Warn',
+    skipErrorChecking: true,
+    disableSources: true,
+    excludeExternals: true,
+    excludeProtected: true,
+    sort: ['source-order'],
+    validation: { notExported: false, invalidLink: true },
+    useCodeBlocks: true,
+    hideBreadcrumbs: true,
+    parametersFormat: 'table',
+    typeDeclarationFormat: 'table',
+    tableColumnSettings: { hideSources: true, hideInherited: true, hideModifiers: true, hideOverrides: true },
+  } as TypeDocOptions)
+  app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
+    for (const module of project.children ?? []) module.name = importOf(module.name)
+  })
+  const project = await app.convert()
+  if (project !== undefined) {
+    app.validate(project)
+    await app.generateOutputs(project)
+  }
+  if (project === undefined || app.logger.hasErrors()) throw new Error('TypeDoc has reported the errors above.')
+  const index = join(folder, 'api/index.md')
+  writeFileSync(index, readFileSync(index, 'utf8').replace('\n## ', `\n${INTRODUCTION}\n## `))
+}
