@@ -157,7 +157,7 @@ async function expectWaiting(by: SignalServer, more: { create?: 'never' }, why: 
   await expect(entering).rejects.toMatchObject({ code: 'Aborted' })
 }
 
-describe('a page that knows nothing', () => {
+describe('a page without stored data', () => {
   it('joins the ensemble whose member answers, and asks for no grant', async () => {
     const by = await server()
     await member(by, theirs)
@@ -166,7 +166,7 @@ describe('a page that knows nothing', () => {
     expect([one.calls, by.health.granted]).toEqual([['never', 'join'], 0])
   })
 
-  it('founds by a grant and confirms it, if no member answers', async () => {
+  it('creates the ensemble with a grant and confirms it, if no member answers', async () => {
     const by = await server()
     const one = page(by)
     expect((await one.joinEnsemble())[1].ensemble).toBe(one.own)
@@ -174,7 +174,7 @@ describe('a page that knows nothing', () => {
     expect(await one.line.mayFound('t', '1'.repeat(32))).toMatchObject({ kind: 'denied', reason: 'founded' })
   })
 
-  it("founds at once with 'always', whichever members are there", async () => {
+  it("creates the ensemble immediately with 'always', even if members exist", async () => {
     const by = await server()
     await member(by, theirs)
     const one = page(by, { create: 'always' })
@@ -182,7 +182,7 @@ describe('a page that knows nothing', () => {
     expect([one.calls, by.health.granted]).toEqual([['always'], 0])
   })
 
-  it('forgets what it has founded if the server refuses to confirm it, and joins', async () => {
+  it('discards its new ensemble and joins the other one if the server refuses to confirm it', async () => {
     const by = await server()
     const back = servers(by)
     const one = page(by, {
@@ -197,27 +197,27 @@ describe('a page that knows nothing', () => {
     expect([one.calls, by.health.granted]).toEqual([['never', 'auto', 'discard', 'terminate', 'join'], 1])
   })
 
-  it('waits with a notice if it may not found, until its signal aborts', async () => {
+  it('waits with a notice if it may not create the ensemble, until its signal aborts', async () => {
     await expectWaiting(await server(), { create: 'never' }, '')
   })
 
-  it('tells why a server refuses: it has just started, or another page founds', async () => {
+  it('reports why a server refuses: it has just started, or another page is creating the ensemble', async () => {
     const young = page(await server(4500))
     expect((await young.joinEnsemble())[1].ensemble).toBe(young.own)
     expect(young.notices).toEqual([{ code: 'FounderNeeded', message: expect.stringContaining('has just started') }])
     const by = await server()
     const other = servers(by)
     await expect.poll(() => other.mayFound('t', '1'.repeat(32))).toMatchObject({ kind: 'granted' })
-    await expectWaiting(by, {}, 'another page founds it now')
+    await expectWaiting(by, {}, 'another page is creating it')
   })
 
-  it('tells that the server cannot be reached', async () => {
+  it('reports that the server is unreachable', async () => {
     const by = await server()
     await by.close()
     await expectWaiting(by, {}, 'cannot be reached')
   })
 
-  it('rejects if only members with another secret are there', async () => {
+  it('rejects if only members with another secret answer', async () => {
     const by = await server()
     const detector = new SecretMismatchDetector(
       {
@@ -244,7 +244,7 @@ describe('a page that knows nothing', () => {
 })
 
 describe('a page that has a replica', () => {
-  it('goes on with it, whichever members answer', async () => {
+  it('keeps it, whichever members answer', async () => {
     const by = await server()
     await member(by, theirs)
     const one = page(by)
@@ -253,7 +253,7 @@ describe('a page that has a replica', () => {
     expect(one.calls).toEqual(['never'])
   })
 
-  it('goes on with an unused one if the server remembers no more ensembles', async () => {
+  it('keeps an unused one if the server cannot record more ensembles', async () => {
     const by = await server(0, 1)
     const others = servers(by)
     await expect.poll(() => others.confirm('another topic', null, theirs)).toEqual({ kind: 'confirmed' })
@@ -275,7 +275,7 @@ describe('a page that has a replica', () => {
     expect(one.calls).toEqual(['never', 'terminate'])
   })
 
-  it('goes on with an empty one whichever members answer: the others of its ensemble may be in a frozen tab', async () => {
+  it('keeps an empty one whichever members answer, because its peers may be in a frozen tab', async () => {
     const by = await server()
     await member(by, theirs)
     const one = page(by)
@@ -284,7 +284,7 @@ describe('a page that has a replica', () => {
     expect(one.calls).toEqual(['never'])
   })
 
-  it('gives up an unused one if only another ensemble answers, but not if its own does', async () => {
+  it('discards an unused one if only another ensemble answers, but not if its own does', async () => {
     const by = await server()
     await member(by, theirs)
     const one = page(by)
@@ -309,7 +309,7 @@ describe('a page that has a replica', () => {
     expect(one.calls).toEqual(['never', 'never', 'join'])
   })
 
-  it('gives it up if nothing was written to it and another ensemble answers', async () => {
+  it('discards it if nothing was written to it and another ensemble answers', async () => {
     const by = await server()
     const one = page(by)
     Object.assign(one.disk, { ensemble: one.own, unused: true })
@@ -320,8 +320,8 @@ describe('a page that has a replica', () => {
   })
 })
 
-describe('a page that ended while it founded, before its grant was final', () => {
-  it('joins the ensemble that was founded after it, though its members are away', async () => {
+describe('a page that ended while creating an ensemble, before its grant was confirmed', () => {
+  it('joins the ensemble that was created later, although its members are offline', async () => {
     const by = await server()
     const founder = servers(by)
     await expect.poll(() => founder.mayFound('t', '2'.repeat(32))).toMatchObject({ kind: 'granted' })

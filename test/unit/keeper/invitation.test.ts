@@ -54,7 +54,7 @@ describe('an invitation', () => {
     ['#a&tabkeeper=tk1-old&tabkeeper=tk1-older', '#a&tabkeeper=NEW'],
     ['#/board/7?tabkeeper=tk1-old', '#/board/7?tabkeeper=NEW'],
     ['#/board/7?tabkeeper=tk1-old&x=1', '#/board/7?x=1&tabkeeper=NEW'],
-  ])('follows what the page has in its fragment: %s', (before, after) => {
+  ])('is appended to the existing fragment of the URL: %s', (before, after) => {
     const word = writeInvitation(invitation)
     const link = invitationLink(`https://example.org/${before}`, word)
     expect(link).toBe(`https://example.org/${after.replace('NEW', word)}`)
@@ -67,7 +67,7 @@ describe('an invitation', () => {
     )
   })
 
-  it('is refused if it was cut, or is no invitation', () => {
+  it('is refused if it is truncated or is not an invitation', () => {
     const word = writeInvitation(invitation)
     const bad = ['', 'tk1-', 'tk2-abc', word.slice(0, -4), 'https://example.org/', `${word}`.repeat(99), 7, null]
     for (const one of [...bad, writeInvitation({ ...invitation, id: 'x' as EnsembleId })])
@@ -77,7 +77,7 @@ describe('an invitation', () => {
   })
 })
 
-it('a page joins with what the invitation says, by its own signaling if it has one', async () => {
+it('a page joins with the settings of the invitation, but prefers its own signaling servers', async () => {
   const secret = new Uint8Array(32).fill(7)
   const signaling = ['wss://one.example.org/']
   const about = { ensemble: 'plans', id: 'ab'.repeat(16) as EnsembleId, secret, signaling }
@@ -101,7 +101,7 @@ it('an invitation without signaling names the device that made it, and others do
   expect(await invitationOf(['wss://a.example.org/'])).toEqual({ ...about, signaling: ['wss://a.example.org/'] })
 })
 
-it('an invitation for a client can lead to a gateway, and has no key of the ensemble then', async () => {
+it('an invitation for a client can point to a gateway, and then contains no key of the ensemble', async () => {
   const id = 'ab'.repeat(16) as EnsembleId
   const secret = new Uint8Array(32).fill(7)
   const backend = {

@@ -15,7 +15,7 @@ function connect(open = lazyWebRtc(false)) {
 }
 
 // Node has no WebRTC, so a connection ends as soon as its code is here.
-test('a connection begins when its code is here, unless it was closed before', async () => {
+test('a connection starts once its lazy chunk has loaded, unless it was closed before', async () => {
   const closed = connect()
   const { ended } = connect()
   closed.connection.signal({ type: 'answer', sdp: '' })
@@ -24,7 +24,7 @@ test('a connection begins when its code is here, unless it was closed before', a
   expect(closed.ended).toEqual([])
 })
 
-test('where the code does not arrive, the connection ends with the advice to reload the page', async () => {
+test('if the lazy chunk fails to load, the connection ends with the advice to reload the page', async () => {
   vi.resetModules()
   vi.doMock('../../../src/keeper/background-chunk.ts', () => Promise.reject(new Error('404')))
   const { ended } = connect((await import('../../../src/keeper/joining/lazy-webrtc.ts')).lazyWebRtc(false))

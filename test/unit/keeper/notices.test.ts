@@ -19,7 +19,7 @@ afterEach(() => tabs.close())
 const messages = (): string[] => told.map(({ message }) => message)
 const say = (message: string) => notices.say({ code: 'LinkFailed', message })
 
-test('devices are called by their names, which stay text, and replicas without a name by their numbers', async () => {
+test('notices show device names as plain text, and unnamed replicas by number', async () => {
   const names = { 5: 'Ann $& <b>', 7: 'a tablet', 8: `replica 5\n${'x'.repeat(100)}` }
   for (const [id, name] of Object.entries(names))
     await tabs.until(tab.client.create(`/tk/devices/${id}`, name, { parents: true }))
@@ -44,14 +44,14 @@ test('devices are called by their names, which stay text, and replicas without a
     ])
 })
 
-test('a notice is told without names if they cannot be read', async () => {
+test('a notice is emitted without names if they cannot be read', async () => {
   const client = { exists: () => new Promise(() => undefined) } as unknown as ZnodeClient
   notices.client = () => client
   say('Replica 5 has left.')
   await expect.poll(messages, { timeout: 5000 }).toEqual(['Replica 5 has left.'])
 })
 
-test('what a page was told of a wait is over when it is connected, once', () => {
+test('a notice about a wait is followed by exactly one Over notice when the page connects', () => {
   notices.connected()
   notices.say({ code: 'NoQuorum', message: 'The voters are away.' })
   notices.say({ code: 'NoQuorum', message: 'They are still away.' })

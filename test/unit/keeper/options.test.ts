@@ -76,7 +76,7 @@ describe('the options of Keeper.open', () => {
     expect(refusal({ ensemble: 'e', secret: new Uint8Array(16), iceServers: async () => [] })).toBe('taken')
   })
 
-  it('have a copy of the secret, because the caller may overwrite its own', () => {
+  it('copy the secret, because the caller may overwrite its buffer', () => {
     const secret = Buffer.alloc(16, 7)
     const checked = checkOpenOptions({ ensemble: 'e', secret })
     secret.fill(0)

@@ -27,7 +27,7 @@ function starting() {
   return { starts, start }
 }
 
-test('in WebKit a page that is left while its worker starts ends that one at once, and starts another when it is shown', async () => {
+test('in WebKit, leaving a page ends its starting worker immediately, and showing it starts another', async () => {
   const happen = pageWith({})
   const { starts, start } = starting()
   const started = whileShown(start)
@@ -45,7 +45,7 @@ test('in WebKit a page that is left while its worker starts ends that one at onc
 test.each([
   ['a page that the browser does not keep', {}, false],
   ['a page of Chromium, which drops it if others need its locks', { onfreeze: null }, true],
-])('%s ends no worker that starts', (_, document, persisted) => {
+])('%s does not end a worker that is starting', (_, document, persisted) => {
   const happen = pageWith(document)
   const { starts, start } = starting()
   void whileShown(start)
@@ -53,7 +53,7 @@ test.each([
   expect(starts).toEqual(['began'])
 })
 
-test('an error of the start itself is passed on', async () => {
+test('an error during startup is propagated', async () => {
   pageWith({})
   await expect(whileShown(() => Promise.reject(new Error('the disk is full')))).rejects.toThrow('the disk is full')
 })

@@ -36,13 +36,13 @@ test.each([
   expect(asked).toEqual(expected)
 })
 
-test('the browser may ask the user if the application wants that', async () => {
+test('the browser may prompt the user if the application asks for that', async () => {
   const asked = browser('prompt')
   expect(await keepStorage(true)).toBe(true)
   expect(asked).toEqual(['persist'])
 })
 
-test('a browser without this interface is no failure', async () => {
+test('a browser without this API causes no error', async () => {
   vi.stubGlobal('navigator', {})
   expect(await keepStorage(true)).toBe(false)
 })

@@ -13,14 +13,14 @@ test('tabs of one browser need no WebRTC', () => {
   expect(() => checkPlatform('member', false)).not.toThrow()
 })
 
-test('tabs that have neither a SharedWorker nor WebRTC could not find each other', () => {
+test('tabs with neither a SharedWorker nor WebRTC are refused: they could not find each other', () => {
   vi.stubGlobal('SharedWorker', undefined)
   // As in a browser that has no such name at all.
   Reflect.deleteProperty(globalThis, 'SharedWorker')
   expect(() => checkPlatform('member', false)).toThrow(/SharedWorker or WebRTC/)
 })
 
-test('a page that is to reach other browsers is told that its browser has no WebRTC, and what works without', () => {
+test('a page that must reach other browsers gets an error without WebRTC, which names what still works', () => {
   expect(() => checkPlatform('member', true)).toThrow(
     expect.objectContaining({
       code: 'Unsupported',

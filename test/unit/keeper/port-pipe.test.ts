@@ -9,7 +9,7 @@ const pipes = (): [FramePipe, FramePipe] => {
   return [portPipe(port1 as unknown as PipePort), portPipe(port2 as unknown as PipePort)]
 }
 
-it('carries frames in order, also those that came before there was a listener, and parts of larger buffers', async () => {
+it('delivers frames in order, including those sent before a listener was set, and subarrays', async () => {
   const [a, b] = pipes()
   const heard: number[][] = []
   a.send(new Uint8Array([1]))
@@ -22,7 +22,7 @@ it('carries frames in order, also those that came before there was a listener, a
   a.close()
 })
 
-it('tells both ends once that it has closed, after the frames that were sent before', async () => {
+it('notifies both ends once of the close, after the frames that were sent before', async () => {
   const [a, b] = pipes()
   const told: string[] = []
   a.onframe = () => {}
@@ -38,7 +38,7 @@ it('tells both ends once that it has closed, after the frames that were sent bef
   expect(told).toEqual(['a: closed here', 'b: 5', 'b: closed by the other side'])
 })
 
-it('closes if it gets what is no frame', async () => {
+it('closes if it receives something that is not a frame', async () => {
   const { port1, port2 } = new MessageChannel()
   const pipe = portPipe(port1 as unknown as PipePort)
   const closed = new Promise((resolve) => {

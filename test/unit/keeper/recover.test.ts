@@ -23,7 +23,7 @@ vi.mock('../../../src/keeper/clients/proxy-client.ts', async () => {
 
 afterEach(() => vi.unstubAllGlobals())
 
-test('recover, called twice at once, makes one new ensemble', async () => {
+test('two concurrent calls of recover create only one new ensemble', async () => {
   vi.stubGlobal('WebSocket', class {})
   const keeper = await Keeper.open({ ensemble: 'e', server: 'ws://example.org' })
   const both = await Promise.allSettled([keeper.recover({ force: true }), keeper.recover({ force: true })])

@@ -38,7 +38,7 @@ function cachedPage() {
   return { show: () => page.dispatchEvent(new Event('pageshow')) }
 }
 
-test('a page that is left again while it comes back is connected when it is back for good', async () => {
+test('a page that is left again while it is being restored connects when it finally returns', async () => {
   const { show } = cachedPage()
   let join = (): void => {}
   const slow = new Promise<void>((resolve) => {
@@ -67,7 +67,7 @@ test('a page that is left again while it comes back is connected when it is back
   expect(await connecting).toBe('third')
 })
 
-test('a page that comes back can be closed while another tab, which may be frozen, keeps it waiting for a replica', async () => {
+test('a restored page can be closed while it waits for a replica held by a possibly frozen tab', async () => {
   const { show } = cachedPage()
   const first = visit('first', Promise.resolve())
   const waits = (signal?: AbortSignal) =>
@@ -137,7 +137,7 @@ function interruptedPage(open: (attempt: number) => Promise<Tab>) {
   return { backing, interrupt, told, released, first, attempts: () => attempts }
 }
 
-test('when the browser has closed the database, another replica starts as soon as the browser allows it, and a file that was being stored is stored there', async () => {
+test('after the browser closes the database, a new replica starts and takes over the pending file', async () => {
   const next = visit('next', Promise.resolve())
   Object.assign(next.tab, { openFiles: async () => ({ store: async () => 'kept' }) })
   const page = interruptedPage(async (attempt) => {
@@ -158,7 +158,7 @@ test('when the browser has closed the database, another replica starts as soon a
   expect([await kept, page.attempts(), page.released, page.told]).toEqual(['kept', 3, ['first'], []])
 })
 
-test('when the browser has deleted the data, the page is told so at once, and nothing starts again', async () => {
+test('when the browser deletes the data, the page is notified immediately, and nothing restarts', async () => {
   const page = interruptedPage(async () => {
     throw new KeeperError('NoNode', 'nothing here')
   })
@@ -171,7 +171,7 @@ test('when the browser has deleted the data, the page is told so at once, and no
   expect(page.told).toEqual([expect.stringMatching(/^StorageFailed: The data of this site was deleted/)])
 })
 
-test('a keeper can be closed while the browser does not open its storage again', async () => {
+test('a keeper can be closed while it waits for the browser to reopen its storage', async () => {
   const page = interruptedPage(async () => {
     throw new KeeperError('StorageFailed', 'not yet')
   })

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
 import { connectorOf } from '../../../src/keeper/session-renewal.ts'
 
-test('a page that was left while it connected tries again; one whose storage is gone does not', async () => {
+test('a page that was left while connecting retries, but one whose storage is gone does not', async () => {
   const connect = async () => {
     throw new KeeperError('SessionExpired')
   }

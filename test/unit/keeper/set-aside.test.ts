@@ -32,7 +32,7 @@ async function pageWithCopies() {
   return { setAside, offer, held, release }
 }
 
-test('a copy that was set aside is offered once, and reads as a client does', async () => {
+test('a set-aside copy is offered once, and can be read like a client', async () => {
   const { setAside, offer, release } = await pageWithCopies()
   expect(await offer()).toEqual([])
   await setAside(create('/doc', 0, utf8('draft')), create('/doc/b'), create('/doc/a'))
@@ -69,7 +69,7 @@ test('when a copy was removed, the next one is offered, and the removed one cann
   await release()
 })
 
-test('a read that the worker refuses rejects with its error, and one of a closed node with NoAuth', async () => {
+test('a read rejects with the error of the worker, or with NoAuth if the ACL of the node forbids it', async () => {
   const { setAside, offer, held, release } = await pageWithCopies()
   await setAside({ ...create('/closed'), acl: OPEN_ACL.map((one) => ({ ...one, perms: 16 })) })
   const [copy] = await offer()

@@ -78,7 +78,7 @@ function pageOf(
   return { tab, joined, said, leave, died, host }
 }
 
-test('a page that is left while it asks for its ICE servers joins nothing afterwards', async () => {
+test('a page that is left while it fetches its ICE servers does not join afterwards', async () => {
   let answer = (_: readonly RTCIceServer[]): void => undefined
   const { tab, joined, leave } = pageOf(
     () =>
@@ -93,7 +93,7 @@ test('a page that is left while it asks for its ICE servers joins nothing afterw
   expect(joined).toEqual([])
 })
 
-test('a page is there for thin clients from when its replica serves, and no more once it is left', async () => {
+test('a page accepts thin clients from when its replica serves until the page is left', async () => {
   const serving = { kind: 'changed', state: { serving: true, epoch: {}, electorate: [] } } as never
   const { tab, joined, leave, host } = pageOf(async () => [])
   await tab.join()
@@ -109,7 +109,7 @@ test('a page is there for thin clients from when its replica serves, and no more
   expect(late.joined).toEqual([])
 })
 
-test("a page that is closed sends that its session ends, also if a frozen tab keeps the session's lock from it", async () => {
+test("a closing page announces the end of its session, even if a frozen tab holds the session's lock", async () => {
   const { tab, said, leave, host } = pageOf(async () => [])
   await tab.join()
   void tab.holdSession('0'.repeat(16))
@@ -118,7 +118,7 @@ test("a page that is closed sends that its session ends, also if a frozen tab ke
   expect(host.left).toEqual([['0'.repeat(16), false]])
 })
 
-test('the code of a page that is closed gets no event of the end, because it could only report errors', async () => {
+test('a closing page emits no close event to the application, which could only report errors', async () => {
   const { tab, leave, host } = pageOf(async () => [])
   host.onevent({ kind: 'changed', state: { serving: true, epoch: {}, electorate: [] } } as never)
   const pipe = await tab.connect()
@@ -129,7 +129,7 @@ test('the code of a page that is closed gets no event of the end, because it cou
   expect(told).toEqual([])
 })
 
-test('a page without data gives up if only members with another secret answer, but not if it has an invitation', () => {
+test('a page without data gives up if only members with another secret answer, unless it has an invitation', () => {
   const now = vi.spyOn(performance, 'now')
   try {
     const outcome = (more: { join?: EnsembleId }) => {
@@ -147,7 +147,7 @@ test('a page without data gives up if only members with another secret answer, b
   }
 })
 
-test('a worker whose lock is free is gone; but a worker that closes releases it by itself, and that is no failure', async () => {
+test('a worker whose lock becomes free has failed, unless it released the lock while closing', async () => {
   const outcome = async (closes: boolean) => {
     let free = (): void => undefined
     const freed = new Promise<void>((resolve) => {

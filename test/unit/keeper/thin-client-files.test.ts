@@ -101,7 +101,7 @@ const connect = (to: Member): End => {
   return end
 }
 
-test('a page without a replica keeps a file with its member, and gets it back byte for byte', async () => {
+test('a page without a replica stores a file at its member, and gets it back byte for byte', async () => {
   const bytes = Uint8Array.from({ length: 2_500_000 }, (_, i) => i % 251)
   const seen: FileProgress[] = []
   const keeping = client.store(new Blob([bytes], { type: 'a/b' }), 'a0', { onProgress: (now) => seen.push(now) })
@@ -131,7 +131,7 @@ test('a file that cannot be read is refused, and the channel stays open', async 
   await expect(client.store({ size: 2 ** 31 } as Blob, 'a0')).rejects.toMatchObject({ code: 'TooLarge' })
 })
 
-test('the wait for a file is reported, and can be given up', async () => {
+test('the wait for a file is reported, and can be aborted', async () => {
   connect(member)
   const stop = new AbortController()
   const ref = { id: 'none', digest: '', size: 1, type: '', name: null }
@@ -139,7 +139,7 @@ test('the wait for a file is reported, and can be given up', async () => {
   await expect(opening).rejects.toMatchObject({ code: 'Aborted' })
 })
 
-test('a file that the member has kept at the moment when its caller gives up is dropped', async () => {
+test('a file is dropped if the member stores it just as the caller aborts', async () => {
   connect(member)
   const stop = new AbortController()
   const keep = member.store.bind(member)
@@ -152,7 +152,7 @@ test('a file that the member has kept at the moment when its caller gives up is 
   await expect.poll(() => member.dropped).toEqual(['a0'])
 })
 
-test('a new connection takes over from one whose end no event has reported', async () => {
+test('a new connection replaces one that ended without an event', async () => {
   const silent = new Member()
   // A page that closes a connection itself need not get an event of its channels.
   connect(silent).readyState = 'closed'

@@ -5,7 +5,7 @@ import { WorkerHost } from '../../../src/keeper/tab/worker-host.ts'
 import { answering } from '../../../src/replica/service/reply.ts'
 import { stillHeld } from '../replica/garbage.ts'
 
-test('a page that gives up before its worker is made does not wait for it', async () => {
+test('a page that aborts before its worker is created does not wait for the worker', async () => {
   const ended: string[] = []
   const silent = Object.assign(new EventTarget(), {
     postMessage: () => undefined,
@@ -42,7 +42,7 @@ test('a page learns how much of its data was read while its worker starts', asyn
   await expect(starting).rejects.toMatchObject({ code: 'Aborted' })
 })
 
-test('a call takes its ports along, and rejects with the error of the worker, or when that dies', async () => {
+test('a call transfers its ports, and rejects with the error of the worker or when the worker dies', async () => {
   const { port1, port2 } = new MessageChannel()
   const service = {
     hello: async () => undefined,
@@ -73,7 +73,7 @@ test('a call takes its ports along, and rejects with the error of the worker, or
   for (const { port1 } of [client, control, bulk]) port1.close()
 })
 
-test('a page keeps no answers of its worker', async () => {
+test('a page does not retain the responses of its worker in memory', async () => {
   const { port1, port2 } = new MessageChannel()
   expose(answering({ hello: async () => undefined, start: async () => ({}), inspect: async () => ({}) }), port2)
   const worker = Object.assign(port1, { terminate: () => port1.close() }) as unknown as Worker

@@ -78,7 +78,7 @@ const ticking =
   }
 
 describe('the log of an ensemble at a signaling server', () => {
-  test('is written while the replica leads, also after the server was away, and begins anew when it is full', async () => {
+  test('is written while the replica leads, resumes after an outage, and starts over when it is full', async () => {
     const replica = new Texts()
     const leader = replicator(replica)
     const tick = ticking(leader)
@@ -103,7 +103,7 @@ describe('the log of an ensemble at a signaling server', () => {
     await expect.poll(async () => (await kept()) && replica.snapshots, { timeout: 5000 }).toEqual([1, 8])
   })
 
-  test('is read by a replica that is alone for two seconds, and later by one that is not', async () => {
+  test('is read after two seconds by a replica that is alone, and later by one that is not', async () => {
     const [writes, reads] = [new Texts(), new Texts()]
     writes.texts.push('a')
     const leader = replicator(writes)

@@ -60,7 +60,7 @@ test('where WebRTC finds no path, the next attempt goes through a server, withou
   third.connection.close()
 })
 
-test('a member that needs the server waits for its return, but not for ever', async () => {
+test('a member that needs the server waits for it to return, but not forever', async () => {
   const { attempt, pass, servers } = stage()
   const asking = attempt(true)
   asking.connection.signal({ type: 'socket', sdp: '' })
@@ -72,7 +72,7 @@ test('a member that needs the server waits for its return, but not for ever', as
   expect(attempt(true).isWebRtc()).toBe(true)
 })
 
-test('a page that has not answered, and one that is connected, have time', () => {
+test('an attempt does not time out if the other page has not answered yet, or if it is connected', () => {
   const { connections, attempt, pass } = stage()
   const silent = attempt(true)
   pass(15_000)
@@ -125,7 +125,7 @@ test('a process without WebRTC asks the other side to come through a server', as
   next.connection.close()
 })
 
-test('without a server that carries links, a failure is reported at once, and the mesh says what is late', async () => {
+test('without a relaying server, a failure is reported immediately, and timeouts are left to the mesh', async () => {
   const { attempt, made, pass } = stage({ links: false })
   const one = attempt(true)
   one.connection.signal(answer)

@@ -48,7 +48,7 @@ async function join(id: number, ensemble = OURS, connect = openConnection) {
   return { member, notices, setup, reached, replica }
 }
 
-test('a member uses its first link for introductions, and tells them which members vote', async () => {
+test('a member uses its first link for introductions, and passes on which members vote', async () => {
   const voters = [1, 2] as ReplicaId[]
   const setVoters = vi.spyOn(Introducer.prototype, 'voters', 'set')
   const both = await Promise.all([join(1), join(2)])
@@ -80,14 +80,14 @@ test('there is one notice of another ensemble of this name, however often it ann
   expect(mismatches()).toBe(1)
 })
 
-test('a replica is told that another one has said goodbye, so that its vote need not wait for a reload', async () => {
+test('a replica learns that another one has shut down, so that its vote need not wait for a reload', async () => {
   const [{ replica }, { member, reached }] = await Promise.all([join(1), join(2)])
   await expect.poll(() => reached.mock.calls.length, { timeout: 20_000 }).toBe(1)
   await member.leave()
   await expect.poll(() => vi.mocked(replica.peerGone).mock.calls, { timeout: 20_000 }).toContainEqual([2, 'closed'])
 })
 
-test('a notice says when a broken connection is there again', async () => {
+test('a notice reports that a broken connection is restored', async () => {
   // This server carries no links: otherwise the next attempt would go that way, without a notice.
   await signal.close()
   signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, linkBytesPerSecond: 0 })

@@ -68,14 +68,14 @@ class Records {
   }
 }
 
-test('a leader keeps no records that a server has stored', async () => {
+test('a leader does not retain records in memory once a server has stored them', async () => {
   const records = new Records()
   const replica = { ...REPLICA, nextRecord: () => records.next() }
   await writeLog(await openAtServer(), replica, { fromSnapshot: false, offersVote: false, slot: { pending: null } })
   expect(records.held).toBeLessThan(3)
 })
 
-test('a leader keeps no records that it has written with the vote of a server', async () => {
+test('a leader does not retain records in memory that it has written with the vote of a server', async () => {
   const records = new Records()
   const nextWrite: VotingReplica['nextWrite'] = async () => {
     const record = await records.next()
@@ -85,7 +85,7 @@ test('a leader keeps no records that it has written with the vote of a server', 
   expect(records.held).toBeLessThan(6)
 })
 
-test('no more writes are on their way to a server after many snapshots than before', async () => {
+test('the number of writes in flight to a server does not grow with the number of snapshots', async () => {
   const records = new Records()
   let stored = 0
   let most = 0

@@ -78,7 +78,7 @@ test(
 test('an invalid description ends the attempt, with the reason', async () => {
   const one = side(false, () => undefined)
   one.pair.signal({ type: 'offer', sdp: 'nothing of the kind' })
-  expect(await one.closed).toContain('a signal that does not fit')
+  expect(await one.closed).toContain('an invalid signal')
   one.pair.signal({ type: 'offer', sdp: 'nothing of the kind' })
 })
 
@@ -106,7 +106,7 @@ test('usual ICE addresses are accepted', () => {
   expect(() => checkIceServers(webRtc, [{ urls: 'stun:stun.example.org' }, turn])).not.toThrow()
 })
 
-test('an attempt with too many signals is given up', async () => {
+test('an attempt with too many signals is aborted', async () => {
   const one = side(false, () => undefined)
   const candidate = { candidate: 'candidate:1 1 UDP 1 192.0.2.1 1 typ host', sdpMid: '0', sdpMLineIndex: 0 }
   for (let i = 0; i < 300; i++) one.pair.signal({ type: 'candidate', candidate })

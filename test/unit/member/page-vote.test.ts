@@ -29,13 +29,13 @@ const voteOf = (of: EnsembleId, keepers: readonly string[], keepVote = false): P
     ({ message }) => void told.push(message),
   )
 
-const RECOVER = 'This page waits for replica 7. If it never comes back, `recover` goes on without it.'
+const RECOVER = 'This page waits for replica 7. If it never comes back, `recover` continues without it.'
 
-test('a page that waits for the vote at a server is told so by the name of that, without its token', () => {
+test('the notice of a page that waits for the vote at a server names that server, without its token', () => {
   voteOf(ensemble, []).noQuorum(`This page waits for replica ${witness}.`, witness)
   expect(told).toEqual([
     expect.stringMatching(
-      /^The signaling server signal\.example\.org has the only vote, and this page does not reach it/,
+      /^The signaling server signal\.example\.org has the only vote, and this page cannot reach it/,
     ),
   ])
   expect(voteOf(ensemble, []).names([page, witness])).toEqual({
@@ -71,7 +71,7 @@ test('a download is reported with its progress every two seconds', () => {
   expect(told.map((message) => message.split(': ')[1])).toEqual(['2.0 of at most 40.0 MB.', '4.0 of at most 40.0 MB.'])
 })
 
-test('`recover` is advised only once the server is known to have nothing that helps', () => {
+test('`recover` is advised only once the server is known to have no usable data', () => {
   const pageVote = voteOf(ensemble, [url])
   pageVote.vote.reached({ name: 'connecting' }, 0)
   pageVote.noQuorum(RECOVER, page)
@@ -95,19 +95,19 @@ test('the vote may move once a second device is expected, which all pages of the
   expect(voteOf(ensemble, [url]).vote.mayMove()).toBe(true)
 })
 
-test('the loss of the vote is told once', () => {
+test('the loss of the vote is reported once', () => {
   const { vote } = voteOf(ensemble, [url])
   vote.lost()
   vote.lost()
   expect(told).toEqual([expect.stringMatching(/signal\.example\.org has lost what it kept.*recover/)])
 })
 
-test('a page is told once why its server keeps nothing more, and when that is over', () => {
+test('a page is notified once when its server stops storing writes, with the reason, and when it resumes', () => {
   const { vote } = voteOf(ensemble, [url])
   for (const why of [null, 'full', 'full', null, 'failed'] as const) vote.refused(why)
   expect(told).toEqual([
     expect.stringMatching(/^The signaling server signal\.example\.org has no more room/),
-    expect.stringMatching(/keeps new data again/),
+    expect.stringMatching(/stores new data again/),
     expect.stringMatching(/cannot write to its disk/),
   ])
 })

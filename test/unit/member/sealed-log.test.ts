@@ -54,8 +54,8 @@ const record = (text: string, snapshot = false): ServerLogRecord => ({
 const texts = async (log: SealedLog): Promise<string[]> =>
   (await log.read()).map(({ content }) => Buffer.from(concat(content)).toString())
 
-describe('a sealed log at a signaling server', () => {
-  test('comes back whole, also after the server was started again, and without the name of the ensemble', async () => {
+describe('an encrypted log at a signaling server', () => {
+  test('is read back intact, also after a server restart, and without the name of the ensemble', async () => {
     const log = await open()
     expect([log.summary.next === 0, await log.wholeEnd()]).toEqual([true, null])
     const large = 'large '.repeat(10_000)
@@ -73,7 +73,7 @@ describe('a sealed log at a signaling server', () => {
     expect(await texts(await open())).toEqual(['the tree', large, 'more', 'last'])
   })
 
-  test('begins with the newest whole snapshot', async () => {
+  test('starts with the newest complete snapshot', async () => {
     const log = await open()
     for (const one of [record('old', true), record('1'), record('new '.repeat(10_000), true), record('2')])
       await log.append(one)
@@ -82,7 +82,7 @@ describe('a sealed log at a signaling server', () => {
     expect(server.health.kept.bytes).toBeLessThan(41_000)
   })
 
-  test('has an uploaded snapshot in place of the records before its mark, and nowhere else', async () => {
+  test('accepts an uploaded snapshot only in place of the records before its mark', async () => {
     for (const isMoved of [false, true]) {
       const log = await open()
       for (const one of [record('old', true), record('1'), record('2')]) await log.append(one)
@@ -98,14 +98,14 @@ describe('a sealed log at a signaling server', () => {
     }
   })
 
-  test('refuses a page that does not know what another one has written', async () => {
+  test('refuses writes from a page that has not seen what another page has written', async () => {
     const [one, other] = [await open(), await open()]
     await one.append(record('first', true))
     await expect(other.append(record('second', true))).rejects.toMatchObject({ reason: 'moved' })
     expect(await texts(await open())).toEqual(['first'])
   })
 
-  test('takes more records before the first one is stored, and refuses all that follow one that is refused', async () => {
+  test('accepts pipelined records, and refuses all that follow a refused one', async () => {
     const log = await open()
     await log.append(record('tree', true))
     const large = '2'.repeat(100_000)
@@ -140,7 +140,7 @@ describe('a sealed log at a signaling server', () => {
     await (await open()).hold()
   })
 
-  test('tells that another browser has used it', async () => {
+  test('reports that another browser has used it', async () => {
     const [ann, bob] = [new Uint8Array(8).fill(1), new Uint8Array(8).fill(2)]
     const log = await open(ensemble, keys.log, ann)
     await log.append(record('tree', true))
@@ -154,7 +154,7 @@ describe('a sealed log at a signaling server', () => {
     expect(log.status.others).toBe(true)
   })
 
-  test('leaves out a record that is not whole, and finds the end before it without reading the whole log', async () => {
+  test('skips an incomplete record, and finds the preceding end without reading the whole log', async () => {
     const log = await open()
     const tree = 'tree'.repeat(1_000_000)
     await log.append(record(tree, true))
@@ -191,7 +191,7 @@ describe('a sealed log at a signaling server', () => {
     socket.terminate()
   })
 
-  test('says why the server takes no more', async () => {
+  test('reports why the server refuses further writes', async () => {
     await server.close()
     server = await start(false, { keepBytesPerEnsemble: 50_000 })
     const log = await open()

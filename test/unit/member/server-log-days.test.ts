@@ -103,7 +103,7 @@ test('writes continue while a snapshot is uploaded, and the upload resumes on a 
   expect((await client.getData('/note')).data).toEqual(new TextEncoder().encode('4'))
 })
 
-test('a device downloads what it lacks, also if a snapshot has replaced that', TEST, async () => {
+test('a device downloads the entries that it lacks, even if a snapshot has replaced them', TEST, async () => {
   await serve()
   const ann = await founder()
   await fill(ann)
@@ -131,7 +131,7 @@ test('a device downloads what it lacks, also if a snapshot has replaced that', T
   expect(bob.bytes.down).toBeLessThan(written * 20_000 + 300_000)
 })
 
-test('an import beyond the quota goes on without the server, and the vote returns after a deletion', TEST, async () => {
+test('an import beyond the quota continues without the server, whose vote returns after a deletion', TEST, async () => {
   await serve({ keepBytesPerEnsemble: 2_000_000 })
   const ann = await founder()
   const paths = Array.from({ length: 40 }, (_, n) => `/n${n}`)
@@ -167,7 +167,7 @@ const DAMAGE: Readonly<Record<string, (logs: string) => Promise<void>>> = {
 }
 
 for (const [where, damage] of Object.entries(DAMAGE))
-  test(`a flipped bit in ${where} is named, and a page that has the data repairs the log`, TEST, async () => {
+  test(`a flipped bit in ${where} is reported, and a page that has the data repairs the log`, TEST, async () => {
     await serve()
     const ann = await founder()
     await fill(ann)

@@ -68,7 +68,7 @@ async function appendHalfARecord(): Promise<void> {
 for (const isCut of [false, true]) {
   const log = isCut ? 'a log that ends in half a record' : 'the log at a server'
 
-  test(`a leader replaces what it lacks of ${log} only after a pause, and with a copy`, async () => {
+  test(`a leader that lacks records of ${log} overwrites them only after a wait and a backup`, async () => {
     const did: string[] = []
     await lead(leader('{"last":1}', false, did), did)
     if (isCut) await appendHalfARecord()

@@ -197,7 +197,7 @@ describe('the vote at a signaling server', () => {
     await expect.poll(() => bob.did.at(-1), { timeout: 20_000 }).toMatch(/^ended: (closed|held|moved)$/)
   })
 
-  test('is found by a page that does not know of it, although others seem to be there', async () => {
+  test('is discovered by a page that does not know about it, even if other members seem present', async () => {
     const [ann, bob] = [new Page(), new Page()]
     ann.last = 1
     ann.moves = true
@@ -209,7 +209,7 @@ describe('the vote at a signaling server', () => {
     await takenFrom(ann, bob)
   })
 
-  test('is left alone by a replica without a use for it, which goes on writing its log there', async () => {
+  test('is ignored by a replica that does not need it, which still writes its log to the server', async () => {
     const ann = new Page()
     ann.wanted = false
     ann.moves = true
@@ -222,7 +222,7 @@ describe('the vote at a signaling server', () => {
     expect(ann.did).toEqual([])
   })
 
-  test('is offered as soon as the server tells of another browser', async () => {
+  test('is offered as soon as the server reports another browser', async () => {
     const [ann, bob] = [new Page(), new Page()]
     ann.last = 1
     ann.is('leading')

@@ -72,7 +72,7 @@ const paths = async (device: KeptDevice): Promise<readonly string[]> =>
   [...(await device.client.getChildren('/')).children].filter((name) => name !== 'zookeeper' && name !== 'tk').sort()
 
 describe('the vote at a signaling server', () => {
-  test('lets two devices take turns that are never on together, also after the server was started again', async () => {
+  test('lets two devices that are never online together write in turn, also after a server restart', async () => {
     const [ann, bob] = devices as [KeptDevice, KeptDevice]
     await bob.off()
     await write(ann, '/0')
@@ -98,7 +98,7 @@ describe('the vote at a signaling server', () => {
     }
   }, 120_000)
 
-  test('lets the other device write on, whichever falls silent', async () => {
+  test('lets either device continue writing when the other one becomes unreachable', async () => {
     const [ann, bob] = devices as [KeptDevice, KeptDevice]
     await link(ann.tab, bob.tab)
     await write(ann, '/0')
@@ -119,7 +119,7 @@ describe('the vote at a signaling server', () => {
     }
   }, 120_000)
 
-  test('is back after the server was restored from a backup, if a device that knows more comes first', async () => {
+  test('recovers after the server is restored from a backup, if a device with newer data is first', async () => {
     const [ann, bob] = devices as [KeptDevice, KeptDevice]
     await bob.off()
     await write(ann, '/0')
@@ -138,7 +138,7 @@ describe('the vote at a signaling server', () => {
     expect(await paths(bob)).toEqual(['0', '1', '2', '3', '4'])
   }, 120_000)
 
-  test('never mixes what a restored server has with what a device had more, which keeps its own as a copy', async () => {
+  test('never merges a restored server log with newer writes of a device, which keeps them as a copy', async () => {
     const [ann, bob] = devices as [KeptDevice, KeptDevice]
     await bob.off()
     await write(ann, '/0')
@@ -160,7 +160,7 @@ describe('the vote at a signaling server', () => {
     expect(ann.tab.disk.copies).toHaveLength(1)
   }, 120_000)
 
-  test('is lost with the folder of the server, and each device says so', async () => {
+  test('is lost with the folder of the server, and each device reports the loss', async () => {
     const [ann, bob] = devices as [KeptDevice, KeptDevice]
     await bob.off()
     await write(ann, '/0')

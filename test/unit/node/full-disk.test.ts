@@ -11,7 +11,7 @@ import { ENSEMBLE } from '../replica/tabs.ts'
 
 afterEach(() => vi.restoreAllMocks())
 
-test('the disk of a server that has the vote is full: the page is told so, and its writes go on when there is room', async () => {
+test('a page is notified when the disk of a voting server is full, and writes resume once it has space', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'full-disk-'))
   const opened = vi.spyOn(LevelStore, 'open')
   const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, keep: folder, firstStart: true })

@@ -45,7 +45,7 @@ const ensemble = (): GatewayOptions['ensemble'] & object => ({
   create: 'always',
 })
 
-test('the directory of a member is refused without the options of its ensemble, because the gateway would wait for ever', async () => {
+test('the directory of a member is refused without `ensemble`, because the gateway would wait forever', async () => {
   await leaveMembersLog()
   const started = Gateway.start({ listen: HERE, data })
   await expect(started).rejects.toMatchObject({ code: 'BadArguments', path: 'ensemble' })

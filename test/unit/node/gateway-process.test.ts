@@ -56,7 +56,7 @@ test('a gateway survives a signaling server that is unreachable, restarts or end
   await connections().toBe(1)
 })
 
-test('a gateway whose disk is full ends and reports why, instead of going on without a log', async () => {
+test('a gateway whose disk is full exits and reports why, instead of continuing without a log', async () => {
   gateway = new GatewayProcess(['--data', data], {}, 2000)
   const port = Number(await gateway.waitFor(/clients at 127\.0\.0\.1:(\d+)/))
   const client = Client.connect(() => connectTcp(HERE.host, port), { clock: nodeClock, random: Math.random })

@@ -130,7 +130,7 @@ test('a gateway of an ensemble rejects if its signal aborts the start, whether i
   }
 })
 
-test('the totals of packets and latencies include clients that have gone', async () => {
+test('the totals of packets and latencies include disconnected clients', async () => {
   const client = await open()
   await client.create('/counted', 'x')
   await client.close()

@@ -21,7 +21,7 @@ interface Tasks {
   readonly slow: TaskType<null, null>
 }
 
-test('a page that says goodbye to a gateway gives its tasks back: they do not count as crashed', async () => {
+test('a page that disconnects gracefully from a gateway returns its tasks without counting a crash', async () => {
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-goodbye-'))
   const listen = { host: HOST, port: 0 }
   const signal = await SignalServer.start({ listen, firstStart: true })

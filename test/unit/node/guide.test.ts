@@ -41,7 +41,7 @@ test('the example of docs/guides/node.md starts a gateway and ends', () =>
     expect(line).toMatch(/^ZooKeeper clients can connect to 127\.0\.0\.1:\d+\n$/)
   }))
 
-test('the program of docs/guides/node.md that is signaling server and gateway has members', {
+test('a member can join the combined signaling server and gateway of docs/guides/node.md', {
   timeout: 90_000,
 }, async () => {
   const taken = createServer().listen(0, '127.0.0.1')

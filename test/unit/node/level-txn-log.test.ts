@@ -67,7 +67,7 @@ it("the directory of a signaling server is refused, and stays that server's", as
   await again.close()
 })
 
-it('a log keeps its entries and its identity after closing, and is founded only once', async () => {
+it('a log keeps its entries and its identity after closing, and is created only once', async () => {
   const at = directory()
   const first = await openLevelLog(at, { newIdentity: () => ({ ...identity, entries: run(1, 1, 2) }) })
   await first.log.write([{ kind: 'append', entries: run(1, 3, 3) }], STRICT)
@@ -142,7 +142,7 @@ it('a log of a later format is left unchanged, with its incarnation', async () =
   }
 })
 
-it('a log gives back the disk space of what a snapshot has replaced', async () => {
+it('a log frees the disk space of the entries that a snapshot has replaced', async () => {
   const { log } = await openLevelLog(directory(), { newIdentity })
   const value = () => crypto.getRandomValues(new Uint8Array(60_000))
   for (let n = 1; n <= 500; n++) {

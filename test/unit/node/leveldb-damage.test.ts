@@ -47,7 +47,7 @@ test('an intact folder opens, also with padding at the end of a block', async ()
   expect(await writesIn(copyWith((log) => log))).toBe(SIZES.length)
 })
 
-test.for([0, 1, 2, 5])('a flipped bit in write %i is named, and the remedy keeps the writes before it', async (n) => {
+test.for([0, 1, 2, 5])('a flipped bit in write %i is reported, and the remedy keeps earlier writes', async (n) => {
   const [start, end] = [ends[n - 1] ?? 0, ends[n] as number]
   // These offsets hit the checksum, the length, the type and the content.
   for (const at of [start, start + 4, start + 5, start + 6, (start + end) >> 1, end - 1]) {

@@ -31,7 +31,7 @@ async function start(...more: string[]): Promise<string> {
   return /ws:\S+/.exec(line)?.[0] ?? line
 }
 
-test('a server that is killed while it writes has everything that it has confirmed', async () => {
+test('a server that is killed while writing retains every write that it has acknowledged', async () => {
   expect(await start()).toContain('--first-start')
   const { log: key, topic } = await deriveSecretKeys(new Uint8Array(32), 'notes', crypto.subtle)
   const open = (url: string) =>

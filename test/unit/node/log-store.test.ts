@@ -58,8 +58,8 @@ async function numbers(logs: LogStore, number = 0, backward = false) {
   return typeof blocks === 'string' ? blocks : blocks.map((one) => one.number)
 }
 
-describe('the folder of a server that keeps logs', () => {
-  it('has after a restart what it has confirmed', async () => {
+describe('the log store of a signaling server', () => {
+  it('retains acknowledged writes across a restart', async () => {
     const logs = await start()
     expect(await append(logs, block(0, WHOLE))).toBeNull()
     expect(await Promise.all([1, 2, 3].map((n) => append(logs, block(n))))).toEqual([null, null, null])
@@ -70,7 +70,7 @@ describe('the folder of a server that keeps logs', () => {
     expect(await append(again, block(4))).toBeNull()
   })
 
-  it('takes one of two blocks with one number, and none that follows another one', async () => {
+  it('accepts only one of two blocks with the same number, and no block with the wrong predecessor', async () => {
     const logs = await start()
     await append(logs, block(0, WHOLE))
     expect(await Promise.all([append(logs, block(1)), append(logs, block(1))])).toEqual([null, 'moved'])
@@ -79,7 +79,7 @@ describe('the folder of a server that keeps logs', () => {
     expect(await numbers(logs)).toEqual([0, 1])
   })
 
-  it('begins with a snapshot, and goes on when that is whole', async () => {
+  it('must start with a snapshot, and accepts further blocks once that is complete', async () => {
     const logs = await start()
     expect(await append(logs, block(0))).toBe('moved')
     expect(await append(logs, block(0, ENDS))).toBe('moved')
@@ -90,7 +90,7 @@ describe('the folder of a server that keeps logs', () => {
     expect(await append(logs, block(2))).toBeNull()
   })
 
-  it('drops the blocks before a new snapshot once that is whole, and never before', async () => {
+  it('drops the blocks before a new snapshot only once that snapshot is complete', async () => {
     const logs = await start()
     await append(logs, block(0, WHOLE))
     await append(logs, block(1))
@@ -102,7 +102,7 @@ describe('the folder of a server that keeps logs', () => {
     expect([await numbers(again), again.bytes]).toEqual([[2, 3], 64])
   })
 
-  it('refuses what exceeds a limit, and takes a smaller snapshot in its place', async () => {
+  it('refuses a write that exceeds a limit, and accepts a smaller snapshot instead', async () => {
     const logs = await start({ perEnsemble: 200, inAll: 500 })
     await append(logs, block(0, WHOLE))
     expect(await append(logs, block(1, null, 100))).toBeNull()
@@ -116,7 +116,7 @@ describe('the folder of a server that keeps logs', () => {
     expect(others).toEqual([null, null, 'full'])
   })
 
-  it('finds the ensemble of a topic that was written last', async () => {
+  it('finds the most recently written ensemble of a topic', async () => {
     const logs = await start()
     expect(await logs.newest(topic)).toBeNull()
     await append(logs, block(0, WHOLE))
@@ -126,7 +126,7 @@ describe('the folder of a server that keeps logs', () => {
     expect(await logs.newest(ensemble)).toBeNull()
   })
 
-  it('can be read while its disk is full, and takes blocks again when there is room', async () => {
+  it('can be read while its disk is full, and accepts blocks again once there is space', async () => {
     const opened = vi.spyOn(LevelStore, 'open')
     const logs = await start()
     const store = await opened.mock.results[0]?.value
@@ -172,7 +172,7 @@ describe('the folder of a server that keeps logs', () => {
     }
   })
 
-  it('leaves the connection that votes some room that no other one gets', async () => {
+  it('reserves some space for the voting connection', async () => {
     const logs = await start({ perEnsemble: 1000, inAll: 1000 })
     const bob = { browser: null }
     await append(logs, block(0, WHOLE), ann)
@@ -186,7 +186,7 @@ describe('the folder of a server that keeps logs', () => {
     expect(await append(logs, block(3, null, 50), ann)).toBe('full')
   })
 
-  it('tells a browser that another one has used its log, also after a restart', async () => {
+  it('reports to a browser that another browser has used its log, also after a restart', async () => {
     const logs = await start()
     await append(logs, block(0, WHOLE), { browser: 'ann' })
     expect([logs.visited(id, 'ann'), logs.visited(id, null), logs.visited(id, 'bob')]).toEqual([false, false, true])
@@ -285,7 +285,7 @@ describe('the folder of a server that keeps logs', () => {
       return logs
     }
 
-    it('takes writes meanwhile, resumes after a restart, and switches with the last block', async () => {
+    it('accepts writes meanwhile, resumes after a restart, and switches with the last block', async () => {
       const before = await marked()
       expect(await upload(before, 8)).toBeNull()
       expect(await append(before, block(11))).toBeNull()
@@ -306,13 +306,13 @@ describe('the folder of a server that keeps logs', () => {
       expect(again.bytes).toBe(2064 + 96 + 2 * 132)
     })
 
-    it('does not count it against the quota, and gives it up when it exceeds the quota itself', async () => {
+    it('does not count it against the quota, and discards it if it exceeds the quota by itself', async () => {
       const logs = await marked({ perEnsemble: 1500 })
       expect([await upload(logs, 7), await append(logs, block(11))]).toEqual([null, null])
       expect([await upload(logs, 8), logs.bytes]).toEqual(['full', 1320 + 64])
     })
 
-    it('needs a whole record after it, where pages find the tag to append to', async () => {
+    it('needs a complete record after it, in which pages find the tag to append to', async () => {
       const logs = await start()
       await append(logs, block(0, WHOLE))
       await logs.upload(id, 1, tag(1), 'a', ann)
@@ -323,7 +323,7 @@ describe('the folder of a server that keeps logs', () => {
       expect(await upload(logs, 0)).toBeNull()
     })
 
-    it('refuses the reads of a page that was told of the log before, and takes no damage from it', async () => {
+    it('refuses reads and ignores damage reports from a page that still refers to the old log', async () => {
       const logs = await marked()
       const bob: LogUser = { browser: null }
       await logs.use(id, bob)
@@ -333,7 +333,7 @@ describe('the folder of a server that keeps logs', () => {
       expect(logs.get(id)?.damaged).toBeUndefined()
     })
 
-    it('deletes it on the next day if no page is there to resume it', async () => {
+    it('deletes it on the next day if no page resumes it', async () => {
       vi.useFakeTimers({ toFake: ['Date'] })
       try {
         const logs = await marked()
@@ -348,7 +348,7 @@ describe('the folder of a server that keeps logs', () => {
     })
   })
 
-  it('has only those logs in memory that a connection uses', async () => {
+  it('keeps only the logs in memory that a connection uses', async () => {
     const logs = await start()
     const bob = { browser: null }
     await append(logs, block(0, WHOLE))
@@ -363,7 +363,7 @@ describe('the folder of a server that keeps logs', () => {
     expect([await last, logs.get(id)?.next, logs.size, logs.bytes]).toEqual(['moved', 1, 1, 32])
   })
 
-  it('deletes what no page has visited for some days, without those on which the server did not run', async () => {
+  it('deletes logs that no page has visited for some days, not counting server downtime', async () => {
     vi.useFakeTimers({ toFake: ['Date'] })
     const pass = (days: number) => vi.setSystemTime(Date.now() + days * 86_400_000)
     const other = `${topic}/${'c'.repeat(32)}`

@@ -192,7 +192,7 @@ describe('the end of a connection', () => {
     await expect.poll(() => proxy.connections).toBe(0)
   })
 
-  test('comes at once if no server can be reached', async () => {
+  test('is immediate if no server can be reached', async () => {
     await start({ zookeeper: [{ host: HOST, port: 1 }] })
     const socket = new WebSocket(url())
     const code = await new Promise((resolve) => socket.on('close', resolve))

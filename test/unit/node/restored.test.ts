@@ -29,7 +29,7 @@ async function withNode(data: string): Promise<void> {
   await gateway.close()
 }
 
-test('a log knows that its directory was copied, once', async () => {
+test('a log reports once that its directory was copied', async () => {
   const [data, backup] = [join(folder, 'data'), join(folder, 'backup')]
   await withNode(data)
   const open = async () => {
@@ -44,7 +44,7 @@ test('a log knows that its directory was copied, once', async () => {
   expect([await open(), await open()]).toEqual([true, false])
 })
 
-test('what a gateway has set aside can be opened as a gateway of its own', async () => {
+test('a set-aside copy of a gateway can be opened as a standalone gateway', async () => {
   const data = join(folder, 'data')
   await withNode(data)
   const { log, recovered } = await openLevelLog(data, { newIdentity: never })

@@ -70,7 +70,7 @@ describe('the shell', () => {
     expect(code).toBe(0)
   })
 
-  test('prints errors, goes on, and ends with exit code 1', async () => {
+  test('prints errors, continues, and exits with code 1', async () => {
     const { code, lines } = await shell(['get /nothing', 'foo', 'get', 'get -z /', 'get "', 'setAcl / x', 'ls /'])
     expect(lines).toEqual([
       'NoNode: /nothing',
@@ -84,7 +84,7 @@ describe('the shell', () => {
     expect(code).toBe(1)
   })
 
-  test('takes the options of recursive commands as zkCli does, and says which one shows nothing', async () => {
+  test('accepts the options of recursive commands as zkCli does, and warns if one has no effect', async () => {
     const { code, lines, notices } = await shell([
       'create /r',
       'create /r/a',
@@ -146,7 +146,7 @@ describe('the shell', () => {
     expect(String(output.read())).toContain('  ls [-s] [-w] [-R] path\n')
   })
 
-  test('reports at once why it has no session yet, and again when it gives up', async () => {
+  test('reports immediately why it has no session yet, and again when it gives up', async () => {
     const patience = vi.spyOn(AbortSignal, 'timeout').mockImplementation(() => {
       const end = new AbortController()
       setTimeout(() => end.abort(), 1500)
@@ -165,7 +165,7 @@ describe('the shell', () => {
     patience.mockRestore()
   })
 
-  test('runs the one command of its arguments', async () => {
+  test('runs a single command given as arguments', async () => {
     expect(await shell([], ['ls', '/'])).toEqual({ code: 0, lines: ['[zookeeper]'], notices: [] })
     await expect(shell([], ['get', '/nothing'])).rejects.toMatchObject({ code: 'NoNode' })
   })

@@ -59,7 +59,7 @@ async function media(urls: Parameters<typeof connectMedia>[0]['urls']) {
   return { servers, told, sockets }
 }
 
-test('signaling that is attached while the previous process has the folder takes it over afterwards', async () => {
+test('attached signaling takes over the folder once the previous process releases it', async () => {
   const before = await start({ keep, firstStart: true })
   const topic = hex()
   await (await Client.to(before.url, null)).ask({ type: 'founded', topic, ensemble: topic })
@@ -87,7 +87,7 @@ test('signaling that is attached while the previous process has the folder takes
   expect([await found(url, topic), await found(url)]).toMatchObject([{ reason: 'founded' }, { type: 'grant' }])
 })
 
-test('a start waits for a locked folder if it may, and warns of a firstStart that was left in', async () => {
+test('startup waits for a locked folder if allowed, and warns about a leftover firstStart', async () => {
   const before = await start({ keep, firstStart: true })
   await expect(start({ keep })).rejects.toMatchObject({ code: 'StorageFailed' })
   const next = start({ keep, firstStart: true, openTimeout: 20_000 })
@@ -97,7 +97,7 @@ test('a start waits for a locked folder if it may, and warns of a firstStart tha
   expect(notices.join()).toContain('Remove --first-start')
 })
 
-test('a full disk fails the health check, and everything works again when there is room', async () => {
+test('a full disk fails the health check, and the server recovers once there is space', async () => {
   const opened = vi.spyOn(LevelStore, 'open')
   const { url, get } = await start({ keep, firstStart: true, path: '/signal' })
   const failing = {

@@ -170,7 +170,7 @@ describe('the permission to connect', () => {
     expect(server.health.refused).toBeGreaterThanOrEqual(5)
   })
 
-  test('is refused to a page with the true reason, of which the server tells once', async () => {
+  test('is refused to a page with the real reason, which the server logs once', async () => {
     const notices: string[] = []
     const server = await start({ connectionsPerAddress: 1, notice: (message) => notices.push(message) })
     const origin = 'https://app.example'
@@ -227,7 +227,7 @@ test('a server can be closed while the application still decides about a connect
   await server.close()
 })
 
-describe('founding by WebSocket', () => {
+describe('creating an ensemble over WebSocket', () => {
   test('is granted to one of two pages, and confirmed', async () => {
     const server = await start({ founding: { youth: 0 } })
     const [a, b] = await Promise.all([page(server), page(server)])
@@ -256,7 +256,7 @@ describe('a signaling server', () => {
       http.listen(0, HOST, () => resolve(`${HOST}:${(http.address() as AddressInfo).port}`))
     })
 
-  test('leaves the other paths of an HTTP server alone, which goes on when signaling ends', async () => {
+  test('ignores the other paths of an HTTP server, which keeps running when signaling ends', async () => {
     const http = createServer((_, response) => response.end('a page'))
     const attached = attachSignal(http, { path: '/signal' })
     const others: (string | undefined)[] = []
@@ -283,7 +283,7 @@ describe('a signaling server', () => {
     expect(await (await fetch(`http://${at}/`)).text()).toBe('a page')
   })
 
-  test('reports a directory that cannot be opened only where it keeps trying', async () => {
+  test('emits a notice for a directory that cannot be opened only if it keeps retrying', async () => {
     const notices: string[] = []
     const options = { data: import.meta.filename, notice: (message: string) => notices.push(message) }
     await expect(start(options)).rejects.toMatchObject({ code: 'StorageFailed' })
@@ -335,7 +335,7 @@ describe('a signaling server', () => {
     [[], /For 30 s no page may found.*--first-start.*--data DIR/s],
     [['--first-start'], /introducing pages at [^ ]*$/],
   ])(
-    'started by the command with %j reports whether pages may found ensembles',
+    'started by the command with %j reports whether pages may create ensembles',
     async (args, expected) => {
       const command = ['--import', 'tsx', 'src/node/cli.ts', 'signal', '--listen', `${HOST}:0`, ...args]
       const child = spawn(process.execPath, command, { stdio: ['ignore', 'pipe', 'pipe'] })

@@ -8,7 +8,7 @@ import { connectTcp } from '../../../src/node/net/tcp-pipe.ts'
 import { SignalServer } from '../../../src/node/signal/server.ts'
 import { GatewayProcess, WITHOUT_WEBRTC } from './gateway-process.ts'
 
-test('a member takes up the data over a slow network without beginning again', async () => {
+test('a member downloads the data over a slow network without starting over', async () => {
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-slow-'))
   const signal = await SignalServer.start({
     listen: { host: '127.0.0.1', port: 0 },

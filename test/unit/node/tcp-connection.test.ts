@@ -19,7 +19,7 @@ test.each([
   { requests: 20_000, bytes: 1000, read: LIMITS.requestsOutstandingMax + CHUNK / 1000 },
   { requests: 64, bytes: 1_000_000, read: (LIMITS.requestsOutstandingBytesMax + CHUNK) / 1_000_000 + 1 },
 ])(
-  'of $requests requests of $bytes bytes a limited number is read until answers are sent',
+  'of $requests requests of $bytes bytes, only a limited number is read until responses are sent',
   async (one) => {
     const server = createServer()
     const accepted = new Promise<Socket>((resolve) => server.once('connection', resolve))

@@ -29,7 +29,7 @@ function connectRequest(withReadOnly: boolean): Buffer {
   return request
 }
 
-test('before it serves, the port says that the process runs, and turns clients away', async () => {
+test('before it serves, the port reports that the process is alive, and disconnects clients', async () => {
   const listener = new TcpListener()
   const { port } = await listener.listen(HERE)
   try {
@@ -75,7 +75,7 @@ const packetsAfter = (bytes: Buffer, count: number): Promise<readonly Buffer[]> 
     })
   })
 
-test('a client that leaves out `readOnly` gets an answer without it, and then all others whole', async () => {
+test('a client that omits `readOnly` gets a connect response without it, and later responses unchanged', async () => {
   // A ping, which may be answered in the same frame.
   const ping = Buffer.from([0, 0, 0, 8, 0xff, 0xff, 0xff, 0xfe, 0, 0, 0, 11])
   const [older, pong] = await packetsAfter(Buffer.concat([connectRequest(false), ping]), 2)

@@ -33,7 +33,7 @@ test('a tab that is opened alone runs the dead voters with their logs, and has e
   await time.until(() => last.replica.peer.role.kind === 'leading')
 })
 
-test('a tab adopts at once if its browser has no other tab and all the logs', async () => {
+test('a tab adopts immediately if its browser has no other tab and has all the logs', async () => {
   const { time, disks } = await threeDead()
   const last = new LastTab(time, 3, disks)
   last.isAlone = true
@@ -152,7 +152,7 @@ test('the vote of a frozen tab is left alone, and adopted when that tab has died
   expect(last.adopted.has(1)).toBe(false)
 })
 
-test('a log of a later build is tried once, and does not keep others from being adopted', async () => {
+test('a log of a newer version is tried once, and does not keep others from being adopted', async () => {
   const { time, disks } = await threeDead()
   const last = new LastTab(time, 3, disks)
   last.unreadable.set(1, 'UpdateNeeded')
@@ -314,7 +314,7 @@ test('if two tabs die, and only one of them voted, a tab that is opened afterwar
   expect((await last.replica.inspect()).voters).toEqual([2])
 })
 
-test('if all tabs that vote are closed at once, all other tabs are served', async () => {
+test('if all voting tabs are closed simultaneously, all other tabs are served', async () => {
   const { time, disks } = await withObservers(3)
   const held = new Set<number>()
   const left = [4, 5, 6].map((id) => new LastTab(time, id, disks, held))

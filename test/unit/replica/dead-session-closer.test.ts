@@ -27,7 +27,7 @@ it('waits until the replica can handle requests', () => {
   expect(asked).toEqual([session])
 })
 
-it('requests the end at once, and again until the session is gone', async () => {
+it('requests the end of the session immediately, and retries until the session is gone', async () => {
   const { asked, saidGoodbye, alive, closer } = ensemble()
   closer.serving(true)
   closer.add(session, 'crashed')

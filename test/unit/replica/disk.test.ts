@@ -9,7 +9,7 @@ import { MemoryTxnLog } from '../../memory-txn-log.ts'
 import { Tab } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
 
-test('soon after the last write, the disk knows that it was committed', async () => {
+test('soon after the last write, its commit is recorded on disk', async () => {
   const time = new VirtualTime()
   const tab = new Tab(time, 1)
   const client = tab.client()
@@ -21,7 +21,7 @@ test('soon after the last write, the disk knows that it was committed', async ()
   expect(disk.last).toBe(replica.peer.committed)
 })
 
-test('what a log has on the disk at once is stored when `flush` returns, and is not reported again', async () => {
+test('a synchronous log write is reported as stored by `flush`, and is not reported again', async () => {
   const calls: string[] = []
   const log = {
     writeNow: (changes: readonly { readonly kind: string }[]) => {
@@ -44,7 +44,7 @@ test('what a log has on the disk at once is stored when `flush` returns, and is 
   expect(reported).toEqual([{ kind: 'stored', write: 2 }])
 })
 
-test('a replica whose log writes at once answers a lone write in fewer turns', async () => {
+test('a replica whose log writes synchronously answers a single write in fewer turns', async () => {
   /** Every write of this log is on its disk when the call returns. */
   const atOnce = {
     writeNow(this: MemoryTxnLog, ...write: Parameters<MemoryTxnLog['write']>): boolean {

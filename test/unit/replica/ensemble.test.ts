@@ -28,7 +28,7 @@ test('three tabs form an ensemble of three voters, and a write through a followe
   expect(tabs.flatMap((tab) => tab.notices)).toEqual([])
 })
 
-test('an observer that becomes a voter goes on serving its clients', async () => {
+test('an observer that becomes a voter continues to serve its clients', async () => {
   const time = new VirtualTime()
   const tabs = [1, 2, 3].map((id) => new Tab(time, id)) as [Tab, Tab, Tab]
   await linkAll(tabs)
@@ -99,7 +99,7 @@ test('a leader that closes hands over, its successor has every write, and the cl
   expect(new Set(states.map(({ server }) => server.digest)).size).toBe(1)
 })
 
-test('the only voter of two tabs leaves the vote to the other one when it closes, and that one goes on', async () => {
+test('the only voter of two tabs hands its vote to the other tab when it closes, and that tab continues', async () => {
   const time = new VirtualTime()
   const [first, second] = [new Tab(time, 1), new Tab(time, 2)]
   await link(first, second)
@@ -141,7 +141,7 @@ test('a replica whose log was claimed by another worker ends, and reports why', 
   expect(third.notices.join()).toMatch(/StorageFailed.*claimed anew/)
 })
 
-test('a peer that sends nonsense loses its link, and the others go on', async () => {
+test('a peer that sends garbage loses its link, and the others continue', async () => {
   const { time, tabs } = await threeVoters()
   const [first, second] = tabs
   // The first link of the second tab is the one to the leader.
@@ -192,7 +192,7 @@ test('a gateway that has the only vote keeps it while it is away, because a page
 })
 
 test.each([50, 300, 500, 900])(
-  'a vote that is handed over by links with a delay of %i ms always has an owner: one of the two goes on alone',
+  'a vote that is handed over by links with a delay of %i ms always has an owner: one of the two continues alone',
   async (ms) => {
     const time = new VirtualTime()
     const [first, second] = [new Tab(time, 1), new Tab(time, 2)]

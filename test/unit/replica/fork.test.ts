@@ -94,7 +94,7 @@ it('a fork is refused if the log of the parent is still empty: an empty fork wou
   expect((await pages.claim({ create: 'never' })).recovered.ensemble).toBe(ensemble)
 })
 
-it('a fork is refused while this browser has a log of a later build, which may be the most recent one', async () => {
+it('a fork is refused while this browser has a log of a newer version, which may be the most recent one', async () => {
   const pages = browser()
   const voter = await pages.claim()
   const { voter: later } = await orphan(pages)
@@ -110,7 +110,7 @@ it('a fork is refused while this browser has a log of a later build, which may b
   expect(await codeOf(pages.claim({ create: 'never', ensemble, fork: begin }))).toBe('Ok')
 })
 
-it('a fork is opened in place of its parent for good: the identity that records it is kept after its vote is gone', async () => {
+it('a fork permanently replaces its parent: the identity that records it is kept after its vote is gone', async () => {
   const pages = browser()
   const { voter } = await orphan(pages)
   const { ensemble: parent } = voter.recovered
@@ -151,7 +151,7 @@ it('a fork is opened in place of its parent for good: the identity that records 
   expect((await pages.claim()).recovered.ensemble).toBe(ensemble)
 })
 
-it('a fork that is interrupted leaves the parent as it was, and nothing of itself', async () => {
+it('an interrupted fork leaves the parent unchanged, and leaves nothing behind', async () => {
   const pages = browser()
   const { voter, last } = await orphan(pages, 2000)
   const { ensemble, replica } = voter.recovered

@@ -34,7 +34,7 @@ async function leaderAndObserver() {
   return { time, leader, observer, ringsIn }
 }
 
-test('an observer wakes four times a second, keeps the shortest session alive, and is quick again once its leader is silent', async () => {
+test('an observer wakes four times a second, keeps short sessions alive, and speeds up without a leader', async () => {
   const { time, leader, observer, ringsIn } = await leaderAndObserver()
   await during(time, observer.client(2000).create('/mine', null, { mode: 'ephemeral' }))
   expect(await ringsIn(10_000)).toBe(40)
@@ -72,7 +72,7 @@ async function row(observers: number) {
   return { time, tabs }
 }
 
-test('the shortest sessions live below four relays, and their reports cost the leader no frames of their own', async () => {
+test('the shortest sessions survive behind four relays, and their reports cost no extra frames', async () => {
   const { time, tabs } = await row(5)
   const [leader, first] = tabs as [Tab, Tab]
   const paths = tabs.map(({ id }) => `/${id}`)

@@ -36,7 +36,7 @@ async function link(a: Member, b: Member): Promise<IntroducingLink> {
 const settled = () => new Promise((resolve) => setTimeout(resolve, 20))
 
 describe('a member', () => {
-  it('introduces a new member to its own neighbours, and them to it, but no further', async () => {
+  it('introduces a new member and its own neighbours to each other, but no further', async () => {
     const [newcomer, friend, far, farther] = [member(1), member(2), member(3), member(4)]
     await link(newcomer, friend)
     await link(friend, far)
@@ -57,7 +57,7 @@ describe('a member', () => {
     expect([friend.received, far.received]).toEqual([['announce'], ['announce', 'offer']])
   })
 
-  it('sends a text directly to a neighbour that it is for', async () => {
+  it('sends a message directly if its receiver is a neighbour', async () => {
     const [a, b, c] = [member(1), member(2), member(3)]
     await link(a, c)
     await link(a, b)
@@ -66,7 +66,7 @@ describe('a member', () => {
     expect([b.received, c.received]).toEqual([[], ['hello']])
   })
 
-  it('sends a text over another member when the link to its receiver has closed, and can be without any link', async () => {
+  it('sends a message via another member if the direct link has closed, and tolerates having no link', async () => {
     const [a, b, c] = [member(1), member(2), member(3)]
     const first = await link(a, b)
     await link(a, c)
@@ -78,7 +78,7 @@ describe('a member', () => {
     expect([b.received, c.received]).toEqual([['x'], []])
   })
 
-  it('passes on a limited number of texts a second for one member', async () => {
+  it('forwards a limited number of messages per second for one member', async () => {
     const [loud, friend, other] = [member(1), member(2), member(3)]
     await link(loud, friend)
     await link(friend, other)
@@ -103,7 +103,7 @@ describe('an introduction', () => {
     }
   })
 
-  it('is refused when it is cut, too long, or has no sender', () => {
+  it('is refused when it is truncated, too long, or has no sender', () => {
     const bytes = encodeIntroduction(one)
     for (let length = 0; length < bytes.length; length++)
       expect(() => decodeIntroduction(bytes.subarray(0, length))).toThrow()

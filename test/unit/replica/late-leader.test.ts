@@ -29,7 +29,7 @@ async function withBusyLeader() {
   return { time, leader, other, hold, release }
 }
 
-test('a leader that was busy for a while goes on, and its clients keep their connections', async () => {
+test('a leader that was busy for a while keeps leading, and its clients keep their connections', async () => {
   const { time, leader, hold, release } = await withBusyLeader()
   const client = leader.client()
   await during(time, client.create('/here', null, { mode: 'ephemeral' }))
@@ -47,7 +47,7 @@ test('a leader that was busy for a while goes on, and its clients keep their con
   expect([marks['late-leader'], marks['lead-resumed']]).toEqual([20, 20])
 })
 
-test('a leader that slept shows nothing old, although its clients ask before it knows of its successor', async () => {
+test('a leader that slept serves no stale reads, even before it knows of its successor', async () => {
   const { time, leader, other, hold, release } = await withBusyLeader()
   const client = leader.client()
   await during(time, client.create('/value', 'old'))

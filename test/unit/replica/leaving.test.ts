@@ -42,7 +42,7 @@ test.each([
   },
 )
 
-test('if the leader of three closes just after one follower went to sleep, the other follower goes on alone', async () => {
+test('if the leader of three closes just after one follower went to sleep, the other continues alone', async () => {
   const { time, tabs } = await threeVoters()
   const [first, second, third] = tabs
   for (const end of third.links.splice(0)) end.close('its laptop sleeps')
@@ -53,7 +53,7 @@ test('if the leader of three closes just after one follower went to sleep, the o
   expect(await serving(second)).toBe(true)
 })
 
-test('if a follower of three closes just after the other one went to sleep, the leader goes on alone', async () => {
+test('if a follower of three closes just after the other one went to sleep, the leader continues alone', async () => {
   const { time, tabs } = await threeVoters()
   const [first, second, third] = tabs
   for (const end of third.links.splice(0)) end.close('its laptop sleeps')
@@ -89,7 +89,7 @@ test('if the only voter closes while the disk of a third tab, which is to get a 
 test.each([
   ['its change to an heir', 1],
   ['the change to three voters', 3],
-])('if the founder closes just after it has proposed %s, over slow links, the others go on', async (_, count) => {
+])('if the creator closes just after it has proposed %s, over slow links, the others continue', async (_, count) => {
   const time = new VirtualTime()
   const [first, ...others] = (await linkedTabs(time, 3, 350)) as [Tab, Tab, Tab]
   await time.until(() => {

@@ -41,7 +41,7 @@ test('when the page with the only vote is closed, a page in another browser is s
   expect((await second.replica.inspect()).voters).toEqual([2])
 })
 
-test('a page that comes back while the new owner of its vote is away reports which replica it waits for, and then both go on', async () => {
+test('a page that returns while the new owner of its vote is away names that replica, then both resume', async () => {
   const time = new VirtualTime()
   const [first, second] = (await linkedTabs(time, ['a', 'b'])) as [Tab, Tab]
   await time.advance(1000)

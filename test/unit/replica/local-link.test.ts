@@ -4,7 +4,7 @@ import { localLink } from '../../../src/replica/links/local-link.ts'
 
 const end = (id: number) => ({ id: id as ReplicaId, about: { incarnation: 1, browser: 'one', format: 2 } })
 
-test('what a replica sends before it closes a link within a worker arrives first, and it gets nothing more', async () => {
+test('messages sent before a link within a worker closes arrive first, and the closer receives no more', async () => {
   const [a, b] = localLink(end(1), end(2), [1 as LinkId, 2 as LinkId])
   const seen: string[] = []
   for (const [name, link] of Object.entries({ a, b })) {

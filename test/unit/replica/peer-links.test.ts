@@ -61,7 +61,7 @@ test.each([
   expect(leaderAfter(commit).propose(...asking)).toEqual(['2: proposal', '3: proposal'])
 })
 
-test('a write through a follower reaches the third disk at once, although the two others hang', async () => {
+test('a write through a follower reaches the third disk immediately, although the two others hang', async () => {
   const { time, tabs } = await threeVoters()
   const [leader, other, asking] = tabs
   const client = asking.client()

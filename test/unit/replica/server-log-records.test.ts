@@ -5,7 +5,7 @@ import { readRecords, type ServerLogEnd, snapshotRecord } from '../../../src/rep
 import type { Entry } from '../../../src/zab/entry.ts'
 import { ENSEMBLE } from './tabs.ts'
 
-test('a page that takes the log of a witness without a vote gets all that its epoch began with', () => {
+test('a page that takes over the log of a non-voting witness gets all entries from before its epoch', () => {
   const base = makeZxid(4, 2)
   const entries = [makeZxid(4, 3), makeZxid(4, 4), makeZxid(6, 1)].map(
     (zxid): Entry => ({ zxid, kind: 'txn', bytes: new Uint8Array(1) }),

@@ -103,8 +103,8 @@ async function two() {
   return { time, a, b, kept: new Kept() }
 }
 
-describe('a log that a server keeps', () => {
-  it('continues the log of a device from its last records, without an entry that was given up', async () => {
+describe('a log stored at a server', () => {
+  it('extends the log of a device with its last records, and drops an abandoned proposal', async () => {
     const { time, a, b, kept } = await two()
     await a.write('/first')
     await kept.from(a)
@@ -132,7 +132,7 @@ describe('a log that a server keeps', () => {
     expect(await b.digest()).toBe(await a.digest())
   })
 
-  it('brings a device that was never there with the others all that they have saved', async () => {
+  it('gives a device that was never online with the others everything that they have saved', async () => {
     const { time, a, b, kept } = await two()
     await kept.from(a)
     await a.write('/first', '/second')
@@ -159,7 +159,7 @@ describe('a log that a server keeps', () => {
     expect(troubles(a, b)).toEqual([])
   })
 
-  it('is not taken by a replica that knows something that it lacks, or that has a leader', async () => {
+  it('is not applied by a replica that has entries that it lacks, or that has a leader', async () => {
     const { time, a, b, kept } = await two()
     await link(a.tab, b.tab)
     await time.advance(3000)
@@ -175,7 +175,7 @@ describe('a log that a server keeps', () => {
     expect(await b.digest()).toBe(digest)
   })
 
-  it('is not taken where it would cut off what only this device knows to be committed', async () => {
+  it('is not applied if that would truncate entries that only this device knows to be committed', async () => {
     const time = new VirtualTime()
     const [a, b] = [new Device(time, 1, true), new Device(time, 2, true)]
     const kept = new Kept()
@@ -199,7 +199,7 @@ describe('a log that a server keeps', () => {
     expect(await b.digest()).toBe(digest)
   })
 
-  it('is replaced by that of a restored leader, which first keeps a copy', async () => {
+  it('is replaced by the log of a restored leader, which first saves a copy', async () => {
     const { time, a, kept } = await two()
     await a.write('/common')
     const restore = backUp(a)
@@ -216,7 +216,7 @@ describe('a log that a server keeps', () => {
     expect(await kept.from(a)).toBe(false)
   })
 
-  it('is replaced only after a copy was kept, also if memory does not go back so far', async () => {
+  it('is replaced only after a copy is saved, even if the history in memory does not reach back to it', async () => {
     const time = new VirtualTime()
     const [a, kept] = [new Device(time, 1, false, 3), new Kept()]
     await time.advance(500)
@@ -236,7 +236,7 @@ describe('a log that a server keeps', () => {
     expect(a.tab.disk.copies).toHaveLength(1)
   })
 
-  it('names every epoch, also those that began while the server was away', async () => {
+  it('records every epoch, including those that began while the server was unreachable', async () => {
     const { time, a, kept } = await two()
     await kept.from(a)
     for (const path of ['/second', '/third']) {

@@ -33,7 +33,7 @@ const service = () =>
   )
 const options: StartOptions = { ensemble: 'e', voters: 3, create: 'auto' }
 
-it('accepts a page of its own build, and asks any other to reload', async () => {
+it('accepts a page of its own version, and asks any other to reload', async () => {
   expect(await service().hello(BUILD)).toEqual({ ok: true })
   const refused = await service().hello('tabkeeper 0.0.1')
   expect(refused).toMatchObject({ ok: false, error: { code: 'UpdateNeeded' } })

@@ -55,7 +55,7 @@ async function worker(here: ReturnType<typeof browser>, join: Parameters<Service
 
 const first = { ensemble: 'shop', voters: 3, create: 'auto' } as const
 
-it('a replica whose database the browser has closed says so, and the next worker of the page has the same one', async () => {
+it('a replica reports that the browser closed its database, and the next worker reopens that replica', async () => {
   const here = browser()
   const { service, started, ended, closeDatabases, hangUp } = await worker(here, first)
   if (!started.ok) throw new Error(started.error.message)
@@ -69,7 +69,7 @@ it('a replica whose database the browser has closed says so, and the next worker
   next.hangUp()
 })
 
-it('the next worker of the page does not begin with nothing where the browser has deleted the data', async () => {
+it('the next worker of the page does not start an empty replica if the browser has deleted the data', async () => {
   const here = browser()
   const { service, started, ended, closeDatabases, hangUp } = await worker(here, first)
   if (!started.ok) throw new Error(started.error.message)

@@ -24,7 +24,7 @@ const log = (...more: readonly ReturnType<typeof txn | typeof config>[]) => ({
   entries: [...founding, ...more],
 })
 
-it('only the log of a lone founder to which nothing was written counts as unused', () => {
+it('a log counts as unused only if its creator is alone and nothing was written to it', () => {
   const session = txn({ kind: 'createSession', timeout: 1, password: new Uint8Array(16), numberingId: 0 })
   expect(isUnused(log())).toBe(true)
   expect(

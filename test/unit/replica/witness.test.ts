@@ -116,7 +116,7 @@ test('a long log at the server is replaced by a snapshot with what follows it', 
   expect(copy.status().znodes).toBe((await tab.replica.inspect()).server.znodes)
 })
 
-test('the witness gets the only vote, and its leader leads on without one', async () => {
+test('the witness gets the only vote, and its leader keeps leading without a vote', async () => {
   const { time, keeper, tab, page } = await begun()
   expect(page.run()).toBe(true)
   const client = tab.client()
@@ -143,7 +143,7 @@ test('the only vote reaches the server although the page that had it ends before
   await during(time, bob.client().create('/after'))
 })
 
-test('a page keeps its only vote if the server leaves before the page is bound to that', async () => {
+test('a page keeps its only vote if the server disconnects before the handover is binding', async () => {
   const { time, tab: ann, page } = await begun()
   page.latency = 100
   expect(page.run()).toBe(true)
@@ -183,7 +183,7 @@ test('a full server gives its vote back to three devices, of which one leads', a
   await during(time, tab.client().create('/after'))
 })
 
-test('a page that takes over the log of a leader shows nothing that a sync at that leader may not show yet', async () => {
+test('a page that takes over the log of a leader exposes no write that a sync at that leader may miss', async () => {
   const { time, keeper, tab: ann, page } = await begun()
   expect(page.run()).toBe(true)
   const [writer, reader] = [ann.client(), ann.client()]
@@ -212,7 +212,7 @@ test('a page that takes over the log of a leader shows nothing that a sync at th
   await during(time, written)
 })
 
-test('a leader whose server is two seconds away does not take it for silent', async () => {
+test('a leader does not consider its server silent when the latency is two seconds', async () => {
   const { time, tab: ann, page } = await begun()
   expect(page.run()).toBe(true)
   await time.advance(3000)
@@ -225,7 +225,7 @@ test('a leader whose server is two seconds away does not take it for silent', as
   expect([ann.replica.peer.role.kind, ann.replica.peer.acceptedEpoch]).toEqual(['leading', acceptedEpoch + 1])
 })
 
-test('a page leaves the witness to the one that can win with it', async () => {
+test('a page leaves the witness to the page that can win an election with it', async () => {
   const { time, keeper, tab: ann, page } = await begun()
   expect(page.run()).toBe(true)
   const client = ann.client()
