@@ -834,8 +834,8 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * - `worker`, through {@link workFor}. The page becomes a guest, which can only run the named
    *   tasks, as in `{ role: 'worker', queue: 'frames', tasks: ['render'] }`.
    *
-   * @throws {@link KeeperError} `BadArguments`, `Closed`, or `Unsupported` if this page has no
-   * replica or, for a guest, no signaling servers.
+   * @throws {@link KeeperError} `BadArguments`, `Closed`, or `Unsupported`: for a member or client
+   * if this page has no replica, and for a guest if it has no signaling servers.
    *
    * @example
    * ```ts

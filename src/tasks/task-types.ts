@@ -348,7 +348,7 @@ export interface TaskHandle<Out> {
 export interface TaskContext {
   /**
    * The task's id. It is the same for all attempts, so other systems can use it as an idempotency
-   * key.
+   * key. A guest gets a different id for each run instead.
    */
   readonly id: string
   /** The number of this attempt, from 0. */
@@ -389,7 +389,8 @@ export interface TaskContext {
   readonly checkpoint: unknown
   /**
    * Saves a value that the next attempt finds in `checkpoint`. Resolves when a quorum has stored
-   * it. The value cannot contain files.
+   * it. The value cannot contain files. In a batch of a job's items it is not durable (see the
+   * option `batches`), and a guest discards it.
    *
    * @throws {@link KeeperError} `TooLarge` if the value takes more than 16 KiB.
    * @throws {@link RunEndedError} once this run has lost the task.
