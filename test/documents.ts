@@ -44,3 +44,21 @@ export function blocksOf(test: string, document: string, count: number): readonl
     throw new Error(`${test} runs ${count} blocks of ${document}, which says that it runs ${found.length}.`)
   return found.map(({ code }) => code)
 }
+
+/** The code of every `@example` in the docstrings of `src`. */
+export function docstringExamples(): readonly CodeBlock[] {
+  const sources = readdirSync(`${top}src`, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.ts'))
+  return sources.sort().flatMap((name) => {
+    const document = `src/${name.replaceAll('\\', '/')}`
+    const text = readFileSync(top + document, 'utf8')
+    return [...text.matchAll(/@example\b.*?```(\w+)\n(.*?) *\* ```/gs)].map(
+      ({ 1: language = '', 2: body = '', index }) => ({
+        document,
+        line: text.slice(0, index).split('\n').length,
+        language,
+        code: body.replace(/^ *\* ?/gm, ''),
+        test: 'test/browser/docstrings.spec.ts',
+      }),
+    )
+  })
+}

@@ -126,7 +126,7 @@ export function checkIceServerList(servers: unknown): void {
   const isServer = (one: { readonly urls?: unknown } | null): boolean =>
     [one?.urls].flat().every((url) => typeof url === 'string')
   if (typeof servers === 'function' || (Array.isArray(servers) && servers.every(isServer))) return
-  throw refuse('iceServers', 'must be an array of { urls }, or a function that gives one')
+  throw refuse('iceServers', 'must be an array of { urls }, or a function that returns one')
 }
 
 /** True if the value is an AbortSignal or undefined. */
@@ -160,10 +160,7 @@ export function checkAcl(acl: unknown, argument = 'acl'): AclRecord[] {
     let perms = 0
     for (const permission of permissions as Permission[]) {
       if (!ALL_PERMISSIONS.includes(permission)) {
-        throw refuse(
-          `${argument}[${i}].permissions`,
-          `must be of create, delete, read, write and admin, not ${permission}`,
-        )
+        throw refuse(`${argument}[${i}].permissions`, `must be create, delete, read, write or admin, not ${permission}`)
       }
       perms |= PERMISSIONS[permission]
     }

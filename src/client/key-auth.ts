@@ -60,6 +60,6 @@ const rawOf = (publicKey: CryptoKey): Promise<ArrayBuffer> => subtle().exportKey
 /** Throws Unsupported outside of a secure context. */
 function subtle(): SubtleCrypto {
   const { subtle } = globalThis.crypto as { readonly subtle?: SubtleCrypto }
-  if (subtle === undefined) throw new KeeperError('Unsupported', 'crypto.subtle is there in secure contexts only')
+  if (subtle === undefined) throw new KeeperError('Unsupported', 'crypto.subtle needs a secure context')
   return subtle
 }

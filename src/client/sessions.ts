@@ -154,7 +154,7 @@ export class Sessions {
     const { session: _, ...options } = this.#options
     this.#client = this.#begin({ ...options, previous: this.#client })
     this.#state = 'connecting'
-    this.#listeners.notify({ state: 'connecting', reason: 'another session is asked for', deadline: null })
+    this.#listeners.notify({ state: 'connecting', reason: 'opening a new session', deadline: null })
   }
 
   #end(error: KeeperError): void {

@@ -146,7 +146,7 @@ async function carryOut(host: FileHost, call: Call, options: OpenOptions): Promi
     case 'keep':
       if (call.id === undefined) return host.keep(call.content, call.owner, options)
       // The id becomes the name of a file on the disk.
-      if (!isFileId(call.id)) throw new KeeperError('BadArguments', 'This is no id of a file.')
+      if (!isFileId(call.id)) throw new KeeperError('BadArguments', 'Invalid file id.')
       return host.store(call.content, call.id, { ...options, isFirst: call.isFirst === true })
     case 'copy':
       return host.copy(call.ref, { ...options, prefer: call.prefer })

@@ -48,7 +48,7 @@ function check(element: Element, keeper: Keeper, options: InspectorOptions): voi
   if (typeof keeper?.inspect !== 'function') throw refuse('keeper', 'must be a keeper, as `Keeper.open` gives it')
   for (const [name, value] of Object.entries(options)) {
     const allows = OPTIONS[name as keyof InspectorOptions]
-    if (allows === undefined) throw refuse(name, `is no option: there are ${Object.keys(OPTIONS).join(', ')}`)
+    if (allows === undefined) throw refuse(name, `is not an option: use ${Object.keys(OPTIONS).join(', ')}`)
     if (value !== undefined && !allows(value)) throw refuse(name, 'has a value that this option does not take')
   }
 }

@@ -141,7 +141,7 @@ export class NodesView implements View {
     this.#reload.hidden = true
     const why = text.includes('\r\n')
       ? 'This text has mixed line ends, and cannot be edited here.'
-      : 'These data are no text.'
+      : 'The data is not text.'
     const isCut = (data?.length ?? 0) > SHOWN_MAX
     setText(this.#news, isWhole ? '' : isCut ? 'Only the beginning of the data is shown.' : why)
     this.#showFacts(stat)

@@ -9,7 +9,7 @@ const LINES_MAX = 200
 export class NoticesView implements View {
   readonly element: HTMLElement
   readonly #list = h('ol', { class: 'notices', 'aria-label': 'Notices' })
-  readonly #none = h('p', { class: 'lead' }, 'This page was told nothing so far.')
+  readonly #none = h('p', { class: 'lead' }, 'No notices so far.')
   readonly #unseen: (count: number) => void
   /** The lines of notices that no `Over` notice has ended yet. */
   readonly #lasting = new Map<HTMLElement, KeeperEvents['notice']>()

@@ -183,6 +183,7 @@ section { gap: 10px; }
 .line b { flex: none; max-width: 60%; font-weight: 620; }
 .state { flex: none; color: var(--tint); font-weight: 600; }
 .state::before { content: "▸"; display: inline-block; width: 1.1em; color: var(--soft); }
+div.head .state::before { visibility: hidden; }
 [aria-expanded="true"] .state::before { rotate: 90deg; translate: -0.2em 0; }
 .reason { display: -webkit-box; color: var(--soft); overflow: hidden; overflow-wrap: anywhere; -webkit-box-orient: vertical; -webkit-line-clamp: 2; }
 .reason:empty { display: none; }

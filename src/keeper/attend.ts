@@ -1,3 +1,4 @@
+import { attempt } from '../signaling/uncaught.ts'
 import { keepName } from './admin/device-names.ts'
 import { endWhenForgotten } from './admin/signed-out.ts'
 import { keeperEvent } from './events.ts'
@@ -18,7 +19,7 @@ export function attend(keeper: Keeper, options: CheckedOptions, end: (reason: st
   if (device !== undefined) keepName(device, keeper)
   endWhenForgotten(keeper, options, (why) => {
     keeper.dispatchEvent(keeperEvent('notice', why))
-    onNotice?.(why)
+    attempt(() => onNotice?.(why))
     end(why.message)
   })
 }

@@ -98,10 +98,7 @@ export function checkOpenOptions(options: KeeperOpenOptions): CheckedOptions {
   const { role } = options
   if (role !== undefined && role !== 'member' && role !== 'client') throw refuse('role', "must be 'member' or 'client'")
   if (role === 'client' && options.server === undefined && isOwnSignaling(options.signaling))
-    throw refuse(
-      'signaling',
-      "of a client must be addresses of servers: an application's own brings members together, not clients",
-    )
+    throw refuse('signaling', 'of a client must be addresses of servers: a custom Signaling connects only members')
   if (options.server !== undefined) checkServer(options.server)
   checkConnecting(options)
   // Copy the secret. A page that returns from the back/forward cache needs it again, and by then

@@ -371,7 +371,7 @@ export class Mesh {
     if (link?.attempt !== attempt || !link.fingerprints?.known || link.opened) return false
     if (this.#pathless.has(peer)) return true
     if (this.#pathless.size < PATHLESS_MAX) this.#pathless.add(peer)
-    const message = `Replica ${peer} was introduced, but no path to it was found: between these two networks a TURN server is needed (iceServers).`
+    const message = `Replica ${peer} answered, but no network path to it was found: between these two networks a TURN server is needed (iceServers).`
     this.#listener.notice('NoPath', message, peer)
     return true
   }

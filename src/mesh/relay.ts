@@ -51,7 +51,7 @@ export function relay(channel: RTCDataChannel, port: MessagePort): void {
     if (!(data instanceof ArrayBuffer)) return port.postMessage(null)
     const { byteLength } = data
     untaken += byteLength
-    if (untaken > LIMITS.linkQueueBytesMax) return end('the worker does not take what comes')
+    if (untaken > LIMITS.linkQueueBytesMax) return end('the worker is not reading its input')
     port.postMessage(data, [data])
   }
   port.onmessage = ({ data }: MessageEvent<unknown>) => {

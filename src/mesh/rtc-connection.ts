@@ -100,7 +100,7 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
       try {
         peer.signal(data)
       } catch (error) {
-        end(`a signal that does not fit: ${String(error)}`)
+        end(`an invalid signal: ${String(error)}`)
       }
     },
     close: () => {

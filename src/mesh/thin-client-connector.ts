@@ -89,10 +89,7 @@ export class ThinClientConnector {
     this.#hangUp?.()
     const { members, full } = await this.#seek()
     if (members.length === 0 && full > 0)
-      throw new KeeperError(
-        'TooManySessions',
-        `No place: each of the ${full} members that answer serves as many clients as it takes.`,
-      )
+      throw new KeeperError('TooManySessions', `All ${full} members that answered have reached their client limit.`)
     const fresh = members.filter((member) => !this.#tried.has(member))
     if (fresh.length === 0) this.#tried.clear()
     const choice = fresh.length === 0 ? members : fresh

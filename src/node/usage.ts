@@ -13,7 +13,7 @@ const GATEWAY = `tabkeeper gateway --listen HOST:PORT --data DIR [OPTION]...
   --signal URL           a signaling server, ws: or wss:; may be given several times
   --secret SECRET        the ensemble's password; or TABKEEPER_SECRET in the environment
   --secret-bytes BASE64  a secret of 16 to 64 bytes instead; or TABKEEPER_SECRET_BYTES
-  --create always        found the ensemble if DIR is empty. Without this option, the gateway then
+  --create always        create the ensemble if DIR is empty. Without this option, the gateway
                          waits until a member answers
   --ice URL              a STUN server; may be given several times; needs the package
                          node-datachannel

@@ -44,7 +44,7 @@ export function decode(data: Uint8Array | null, as: Format, path: string): unkno
     return as === 'text' ? text : JSON.parse(text)
   } catch (cause) {
     const remedy = as === 'json' ? "; for plain text give { as: 'text' }" : ''
-    const message = `the data of ${path} are no ${as === 'json' ? 'JSON' : 'text'}${remedy}`
+    const message = `the data of ${path} is not ${as === 'json' ? 'JSON' : 'text'}${remedy}`
     throw new KeeperError('MarshallingError', message, { path, cause })
   }
 }

@@ -61,7 +61,7 @@ export class Counter extends Opaque {
 
 function checkInteger(argument: string, value: number): number {
   if (Number.isSafeInteger(value)) return value
-  throw refuse(argument, 'must be, and must lead to, a safe integer')
+  throw refuse(argument, 'and the sum must be safe integers')
 }
 
 /**

@@ -126,7 +126,7 @@ export async function openHold(
     do stat = await look(signal)
     while (policy === 'suspended' && client.state === 'suspended')
     if (end.signal.aborted || stat.ephemeralOwner !== client.sessionId)
-      throw new KeeperError('NoNode', `not of this session: ${path}`, { path })
+      throw new KeeperError('NoNode', `not owned by this session: ${path}`, { path })
   } catch (error) {
     lose('lost')
     throw error

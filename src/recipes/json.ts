@@ -65,7 +65,7 @@ export function textOf(read: Read): string {
   try {
     return data === null ? '' : fromUtf8(data)
   } catch (cause) {
-    throw new KeeperError('MarshallingError', 'the data are no text', { cause })
+    throw new KeeperError('MarshallingError', 'the data is not text', { cause })
   }
 }
 
@@ -80,6 +80,6 @@ export function jsonOf<T = unknown>(read: Read): T | undefined {
   try {
     return text === '' ? undefined : JSON.parse(text)
   } catch (cause) {
-    throw new KeeperError('MarshallingError', 'the data are no JSON', { cause })
+    throw new KeeperError('MarshallingError', 'the data is not JSON', { cause })
   }
 }

@@ -95,7 +95,7 @@ export class Group extends Opaque {
     })
     if (!isCreated) {
       await node.release()
-      throw new KeeperError('NodeExists', `another session is here as ${id}: ${path}`, { path })
+      throw new KeeperError('NodeExists', `another session has the id ${id}: ${path}`, { path })
     }
     return this.#keep(id, path, data, node, client)
   }

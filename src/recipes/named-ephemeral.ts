@@ -93,7 +93,7 @@ export class NamedEphemeral {
     let written = data()
     while (!(await this.create(written, signal))) {
       if ((await this.#owner(signal)) === NO_SESSION)
-        warn(`${this.#path} is a persistent node: this page can have its own there only when a client deletes it`)
+        warn(`${this.#path} is a persistent node: this page waits until a client deletes it`)
       await untilGone(this.#client, this.#path, signal)
       written = data()
     }

@@ -200,7 +200,7 @@ function instance({ id, data, since, session }: Member): ServiceInstance {
 }
 
 const noCalls = (): Promise<never> =>
-  Promise.reject(new KeeperError('Unsupported', 'Functions need a Keeper: this client has no way to other pages.'))
+  Promise.reject(new KeeperError('Unsupported', 'Functions need a Keeper: this client cannot reach other pages.'))
 
 /**
  * A client-side load balancer: it keeps an up-to-date list of one service's instances, and chooses

@@ -259,7 +259,7 @@ async function openKnown(
   if (ensemble !== null || [...withOtherSecret].some((one) => holdsAnything(one, local, free))) {
     throw new KeeperError(
       'WrongSecret',
-      `This browser holds "${options.name}" under another secret. Open it with that secret, or found another ensemble of this name with create: 'always'.`,
+      `This browser holds "${options.name}" under another secret. Open it with that secret, or start a new ensemble of this name with create: 'always'.`,
     )
   }
   // An unreadable log may belong to the ensemble that the page wants, so do not create a new one.

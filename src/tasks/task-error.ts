@@ -61,7 +61,7 @@ export class QueueFullError extends Error {
   readonly code = 'QueueFull'
   /** @hidden */
   constructor(queue: string, pending: number, max: number) {
-    super(`queue ${queue} is full: ${pending} tasks wait, ${max} may`)
+    super(`queue ${queue} is full: ${pending} tasks wait, maxPending is ${max}`)
   }
 }
 

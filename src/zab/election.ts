@@ -70,7 +70,7 @@ export function trySettle(peer: Peer, orders: Order[]): void {
     orders.push({
       kind: 'notice',
       code: 'WentBackwards',
-      reason: 'the end of the log was lost, or is older than it was',
+      reason: 'the end of the log was lost, or the log is outdated',
     })
   }
   peer.round++

@@ -37,4 +37,4 @@ function formatFrom(entry: Entry | null): number {
 }
 
 export const formatTooNew = (required: number, known: number): string =>
-  `the log has format ${required}, this build knows ${known}: reload the page, or update the package`
+  `the log has format ${required}, this version knows ${known}: reload the page, or update the package`

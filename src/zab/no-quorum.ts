@@ -36,12 +36,12 @@ function describeMissing(peer: Peer, config: Config, away: readonly ReplicaId[])
     return `${away.length} of ${votersOf(config).length} voters are away (replicas ${away.join(', ')}): nothing can be written until a majority is here.`
   const { lastFollowed } = peer
   if (lastFollowed === null || !away.includes(lastFollowed.id))
-    return `This page waits for replica ${away.join(', ')}: it was there when this page was last open, and may have gone on with the only vote. Until it is back this page can read and not write; if it never comes back, \`recover\` goes on without it.`
+    return `This page waits for replica ${away.join(', ')}: it was there when this page was last open, and may have continued with the only vote. Until it is back this page can read and not write; if it never comes back, \`recover\` continues without it.`
   if (lastFollowed.browser === peer.options.browser)
     return 'The only vote is in another tab of this browser, which does not answer: it may be frozen. Show it, or close it.'
   const how =
     peer.goneVoters.get(lastFollowed.id) === 'closed'
       ? 'closed before it could pass the vote on'
       : 'went away without closing'
-  return `The only vote is in another browser, which ${how}. Wait until replica ${lastFollowed.id} is back, or go on without it by \`recover\`; a gateway prevents this.`
+  return `The only vote is in another browser, which ${how}. Wait until replica ${lastFollowed.id} is back, or continue without it with \`recover\`; a gateway prevents this.`
 }

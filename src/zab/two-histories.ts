@@ -59,7 +59,7 @@ function setAside(peer: Peer, role: Following, orders: Order[]): void {
   orders.push({
     kind: 'notice',
     code: 'SetAside',
-    reason: `the ensemble has gone on from an older copy of its log (replica ${leaderOf(role)} leads). What only this replica has is kept as a copy, and is not merged.`,
+    reason: `the ensemble continued from an older copy of its log (replica ${leaderOf(role)} leads). What only this replica has is kept as a copy, and is not merged.`,
     peer: leaderOf(role),
   })
   peer.knownProgress.clear()
@@ -118,7 +118,7 @@ export function onStandIn(peer: Peer, from: ReplicaId, orders: Order[]): void {
   orders.push({
     kind: 'notice',
     code: 'WentBackwards',
-    reason: `this log is older than it was. Replica ${from} has what is missing, and this replica waits for it.`,
+    reason: `this log has lost recent entries. Replica ${from} has what is missing, and this replica waits for it.`,
     peer: from,
   })
   peer.defersUntil = peer.now + peer.options.timing.evictAfter

@@ -24,7 +24,7 @@ test('a second browser joins by the invitation, both compute, the first closes, 
   const second = await elsewhere.newPage()
   await second.goto(link)
   await ready(second)
-  // The dialog closes when the guest has joined.
+  // The dialog closes when the second browser has joined.
   await expect(first.locator('#invite-dialog')).toBeHidden({ timeout: 30_000 })
   await expect.poll(async () => (await stateOf(second)).name, { timeout: 30_000 }).not.toBeNull()
   const { name } = await stateOf(second)
@@ -51,6 +51,39 @@ test('a second browser joins by the invitation, both compute, the first closes, 
   expect(await runOf(second)).toBe(run)
   expect(new Set(makers).size).toBeGreaterThan(1)
   expect(makers).toHaveLength(64)
+  await elsewhere.close()
+  await signal.close()
+  complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
+})
+
+test('a guest paints a share, and the measurement compares this device alone with both', async ({
+  browser,
+  openPage,
+  complaints,
+}) => {
+  test.setTimeout(120_000)
+  const signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, firstStart: true })
+  const address = encodeURIComponent(`ws://127.0.0.1:${signal.address.port}/`)
+  const host = await ready(await openPage(`/?samples=1&frames=0&auto=0&signal=${address}`))
+  await host.locator('#invite-guest').click()
+  await expect(host.locator('#invite-dialog')).toBeVisible()
+  const elsewhere = await browser.newContext()
+  const guest = await elsewhere.newPage()
+  await guest.goto(await host.locator('#invite-link').inputValue())
+  await expect(host.locator('#invite-dialog')).toBeHidden({ timeout: 30_000 })
+
+  await host.locator('#measure').click()
+  await expect(host.locator('#verdict')).toHaveText(/^2 devices were /, { timeout: 90_000 })
+  await expect(host.locator('#race li')).toHaveText([/^This device alone\d+\.\d s$/, /^2 devices\d+\.\d s$/])
+  await expect(host.locator('#log')).toContainText('every tile once: A 64.')
+  const painted = (await stateOf(host)).makers.filter((maker) => maker === 'guests').length
+  expect(painted).toBeGreaterThan(0)
+  await expect(host.locator('#devices li')).toContainText([`1 tab${64 - painted} tile`, `A guest${painted} tile`])
+  await expect(guest.locator('#guest-status')).toContainText(`You have painted ${painted} tile`)
+  expect(await guest.evaluate(() => indexedDB.databases())).toEqual([])
+
+  await guest.locator('#guest-stop').click()
+  await expect(host.locator('#devices')).toContainText('A guest, gone', { timeout: 15_000 })
   await elsewhere.close()
   await signal.close()
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))

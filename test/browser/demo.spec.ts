@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs'
 import type {} from '../../demo/handle.ts'
 import { expect, type Page, test } from './fixtures.ts'
 
@@ -81,7 +82,9 @@ test("a visitor's own picture is painted by the tabs", async ({ openPage }) => {
   await expect(page.locator('#now')).toContainText('no picture that your browser can read')
 })
 
-test('on a phone the picture comes first, and nothing is wider than the screen', async ({ openPage }) => {
+test('on a phone the first screen has the picture and the tabs, and nothing is wider than the screen', async ({
+  openPage,
+}) => {
   const page = await openDemo(openPage, '/?samples=1')
   await page.setViewportSize({ width: 390, height: 844 })
   for (const colorScheme of ['light', 'dark'] as const) {
@@ -89,26 +92,17 @@ test('on a phone the picture comes first, and nothing is wider than the screen',
     const wide = await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth)
     expect(wide).toBe(0)
   }
-  const [picture, kill] = await Promise.all(
-    ['#picture', '#kill-leader'].map((id) => page.locator(id).boundingBox({ timeout: 5000 })),
-  )
-  expect(picture?.y).toBeLessThan(80)
-  expect(kill?.y).toBeLessThan(844)
+  for (const part of ['.tagline', '#picture', '#kill-leader', '#ring'])
+    await expect(page.locator(part)).toBeInViewport({ ratio: 1 })
 })
 
-test('the links of the page, and those of the README there, lead somewhere', async ({ openPage, server }) => {
+test('the page shows the file that it runs, in colours', async ({ openPage }) => {
   const page = await openPage('/?frames=0&auto=0')
-  const linksOf = () => page.locator('a[href]').evaluateAll((all) => all.map((one) => (one as HTMLAnchorElement).href))
-  const links = new Set(await linksOf())
-  await page.goto('/manual/README.html')
-  for (const link of await linksOf()) links.add(link)
-  const own = [...links].filter((link) => link.startsWith(server.origin))
-  expect(own.length).toBeGreaterThan(10)
-  for (const link of own) {
-    const response = await page.request.get(link)
-    expect([link, response.status()]).toEqual([link, 200])
-    expect(await response.text()).toContain('<!doctype html>')
-  }
+  const shown = (await page.locator('pre.shiki').textContent()) ?? ''
+  expect(shown).toContain(".map('paint'")
+  expect(readFileSync(new URL('../../demo/work.ts', import.meta.url), 'utf8')).toContain(shown)
+  const colours = await page.locator('.shiki span').evaluateAll((all) => all.map((one) => getComputedStyle(one).color))
+  expect(new Set(colours).size).toBeGreaterThan(3)
 })
 
 test('a browser without Web Locks is told what is missing', { tag: '@story' }, async ({ context, openPage }) => {

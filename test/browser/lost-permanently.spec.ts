@@ -73,7 +73,7 @@ test.describe('tabs that can be frozen', () => {
       'suspended: The page was left.',
       // Because another page of this browser was there, its session ended when the user left it.
       'lost: the session is over',
-      'connecting: another session is asked for',
+      'connecting: opening a new session',
       'connected: connected',
     ])
     await tab.page.evaluate(() => window.keeper.close())

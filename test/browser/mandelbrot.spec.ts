@@ -19,7 +19,7 @@ function oneThread(samples: number): Uint8Array {
 const stateOf = (page: Page) => page.evaluate(() => globalThis.tabkeeperDemo.state())
 const done = async (page: Page) => (await stateOf(page)).makers.filter((maker) => maker !== null).length
 
-test('a worker tab crashes after 10 tiles, the leader after 30: the image is right, every tile once', async ({
+test('a worker tab crashes after 10 tiles, the leader after 30: the image is complete and right', async ({
   openPage,
   crash,
 }) => {
@@ -60,8 +60,6 @@ test('a worker tab crashes after 10 tiles, the leader after 30: the image is rig
   })
   expect(Buffer.from(image, 'base64').equals(Buffer.from(oneThread(2)))).toBe(true)
 
-  // The transaction that completes a task creates its tile's node. So 64 nodes, all of version 0,
-  // mean 64 completions.
   expect(makers).toHaveLength(64)
   expect(run).not.toBeNull()
   const survivors = [name, (await stateOf(late)).name]

@@ -52,7 +52,7 @@ test('a new device opens alone over a round trip of 1.8 s, and is told nothing f
   await write(bob)
   const notices = await bob.evaluate(() => window.notices)
   expect(
-    notices.filter((one) => /recover|create: 'always'|another page writes|too few|does not reach/.test(one)),
+    notices.filter((one) => /recover|create: 'always'|another page writes|too few|cannot reach/.test(one)),
   ).toEqual([])
   expect(notices).toContainEqual(expect.stringMatching(/The signaling server 127\.0\.0\.1:\d+ /))
 })

@@ -75,7 +75,7 @@ test('two ends connect, talk over both channels, and notice each other’s end @
   })
 })
 
-test('an end that gets a signal that does not fit says why it ends', async ({ tabs }) => {
+test('an end that gets an invalid signal says why it ends', async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
   await load(page)
   const reason = await page.evaluate(

@@ -3,7 +3,7 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
-import { COPIED_FROM, codeBlocks } from '../documents.ts'
+import { COPIED_FROM, codeBlocks, docstringExamples } from '../documents.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
 /**
@@ -55,7 +55,7 @@ function moduleOf(code: string): string {
   return `${imports}${given.map((name) => `declare const ${name}: ${GIVEN[name]}; `).join('')}export {}\n${code}`
 }
 
-test('every example of the README and the guides compiles as strict TypeScript', async () => {
+test('every example of the README, the guides and the docstrings compiles as strict TypeScript', async () => {
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })
   writeFileSync(
@@ -63,7 +63,7 @@ test('every example of the README and the guides compiles as strict TypeScript',
     JSON.stringify({ compilerOptions: options, include: ['*.ts', '*.tsx', '../../src/mesh/*.d.ts'] }),
   )
   let count = 0
-  for (const { document, line, language, code } of COPIED_FROM.flatMap(codeBlocks)) {
+  for (const { document, line, language, code } of [...COPIED_FROM.flatMap(codeBlocks), ...docstringExamples()]) {
     if (!/^(js|ts|tsx)$/.test(language)) continue
     const extension = language === 'tsx' ? 'tsx' : 'ts'
     writeFileSync(`${folder}/${document.replaceAll('/', '-')}-line-${line}.${extension}`, moduleOf(code))

@@ -21,6 +21,7 @@ const EMPTY_NAMES = /^(?:utils?|helpers?|common|misc|shared|manager|.*-(?:utils?
 function sources(dir: string): string[] {
   return readdirSync(join(top, dir), { recursive: true, encoding: 'utf8', withFileTypes: true })
     .filter((entry) => entry.isFile() && /\.(?:ts|mjs)$/.test(entry.name))
+    .filter((entry) => !/node_modules|\.cache/.test(relative(top, entry.parentPath)))
     .map((entry) => relative(top, join(entry.parentPath, entry.name)))
     .sort()
 }

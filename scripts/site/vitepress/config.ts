@@ -15,7 +15,7 @@ export default defineConfig({
   // Relative URLs let any host serve the site from any path.
   base: './',
   head: [['link', { rel: 'icon', href: 'data:,' }]],
-  markdown: { anchor: { slugify }, attrs: { disable: true }, languageAlias: { conf: 'ini' } },
+  markdown: { anchor: { slugify }, attrs: false, languageAlias: { conf: 'ini' } },
   vite: { logLevel: 'warn' },
   themeConfig: {
     nav: [

@@ -6,7 +6,7 @@ import type { Inspection, KeeperEvents } from '../api.ts'
 import type { Keeper } from '../keeper.ts'
 import { DEVICE_LENGTH_MAX } from '../options.ts'
 
-/**
+/*
  * Stores and looks up the names that users give their devices (option `device`). There is one znode
  * for each replica, so that every page knows the names even while the other devices are offline.
  * Notices and `inspect()` use them.

@@ -1,11 +1,13 @@
 // Implements `Keeper.forget`, which deletes this browser's copy of an ensemble. So that the other
 // devices can continue, this browser's votes are first transferred to *heirs*: members in other
 // browsers that are linked to this page.
+
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import { replicaLock } from '../../base/liveness-locks.ts'
 import { isWitness } from '../../base/witness-id.ts'
 import { deleteAll, ensemblesHere, storedReplicas } from '../../member/local-data.ts'
+import { attempt } from '../../signaling/uncaught.ts'
 import type { KeeperOpenOptions } from '../api.ts'
 import { forgetGroup } from '../joining/groups.ts'
 import type { Keeper } from '../keeper.ts'
@@ -63,7 +65,7 @@ async function openHere(options: CheckedOptions, open: Open): Promise<Keeper> {
   const signal = options.signal === undefined ? late : AbortSignal.any([options.signal, late])
   const onNotice: CheckedOptions['onNotice'] = (notice) => {
     why = notice.message
-    options.onNotice?.(notice)
+    attempt(() => options.onNotice?.(notice))
   }
   try {
     return await open({ ...options, create: 'never', heldHere: true, signal, onNotice })
@@ -113,7 +115,7 @@ async function theEnd(keeper: Keeper): Promise<KeeperError> {
 }
 
 const refuse = (why: string): KeeperError =>
-  new KeeperError('BadArguments', `${why} With force: true, all of it is deleted here all the same.`, { path: 'force' })
+  new KeeperError('BadArguments', `${why} With force: true, the data here is deleted anyway.`, { path: 'force' })
 
 /**
  * Makes all other keepers of this ensemble in this browser close, and waits up to `END_MAX` for

@@ -2,7 +2,7 @@ import type { KeeperEvents } from '../api.ts'
 import type { Keeper } from '../keeper.ts'
 import type { CheckedOptions } from '../options.ts'
 
-/**
+/*
  * Notifies all pages of a browser that `Keeper.forget` is deleting an ensemble. It uses a `storage`
  * event of localStorage, because listening for one costs a page nothing.
  */

@@ -21,16 +21,15 @@ export class LazyChannels {
   channel<Message, Shared>(name: string): Channel<Message, Shared> {
     toNodeName('name', name)
     if (this.#parts.backend.connectRelay === undefined)
-      throw new KeeperError('Unsupported', 'ZooKeeper servers serve this page, and pass on nothing that pages say.')
+      throw new KeeperError('Unsupported', 'Channels are not available to a client of ZooKeeper servers.')
     const open: OpenSubscription = (opened, failed) =>
-      void this.#load().then(
-        (code) => opened(code.open(`/${name}`)),
-        async (error: Error) => {
+      void this.#load()
+        .then((code) => opened(code.open(`/${name}`)))
+        .catch(async (error: Error) => {
           if (this.#parts.sessions.state === 'closed' || !failed(error)) return
           await untilWorthRetrying()
           open(opened, failed)
-        },
-      )
+        })
     return new Channel<Message, Shared>(name, open)
   }
 

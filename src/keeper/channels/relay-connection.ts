@@ -1,7 +1,7 @@
 import { KeeperError } from '../../base/errors.ts'
 import type { SessionId } from '../../base/ids.ts'
 import { Endpoint } from '../../channels/endpoint.ts'
-import { LINK_BYTES, UNSENT_BYTES_MAX } from '../../channels/limits.ts'
+import { LINK_BYTES, STREAMS_MAX, UNSENT_BYTES_MAX } from '../../channels/limits.ts'
 import type { NodeId } from '../../channels/messages.ts'
 import type { Clock } from '../../client/clock.ts'
 import { microtask } from '../../client/microtask.ts'
@@ -93,6 +93,8 @@ export class RelayConnection {
   open(name: string): SharedSubscription {
     const known = this.#lines.get(name)
     if (known !== undefined) return known
+    if (this.#lines.size >= STREAMS_MAX)
+      throw new KeeperError('QuotaExceeded', `A page can have ${STREAMS_MAX} channels open: close one first.`)
     const line = new SharedSubscription(name, this)
     this.#lines.set(name, line)
     return line

@@ -259,4 +259,4 @@ export class RemoteCalls implements Calls, ChannelUser {
 const gone = (): KeeperError =>
   new KeeperError('ConnectionLoss', 'The page that offers this service is gone, or its answer may be lost.')
 
-const NO_CALLS = 'ZooKeeper servers serve this page, and pass on no calls: use the role member or client for them.'
+const NO_CALLS = 'A client of ZooKeeper servers cannot call other pages: use the role member or client.'

@@ -38,15 +38,15 @@ const GIVE_WAY_WAIT = 1500
 const DENIED: ReadonlyMap<string, string> = new Map([
   [
     'young',
-    'the signaling server has just started, and listens for half a minute whether members tell of one (with --data it remembers)',
+    'the signaling server has just started, and waits 30 s for members to report an existing ensemble (--data avoids this)',
   ],
-  ['leased', 'another page founds it now'],
+  ['leased', 'another page is creating it'],
   ['founded', 'it exists, and its members are away'],
   ['full', 'the signaling server cannot remember another ensemble, because it is full or its store fails'],
 ])
 
 /** This advice is given only if no signaling server can have the ensemble's data. */
-const CREATE_ADVICE = " Open it with create: 'always' to found one here, or use an invitation."
+const CREATE_ADVICE = " Open it with create: 'always' to create one here, or use an invitation."
 
 interface Status {
   readonly url: string
@@ -57,7 +57,7 @@ interface Status {
 function silenceOf(server: Status | undefined): string {
   if (server === undefined) return 'the function `signaling` has returned no address yet'
   const name = `the server ${withoutQuery(server.url)}`
-  if (server.open) return `${name} does not say whether this page may found`
+  if (server.open) return `${name} does not answer whether this page may create it`
   return server.refused ? `${name} refuses this page: ${server.refused}` : `${name} cannot be reached`
 }
 
@@ -153,10 +153,10 @@ export class EnsembleFinder {
     if (kept === false)
       return this.#reportWaiting('the signaling server keeps data, and this page could not read it yet')
     if (this.#options.create === 'never') return this.#reportWaiting('`create` is "never"')
-    if (servers === null) return this.#reportWaiting('no signaling server says who may found', CREATE_ADVICE)
+    if (servers === null) return this.#reportWaiting('no signaling server decides who may create it', CREATE_ADVICE)
     const answer = await servers.mayFound(topic, this.#claim)
     if (answer.kind === 'denied') {
-      this.#reportWaiting(DENIED.get(answer.reason) ?? 'the signaling server lets no page found now')
+      this.#reportWaiting(DENIED.get(answer.reason) ?? 'the signaling server lets no page create it now')
       return Math.max(RETRY_MIN, Math.min(answer.retryAfter, TIMES.foundWait))
     }
     // Suggest creating the ensemble only if the server is reachable and stores no logs, so that it

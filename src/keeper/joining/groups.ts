@@ -86,7 +86,7 @@ export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper
     throw refuse('name', `must be a string of 1 to ${NAME_LENGTH_MAX} characters`)
   if (typeof onInvitation !== 'function')
     throw refuse('onInvitation', 'must be a function that returns whether to change to another group')
-  warnOfUnused(options, SET_BY_GROUP, 'the group says it')
+  warnOfUnused(options, SET_BY_GROUP, 'the group sets it')
   const own = Object.fromEntries(Object.entries(options).filter(([key]) => key in OPEN && !SET_BY_GROUP.includes(key)))
   checkOpenOptions({ ...own, ensemble: name, secret: null })
   const key = KEY + name

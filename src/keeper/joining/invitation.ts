@@ -108,7 +108,7 @@ export async function joining(text: string | URL, options: Partial<KeeperOpenOpt
   const invitation = readInvitation(text)
   const { ensemble, id, role, secret, signaling, server } = invitation
   if (role === 'worker') throw refuse('invitation', 'is that of a guest, which cannot join: give it to workFor')
-  warnOfUnused(options, ['ensemble', 'role', 'secret', 'create', 'server'], 'the invitation says it')
+  warnOfUnused(options, ['ensemble', 'role', 'secret', 'create', 'server'], 'the invitation sets it')
   const { server: _, ...own } = options
   if (server !== undefined) return checkOpenOptions({ ...own, role, ensemble, secret, server })
   const by = signaling.length > 0 ? { signaling } : {}

@@ -3,6 +3,7 @@ import { abortedBySignal, hasCode, KeeperError } from '../../base/errors.ts'
 import { type EnsembleId, familyOf } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
+import { attempt } from '../../signaling/uncaught.ts'
 import { votesAtServer } from '../admin/forget.ts'
 import { isRemembered } from '../joining/groups.ts'
 import { invitationOf } from '../joining/invitation.ts'
@@ -72,7 +73,9 @@ export async function changeSecret(
   const network = await networkChunk()
   const setup = await network.setUpPageSignaling(options, () => undefined)
   try {
-    const handover = await Handover.prepare(setup, change, options, (notice) => options.onNotice?.(notice))
+    const handover = await Handover.prepare(setup, change, options, (notice) =>
+      attempt(() => options.onNotice?.(notice)),
+    )
     try {
       await handover.demandServers()
       if (isRemembered(name)) {

@@ -2,7 +2,7 @@ import { type EnsembleId, isEnsembleId } from '../../base/ids.ts'
 import { livenessLockOf } from '../../base/liveness-locks.ts'
 import type { FormerSession } from '../../replica/service/service-api.ts'
 
-/**
+/*
  * Records the sessions that pages of this browser have opened, keyed by the name of each session's
  * Web Lock. The next page that opens ends the recorded sessions whose lock is free. The records are
  * in localStorage because its writes are synchronous, and work even while a page is closing.

@@ -149,10 +149,10 @@ export class Tab implements Backend {
   get lateNotice(): Backend['lateNotice'] {
     const yet = `No session with the ensemble "${this.#options.ensemble}" yet: `
     if (this.#state.now?.role !== 'looking')
-      return { code: 'Starting', message: `${yet}this page is taking up its data.` }
+      return { code: 'Starting', message: `${yet}this page is loading its data.` }
     const general = {
       code: 'NoQuorum',
-      message: `${yet}${this.#signaling.failedStep?.(this.#member.mesh.status()) ?? 'too few of its voters are here to decide anything.'}`,
+      message: `${yet}${this.#signaling.failedStep?.(this.#member.mesh.status()) ?? 'too few of its voters are reachable for a quorum.'}`,
     } as const
     return this.#vote?.late(general) ?? general
   }

@@ -254,7 +254,7 @@ export class WorkerUnreachable extends KeeperError {
   }
 }
 
-const NO_ANSWER = `Its script runs, and has not answered within ${ANSWER_MS / 1000} s: it is another one. ${SCRIPT_ADVICE}`
+const NO_ANSWER = `Its script runs, and has not answered within ${ANSWER_MS / 1000} s: it is the wrong script. ${SCRIPT_ADVICE}`
 
 const workerFailed = (why: string, cause?: unknown): KeeperError =>
   new KeeperError('WorkerFailed', `The replica's worker failed. ${why}`, { cause })

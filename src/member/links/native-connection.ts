@@ -105,7 +105,7 @@ export const nativeConnectionsBy =
         try {
           take(step)
         } catch (error) {
-          end(`a signal that does not fit: ${String(error)}`)
+          end(`an invalid signal: ${String(error)}`)
         }
       },
       close: () => {

@@ -245,7 +245,7 @@ export class ServerLink {
     const { buffer } = concat(frame.splice(0))
     const untaken = (this.#untaken[i] ?? 0) + buffer.byteLength
     this.#untaken[i] = untaken
-    if (untaken > LIMITS.linkQueueBytesMax) return this.#end('the replica does not take what comes')
+    if (untaken > LIMITS.linkQueueBytesMax) return this.#end('the replica is not reading its input')
     port.postMessage(buffer, [buffer])
   }
 

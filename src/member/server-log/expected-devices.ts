@@ -1,6 +1,6 @@
 import type { EnsembleId } from '../../base/ids.ts'
 
-/**
+/*
  * Returns the localStorage key of a flag which records that an ensemble may have members in other
  * browsers. Once it is set, the ensemble's vote is more useful at a signaling server than in this
  * browser. It is in localStorage so that all pages of this browser share it.

@@ -7,26 +7,26 @@ import type { PageVoter, Step } from './replicator.ts'
 import type { VotingReplica } from './server-vote.ts'
 
 const LOST =
-  'has lost what it kept, and with it the only vote: nothing can be written. Go on by `recover` on the device that has the newest data.'
+  'has lost its log, and with it the only vote: nothing can be written. Call `recover` on the device that has the newest data.'
 const ELSEWHERE =
   'has answered with another store, which lacks the vote. Writes continue when this page reaches the first store again. If that is lost permanently, reload the page.'
-const DAMAGED = 'keeps a damaged log. Open a device that has the newest data, which repairs it.'
+const DAMAGED = 'has a damaged log. Open a device that has the newest data, which repairs it.'
 
 /** The message for each reason why a signaling server refuses to store more data. */
 const REFUSED = {
-  full: 'has no more room for this ensemble, and keeps nothing new',
-  failed: 'cannot write to its disk, and keeps nothing new',
+  full: 'has no more room for this ensemble, and stores nothing new',
+  failed: 'cannot write to its disk, and stores nothing new',
 } as const
 
 /** The message for each reason why a page cannot use a signaling server's vote yet. */
 const WAITS_FOR_VOTE = {
-  unreachable: 'this page does not reach it. Writes go on when it does',
+  unreachable: 'this page cannot reach it. Writes resume when it can',
   connecting: 'this page is connecting to it',
   electing: 'this page is being elected with it',
   held: 'another page writes with it, which this one does not reach',
   done: 'this page waits for another one to lead with it',
-  full: 'has no more room. Writes go on when its quota is raised',
-  failed: 'cannot write to its disk. Writes go on when it can',
+  full: 'has no more room. Writes resume when its quota is raised',
+  failed: 'cannot write to its disk. Writes resume when it can',
 } as const
 
 /** The delay before a download is first reported, and between reports, in milliseconds. */
@@ -94,7 +94,7 @@ export class PageVote {
       refused: (why) => {
         if (why === this.#refused) return
         this.#refused = why
-        if (why === null) notice({ code: 'Over', ends: 'NotKept', message: `${this.#name} keeps new data again.` })
+        if (why === null) notice({ code: 'Over', ends: 'NotKept', message: `${this.#name} stores new data again.` })
         else
           notice({
             code: 'NotKept',

@@ -185,7 +185,7 @@ export class Gateway {
     const copied = recovered.copied === true && ensembleMember !== null
     if (copied)
       options.notice?.(
-        `WentBackwards: ${options.data} was copied since the gateway last ran, so pages may know more. It waits ten seconds for them, and then goes on.`,
+        `WentBackwards: ${options.data} was copied since the gateway last ran, so pages may have newer data. It waits ten seconds for them, then continues.`,
       )
     // Replicas with the same browser id can fail together. No page fails together with a gateway,
     // so it gets an id of its own.
@@ -213,7 +213,7 @@ export class Gateway {
       options.notice?.(
         serving
           ? 'NoQuorum is over: clients are served again'
-          : 'NoQuorum: too few of the voters are here to decide anything; clients are turned away meanwhile',
+          : 'NoQuorum: too few voters are reachable; clients are refused until a quorum is back',
       ),
     )
     const aborted = (): void => rejectServing?.(abortedBySignal(options.abort))

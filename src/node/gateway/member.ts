@@ -139,7 +139,7 @@ export class GatewayMember {
       if (!reported)
         this.#notice(
           `FounderNeeded: no member of "${name}" answers yet; waiting for one. ` +
-            "If there is no such ensemble yet, found it here with --create always (create: 'always').",
+            "If there is no such ensemble yet, create it with --create always (create: 'always').",
         )
       reported = true
       return TIMES.foundWait

@@ -104,8 +104,8 @@ export async function signal(args: readonly string[]): Promise<number> {
 }
 
 const pauseNotice = (ms: number, data: string | undefined): string =>
-  `For ${Math.ceil(ms / 1000)} s no page may found an ensemble: members tell this server first what exists. ` +
-  'If nothing does yet, start it with --first-start. ' +
+  `For ${Math.ceil(ms / 1000)} s no page may create an ensemble, while members report the existing ones. ` +
+  'If none exists yet, start with --first-start. ' +
   `${data === undefined ? 'With --data DIR it remembers, and' : 'From then on'} a restart needs no pause.`
 
 /**

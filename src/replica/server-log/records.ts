@@ -129,7 +129,7 @@ export function readEnd(text: string): ServerLogEnd {
   const numbers = [epoch, last, witness?.accepted ?? 0]
   const isWhole = isEnsembleId(ensemble) && numbers.every(Number.isSafeInteger)
   if (!isWhole || (witness !== undefined && !isReplicaId(witness.replica)))
-    throw new DecodeError('a kept log without an end')
+    throw new DecodeError('a server log without an end')
   return end
 }
 
@@ -137,7 +137,7 @@ export function readEnd(text: string): ServerLogEnd {
 export function configOfWitness({ config }: StoredWitness): Entry | null {
   if (config === null) return null
   const bytes = fromBase64(config[1])
-  if (bytes === null) throw new DecodeError('a kept configuration that cannot be read')
+  if (bytes === null) throw new DecodeError('an unreadable server log configuration')
   return { zxid: config[0], kind: 'config', bytes }
 }
 
@@ -171,7 +171,7 @@ export type WholeServerLog = ServerLogHistory & { readonly chunks: readonly Uint
 export function readRecords(records: readonly ServerLogRecord[], all = false): WholeServerLog {
   const from = records.findLastIndex(({ snapshot }) => snapshot)
   const first = records[from]
-  if (first === undefined) throw new DecodeError('a kept log without a snapshot')
+  if (first === undefined) throw new DecodeError('a server log without a snapshot')
   const whole = joined(first.content)
   const headLength = decode(whole.subarray(0, 4), (reader) => reader.int())
   const head = decode(whole.subarray(4, 4 + headLength), (reader) => {
@@ -215,10 +215,10 @@ function extended(start: ServerLogHistory, records: readonly ServerLogRecord[], 
     for (const start of end.begun ?? []) lineage = withEpoch(lineage, start)
   }
   entries.reduce((before, { zxid }) => {
-    if (!follows(before, zxid)) throw new DecodeError('a kept log with a gap')
+    if (!follows(before, zxid)) throw new DecodeError('a server log with a gap')
     return zxid
   }, base)
-  if (end.last !== (entries.at(-1)?.zxid ?? base)) throw new DecodeError('a kept log that ends elsewhere')
+  if (end.last !== (entries.at(-1)?.zxid ?? base)) throw new DecodeError('a server log with a wrong end')
   // A page enters the epoch with this log, so it must keep the epoch's whole initial history.
   const begun = Math.min(end.led?.after ?? end.last, end.last)
   const last = all ? end.last : (Math.max(committedIn(end), begun) as Zxid)

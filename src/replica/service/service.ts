@@ -40,7 +40,7 @@ interface Parts extends ServiceParts {
 }
 
 const OTHER_HISTORY =
-  'the ensemble has gone on from an older copy of its log. What only this page has is kept as a copy, and is not merged.'
+  'the ensemble continued from an older copy of its log. What only this page has is kept as a copy, and is not merged.'
 
 /**
  * The RPC service in a page's Web Worker. It starts the page's replica, passes it links and

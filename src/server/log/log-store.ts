@@ -514,7 +514,7 @@ export class LogStore {
   #fits(size: number, quota: number, added: number, votes: boolean, overdrawn: StoredLog | null): boolean {
     const { inAll, reserve = VOTER_RESERVE } = this.#limits
     if (this.bytes + added > inAll * (votes ? 1 : FULL)) {
-      const what = `No more is kept: the logs have ${this.bytes} bytes, and the most of this server is ${inAll}`
+      const what = `Storage is full: the logs have ${this.bytes} bytes, and this server's limit is ${inAll}`
       this.#refusals.atLimit('keepBytes', what)
       return false
     }

@@ -46,8 +46,7 @@ export interface GuestResult {
   /**
    * The value that the guest returned: JSON values, Blobs and bytes of any shape. It is untrusted.
    */
-  // biome-ignore lint/suspicious/noExplicitAny: as above
-  readonly result: any
+  readonly result: unknown
   /** The `shared` value of the task's job, if there is one. */
   // biome-ignore lint/suspicious/noExplicitAny: as above
   readonly shared: any

@@ -97,7 +97,7 @@ export class ServedGuest implements GuestPlan {
       failed: 0,
       ended: null,
     }
-    this.#stopTimer = parts.clock.after(HELLO_WITHIN, () => void this.drop('it has offered nothing'))
+    this.#stopTimer = parts.clock.after(HELLO_WITHIN, () => void this.drop('it sent no hello in time'))
     this.#channel = new GuestChannel(pipe, {
       announced: (message, textBytes, bytes) => this.#announced(message, textBytes, bytes),
       received: (message, parcel) => this.#received(message, parcel),

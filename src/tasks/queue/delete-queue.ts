@@ -63,7 +63,7 @@ export async function deleteQueue(context: QueueContext, paths: QueuePaths): Pro
       if (!(await exists())) return true
     }
   }
-  throw new KeeperError('NotEmpty', `tasks are added to the queue ${paths.name} all the time`, { path: 'name' })
+  throw new KeeperError('NotEmpty', `tasks keep being added to the queue ${paths.name}`, { path: 'name' })
 }
 
 async function deleteAll(client: ZnodeClient, nodes: readonly string[]): Promise<void> {

@@ -59,7 +59,7 @@ export const SCHEDULED_TASK: WrongNames<ScheduledTask> = {
 /** Options that the tasks of a schedule cannot have, and why. */
 const NOT_SCHEDULED = {
   id: 'each of its tasks has an id of its own, made of the schedule and the time',
-  runAt: 'its times say when',
+  runAt: 'the schedule sets the start times',
   after: 'let the handler of the earlier task add the one that follows',
   dedup: "each of its times gives one task; overlap: 'skip' keeps a slow one from running twice at a time",
   onDuplicate: 'each of its times gives one task',

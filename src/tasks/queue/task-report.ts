@@ -132,7 +132,7 @@ export function stateOf(record: TaskRecord, about: TaskConditions): StateWithRea
   if (state !== 'wait') return { state, reason: failure === null ? state : `${failure.name}: ${failure.message}` }
   const newer = replacedBy(record)
   if (about.lease !== null) {
-    const last = newer === null ? '' : `; no other follows, because ${newer} has replaced it`
+    const last = newer === null ? '' : `; it is the last one, because ${newer} has replaced the task`
     return { state: 'running', reason: `attempt ${attemptOf(record)} runs at ${about.lease.wid}${last}` }
   }
   if (newer !== null) return { state: 'blocked', reason: `will be cancelled, because ${newer} has replaced it` }
@@ -175,7 +175,7 @@ function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaited
   }
   const suitable = fitting.filter(({ names, labels }) => isSuitable({ names: new Set(names), labels }, record))
   if (suitable.every(({ slots }) => slots === 0))
-    return 'all suitable workers take no tasks now: they are paused, their pages are hidden, they close, their Web Workers load, or handlers go on although they were told to stop'
+    return 'no suitable worker takes tasks now: they are paused, hidden, closing, loading their Web Workers, or busy with handlers that ignore their abort signal'
   const { unfit = [] } = record
   if (suitable.every((worker) => isUnfit(unfit, worker.wid, worker))) {
     return `no worker that is open can do it: ${unfit.at(-1)?.why}`

@@ -73,7 +73,7 @@ export function requireValuesLabel(requires: Labels, isBeyondJson: boolean): Lab
   const { [VALUES_LABEL]: _, ...own } = requires
   if (!isBeyondJson) return own
   if (Object.keys(own).length < LABELS_MAX) return { ...own, [VALUES_LABEL]: true }
-  const message = `requires may have at most ${LABELS_MAX - 1} labels, since an input or checkpoint is no JSON`
+  const message = `requires may have at most ${LABELS_MAX - 1} labels, since an input or checkpoint is not JSON`
   throw new KeeperError('BadArguments', message, { path: 'requires' })
 }
 

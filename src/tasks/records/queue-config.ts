@@ -168,7 +168,7 @@ function checkGroup(argument: string, limits: GroupLimits): GroupLimits {
   if (ordered !== undefined && typeof ordered !== 'boolean')
     throw refuse(`${argument}.ordered`, 'must be true or false')
   if (ordered === true && concurrency !== undefined && concurrency > 1) {
-    throw refuse(`${argument}.ordered`, 'does not go with a concurrency of more than 1')
+    throw refuse(`${argument}.ordered`, 'cannot be combined with a concurrency above 1')
   }
   // An ordered group is stored with a concurrency of 1, which the dispatcher enforces.
   if (ordered === true)

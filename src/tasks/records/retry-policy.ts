@@ -84,7 +84,7 @@ export function checkRetry(given: RetryOptions | number | undefined): RetryPolic
   const max = checkInteger('retry.max', options.max ?? 0, 0, 1_000_000)
   if (delayOrOptions && max === 0) warnOnce('the option retry.backoff has no effect, because retry.max is 0')
   if (backoff.max !== undefined && (type === 'fixed' || backoff.max < delay)) {
-    const why = type === 'fixed' ? 'has no effect, because the type is fixed' : 'is less than its delay, which it cuts'
+    const why = type === 'fixed' ? 'has no effect, because the type is fixed' : 'is less than delay, and so caps it'
     warnOnce(`the option retry.backoff.max ${why}`)
   }
   return {

@@ -104,7 +104,7 @@ export function newSchedule(
     ...(oneOf('overlap', overlap, ['allow', 'skip']) === 'skip' ? { overlap: 'skip' as const } : {}),
   }
   if (rules.overlap === 'skip' && rules.missed === 'all') {
-    throw refuse('overlap', 'cannot be skip where missed is all: each missed time would have its task at once')
+    throw refuse('overlap', 'cannot be skip if missed is all, which adds the missed tasks together')
   }
   const schedule = { ...timesOf(times), ...rules, next: 0, template }
   const { cron, every, start } = schedule
@@ -119,7 +119,7 @@ export function newSchedule(
     return { ...schedule, next: start }
   }
   const next = firstAfter(schedule, now)
-  if (next === 0) throw refuse('cron', `${cron} has no time to come`)
+  if (next === 0) throw refuse('cron', `${cron} matches no future time`)
   return { ...schedule, next }
 }
 
@@ -135,7 +135,7 @@ function timesOf(times: ScheduleTimes): Pick<Schedule, 'cron' | 'tz' | 'every'> 
   if (typeof cron !== 'string' || cron.trim() === '') throw refuse('cron', 'must be a line such as 0 9 * * 1-5')
   const mistake = mistakeIn(cron.trim())
   if (mistake !== null) throw refuse('cron', `${cron} ${mistake}`)
-  if (every !== undefined) throw refuse('every', 'does not go with cron: give one of them')
+  if (every !== undefined) throw refuse('every', 'cannot be combined with cron')
   if (tz !== undefined && timezone !== undefined && tz !== timezone) {
     throw refuse('timezone', 'and tz are the same option: give one of them')
   }
@@ -154,11 +154,11 @@ function mistakeIn(cron: string): string | null {
   // AWS expressions end with a year and have `?` in one of the two day fields. Read with seconds
   // first, those positions are the hour and the month.
   if (fields.length === 6 && (fields[2] === '?' || fields[4] === '?'))
-    return 'is in the spelling of AWS: leave out the year, and count weekdays from 0 for Sunday'
-  if (/,\s|\s,/.test(cron)) return 'has a blank beside a comma: write a list as 9,17'
+    return 'uses AWS cron syntax: leave out the year, and count weekdays from 0 for Sunday'
+  if (/,\s|\s,/.test(cron)) return 'has a space next to a comma: write a list as 9,17'
   if (/^\d{1,2}([./-])\d{1,2}\1\d{2,4}\b.*:/.test(cron) && !/^\d{1,2}\/\d/.test(cron))
     return 'is an ambiguous date: write it as 2099-02-01T09:00'
-  if (/^(\d{1,2}:\d\d(:\d\d)?|[a-z]+)$/i.test(cron)) return `is no cron line: ${example}`
+  if (/^(\d{1,2}:\d\d(:\d\d)?|[a-z]+)$/i.test(cron)) return `is not a cron line: ${example}`
   return null
 }
 

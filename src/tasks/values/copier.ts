@@ -90,7 +90,7 @@ export class Copier {
       return copy
     } catch (cause) {
       if (cause instanceof KeeperError && cause.path === this.#argument) throw cause
-      throw this.#error('cannot be read, or goes too deep', cause)
+      throw this.#error('cannot be read, or is nested too deeply', cause)
     }
   }
 
@@ -202,7 +202,7 @@ export class Copier {
     const keys = Object.keys(value)
     // A platform object, such as a promise or an element, has no own properties, and would silently
     // arrive empty.
-    if (keys.length === 0 && tag !== 'Object') this.#refuse(`is a ${tag}, which cannot be sent: pass what is in it`)
+    if (keys.length === 0 && tag !== 'Object') this.#refuse(`is a ${tag}, which cannot be sent: pass its content`)
     const copy = {}
     this.#copies.set(value, copy)
     for (const key of keys) {

@@ -118,7 +118,7 @@ function parseStored<T>(parse: () => T): T {
   } catch (cause) {
     throw new KeeperError(
       'MarshallingError',
-      'a value of this task cannot be read: it is damaged, or a later build has written it',
+      'a value of this task cannot be read: it is damaged, or a newer version wrote it',
       { cause },
     )
   }

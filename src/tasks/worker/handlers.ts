@@ -14,7 +14,7 @@ export function handlersOf(handlers: unknown): ReadonlyMap<string, Handler<unkno
   }
   const byName = new Map<string, Handler<unknown, unknown>>()
   for (const [name, handler] of handlers instanceof Map ? handlers : entriesOf(handlers)) {
-    if (typeof handler !== 'function') throw refuse('handlers', `must be functions: ${String(name)} is none`)
+    if (typeof handler !== 'function') throw refuse('handlers', `must be functions: ${String(name)} is not`)
     // A method may use `this`.
     byName.set(checkTaskName('handlers', name), handler.bind(handlers))
   }

@@ -110,7 +110,7 @@ export class Offer {
     if (this.#isClosed) return
     const { patience } = this
     warn(
-      `the handler of the task ${id} goes on although its signal has aborted: it keeps its slot until it ends, for ${patience / 1000} s at most`,
+      `the handler of the task ${id} still runs after its signal aborted: it keeps its slot until it ends, for ${patience / 1000} s at most`,
     )
     this.#kept++
     const stopTimer = this.#after(patience, () => {

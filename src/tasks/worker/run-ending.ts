@@ -3,7 +3,7 @@ import { after } from '../../recipes/deadline.ts'
 import { type RunEnd, RunEndedError } from '../task-error.ts'
 
 const MESSAGES: Readonly<Record<RunEnd, string>> = {
-  LeaseLost: 'this run does not have the task any more',
+  LeaseLost: 'this run has lost its lease',
   Cancelled: 'the task was cancelled or has ended otherwise',
   Timeout: 'the attempt took longer than its timeout',
   Closing: 'the worker closes, or its page is hidden or frozen; the task is given back',

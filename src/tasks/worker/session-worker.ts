@@ -25,6 +25,13 @@ import type { CloseOptions } from './task-worker.ts'
 
 const CLOSE: WrongNames<CloseOptions> = { timeout: 'grace wait ms' }
 
+/** Validates the options of `close`, and returns their timeout. */
+export function closeTimeout(options: CloseOptions): number | undefined {
+  const { timeout } = checkOptions(options, CLOSE)
+  if (timeout !== undefined) checkNumber('timeout', timeout, 0, Number.POSITIVE_INFINITY)
+  return timeout
+}
+
 interface LeavingPage {
   /**
    * Watches for navigation until the signal aborts, because a browser may cancel a page's requests
@@ -235,8 +242,7 @@ export class SessionWorker implements AsyncDisposable {
    * returned.
    */
   async close(options: CloseOptions = {}): Promise<void> {
-    const { timeout } = checkOptions(options, CLOSE)
-    if (timeout !== undefined) checkNumber('timeout', timeout, 0, Number.POSITIVE_INFINITY)
+    const timeout = closeTimeout(options)
     if (timeout !== undefined && timeout !== Number.POSITIVE_INFINITY && !this.#stop.signal.aborted) {
       const cancel = after(this.#context.clock, timeout, () => this.#giveBackAll())
       this.#stop.signal.addEventListener('abort', cancel)

@@ -17,7 +17,7 @@ import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import type { WorkerRecord } from '../records/worker-record.ts'
 import { Offer } from './offer.ts'
-import { SessionWorker, type WorkerPlan } from './session-worker.ts'
+import { closeTimeout, SessionWorker, type WorkerPlan } from './session-worker.ts'
 
 /** Options of {@link TaskWorker.close}. */
 export interface CloseOptions {
@@ -149,6 +149,8 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
    * @throws {@link KeeperError} `BadArguments` if `timeout` is not a number of 0 or more.
    */
   async close(options: CloseOptions = {}): Promise<void> {
+    // Invalid options must throw before anything is stopped.
+    closeTimeout(options)
     const closing = this.#worker.close(options)
     this.#stop.abort()
     await closing

@@ -187,7 +187,7 @@ test('a page that has lost its session says so, and shows the rest as it was', a
 test('wrong arguments are refused by their names', () => {
   expect(() => showInspector(null as never, keeper)).toThrow(/element must be/)
   expect(() => showInspector(element, {} as never)).toThrow(/keeper must be/)
-  expect(() => showInspector(element, keeper, { veiw: 'nodes' } as never)).toThrow(/veiw is no option: there are view/)
+  expect(() => showInspector(element, keeper, { veiw: 'nodes' } as never)).toThrow(/veiw is not an option: use view/)
   expect(() => showInspector(element, keeper, { view: 'all' } as never)).toThrow(/view/)
   expect(element.children).toHaveLength(0)
 })

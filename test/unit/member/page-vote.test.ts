@@ -99,7 +99,7 @@ test('the loss of the vote is reported once', () => {
   const { vote } = voteOf(ensemble, [url])
   vote.lost()
   vote.lost()
-  expect(told).toEqual([expect.stringMatching(/signal\.example\.org has lost what it kept.*recover/)])
+  expect(told).toEqual([expect.stringMatching(/signal\.example\.org has lost its log.*recover/)])
 })
 
 test('a page is notified once when its server stops storing writes, with the reason, and when it resumes', () => {

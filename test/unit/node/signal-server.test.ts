@@ -332,7 +332,7 @@ describe('a signaling server', () => {
   })
 
   test.each([
-    [[], /For 30 s no page may found.*--first-start.*--data DIR/s],
+    [[], /For 30 s no page may create.*--first-start.*--data DIR/s],
     [['--first-start'], /introducing pages at [^ ]*$/],
   ])(
     'started by the command with %j reports whether pages may create ensembles',

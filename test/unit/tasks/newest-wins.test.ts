@@ -102,7 +102,7 @@ test('a task that was replaced while it ran gets no further attempt, not even by
   const first = await add('first')
   await tabs.pass(500)
   const second = await add('second')
-  expect((await tabs.until(first.report())).reason).toContain(`no other follows, because ${second.id}`)
+  expect((await tabs.until(first.report())).reason).toContain(`it is the last one, because ${second.id}`)
   expect(await tabs.until(second.result())).toBe('second')
   await tabs.pass(10_000)
   expect(await tabs.until(queue.retryDeadLetters())).toBe(0)

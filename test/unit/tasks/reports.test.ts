@@ -327,7 +327,7 @@ describe('the page of a worker', () => {
     await tabs.pass(300)
     expect(messages).toEqual([expect.stringContaining('hidden or frozen')])
     expect([reasons, worker.slots, await tabs.until(task.state())]).toEqual([['Closing'], 0, 'waiting'])
-    expect((await tabs.until(task.report())).reason).toMatch(/take no tasks now/)
+    expect((await tabs.until(task.report())).reason).toMatch(/no suitable worker takes tasks now/)
     page.become('hidden')
     await tabs.pass(300)
     expect([worker.slots, await tabs.until(task.state())]).toEqual([2, 'running'])

@@ -67,6 +67,15 @@ test('a worker ends if its page gets no further session, also if it was closed m
   }
 })
 
+test('a worker whose close was refused continues in the next session', async () => {
+  const { queue, sleep } = await openPage()
+  const worker = await tabs.until(queue.worker({ double: (n) => 2 * n }))
+  expect(await tabs.until(codeOf(worker.close({ timeout: -1 })))).toBe('BadArguments')
+  await sleep()
+  const task = await tabs.until(queue.add('double', 4))
+  expect(await tabs.until(task.result({ timeout: 5000 }))).toBe(8)
+})
+
 test('tasks are added, and followed, in the next session as in the first', async () => {
   const { queue, sleep } = await openPage()
   const { queue: other } = await tabs.openQueue()

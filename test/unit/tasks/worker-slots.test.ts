@@ -93,7 +93,7 @@ test('a handler that ignores its signal keeps its slot until it ends, for a minu
   expect(await tabs.until(Promise.all([late.state(), never.state()]))).toEqual(['failed', 'failed'])
   expect([worker.slots, worker.running, running]).toEqual([0, 0, 2])
   expect(warnings).toHaveLength(2)
-  expect(warnings[0]).toContain(`the handler of the task ${late.id} goes on`)
+  expect(warnings[0]).toContain(`the handler of the task ${late.id} still runs`)
   await tabs.pass(20_000)
   expect([worker.slots, running]).toEqual([1, 1])
   await tabs.pass(45_000)
