@@ -27,6 +27,7 @@ const PING = '{"type":"ping","links":true}'
 export class Ensemble {
   readonly #state: ObjectState
   readonly #limits: Settings['limits']
+  /** The logic of the signaling server, which is shared with the server for Node. */
   readonly #hub: Hub
   readonly #store: SqlStore
   readonly #connections = new Map<ObjectSocket, ObjectConnection>()
@@ -45,6 +46,8 @@ export class Ensemble {
     const notice = (message: string): void => console.warn(message)
     this.#store.onfailure = (error) => notice(error === null ? 'The store works again.' : `StorageFailed: ${error}`)
     const founding = { ...GRANT_TERMS, topicsMax: limits.foundingTopicsMax }
+    // `founding` governs which page may create an ensemble. `isComplete` means that the store knows
+    // all existing ensembles, so pages need not wait after a start.
     this.#hub = new Hub({ limits, founding, isComplete: true, keepsLogs: true, notice })
     void this.#state.blockConcurrencyWhile(() => this.#wake())
   }
@@ -55,6 +58,8 @@ export class Ensemble {
       const deleted = await this.#hub.delete(() => true)
       return Response.json(deleted.length)
     }
+    // The Worker attaches a client's address and authorization. Without them, this is a health
+    // check.
     const attached = request.headers.get(ATTACHMENT_HEADER)
     if (attached === null) {
       await this.#store.check()
@@ -95,12 +100,17 @@ export class Ensemble {
   /** @internal */
   async alarm(): Promise<void> {
     this.#hasAlarm = false
+    // Delete the expired records of which ensembles exist, and then the expired logs.
     await this.#hub.bootstrap.sweep(0)
     await this.#hub.maintain()
     if ((await firstKey(this.#store, ALL_KEYS)) === null) await this.#store.purge()
     else await this.#scheduleSweep()
   }
 
+  /**
+   * Opens the store, and resumes the sockets that stayed open during hibernation. One table holds
+   * both the `logs` and the `marks`, which record the ensembles that exist.
+   */
   async #wake(): Promise<void> {
     const [state, store] = [this.#state, this.#store]
     await this.#hub.open({

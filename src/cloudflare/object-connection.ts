@@ -7,7 +7,9 @@ import type { ObjectSocket } from './platform.ts'
 /** The state that is attached to a socket, so that it survives the Durable Object's hibernation. */
 export interface Attachment {
   readonly address: string
+  /** The result of authorizing the connection, such as its owner and quota. */
   readonly access: Access
+  /** What the connection is used for, such as its subscriptions, so that the Hub can resume it. */
   readonly state?: ClientState
 }
 
@@ -31,6 +33,7 @@ export class ObjectConnection implements Line {
   #queuedBytes = 0
   #isPaused = false
   #isClosed = false
+  /** The JSON of the state that was last attached. */
   #saved = ''
 
   constructor(hub: Hub, socket: ObjectSocket, { address, access, state }: Attachment, onclosed: () => void) {

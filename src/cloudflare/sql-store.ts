@@ -6,8 +6,11 @@ import type { ObjectStorage, SqlValue } from './platform.ts'
 const PAGE = { first: 4, most: 64 } as const
 
 /**
- * A store in the SQLite database of a Durable Object. The table is created by the first write, so
- * that a connection to an unused route leaves nothing behind.
+ * The key-value store of a signaling server, in the SQLite database of a Durable Object. Every
+ * write is a swap (a compare-and-swap), and `BatchingStore` groups the swaps for `commit`.
+ *
+ * Each ensemble name has its own object. The table is created by the first write, so that a
+ * connection to an unused name leaves nothing behind.
  */
 export class SqlStore extends BatchingStore {
   readonly #storage: ObjectStorage

@@ -57,6 +57,7 @@ export function signalWorker<Env extends WorkerEnvironment = WorkerEnvironment>(
   options: SignalWorkerOptions<Env> = {},
 ): SignalWorker<Env> {
   const { authorize = () => true, ...others } = options
+  // `path` names the first invalid option, or is null if all are valid.
   const [path = typeof authorize === 'function' ? null : 'authorize'] = Object.keys(others)
   if (path !== null) {
     const why = path === 'authorize' ? 'must be a function' : 'is no option: set a variable, such as TABKEEPER_ORIGIN'
@@ -83,6 +84,8 @@ export function signalWorker<Env extends WorkerEnvironment = WorkerEnvironment>(
         return url.pathname.endsWith('/health') ? callObject(env, 'health', {}) : refuse(426, 'a WebSocket is needed')
       if (token !== null && !(await isSame(url.searchParams.get('token') ?? '', token)))
         return dismiss(request, 401, UNAUTHORIZED)
+      // The route is the hash of the ensemble's name. Each route has its own Durable Object, which
+      // runs the signaling server for it.
       const route = routeIn(url)
       if (route === null) return dismiss(request, 400, 'it is of an older release, and names no route; reload it')
       const access = await decideAccess(() => authorize(request, route, env), route, console.warn)
@@ -116,6 +119,7 @@ export function dismiss(request: Request, status: number, reason: string): Respo
   return response
 }
 
+/** Sends a request to the Durable Object with this name: a route, or `health`. */
 const callObject = ({ ENSEMBLES }: WorkerEnvironment, name: string, init: RequestInit): Promise<Response> =>
   ENSEMBLES.get(ENSEMBLES.idFromName(name) as never).fetch('https://ensemble/', init) as Promise<Response>
 

@@ -5,6 +5,7 @@ import { runCommand } from './commands.ts'
 try {
   process.exitCode = await runCommand(process.argv.slice(2))
 } catch (error) {
+  // Expected errors, which have a code, are printed without a stack trace.
   const known = error instanceof KeeperError || (error instanceof Error && 'code' in error)
   process.stderr.write(
     `tabkeeper: ${known ? (error as Error).message : error instanceof Error ? error.stack : error}\n`,

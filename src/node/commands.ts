@@ -110,6 +110,7 @@ interface EnsembleArguments {
   readonly voters?: string
 }
 
+/** Converts the flags that make a gateway a member of an ensemble of pages into its options. */
 function memberOf(given: EnsembleArguments): Pick<GatewayOptions, 'ensemble'> {
   const { ensemble: name, signal, create = 'never', ice = [], voters = '3' } = given
   if (name === undefined) {
@@ -191,6 +192,7 @@ function parseShell(args: readonly string[]) {
   return { values, positionals: args.slice(at) }
 }
 
+/** Returns the index at which the shell's command begins, after the shell's own options. */
 function commandAt(args: readonly string[]): number {
   const at = args.findIndex((arg, i) => !arg.startsWith('-') && !/^(-s|--server|--timeout)$/.test(args[i - 1] ?? ''))
   return at === -1 ? args.length : at

@@ -31,6 +31,7 @@ export const writesOf = ({ key, expected, value, changes }: Swap): (readonly [st
  * during a transaction share the next one.
  */
 export abstract class BatchingStore implements Store {
+  /** The waiting swaps of each key, in order. A transaction takes at most one chain per key. */
   readonly #queue = new Map<string, Chain[]>()
   #draining: Promise<void> | null = null
   /**

@@ -70,6 +70,7 @@ type Mark =
   | { readonly claim: string; readonly until: number }
 
 const PREFIX = 'founded/'
+/** The keys of all topic records. */
 export const MARKS: KeyRange = withPrefix(PREFIX)
 /** This key exists once the startup pause is over and all reported ensembles are stored. */
 export const WHOLE = 'whole'
@@ -88,13 +89,16 @@ const keyOf = (topic: string): string => PREFIX + topic.replace(/[\0\p{Surrogate
 
 /**
  * Decides which page may create the ensemble of a topic, so that pages that start together do not
- * create two. A topic is the signaling address that an ensemble's pages share. It is retired when
- * their secret changes.
+ * create two. A topic is the signaling address that an ensemble's pages share. It is retired
+ * (closed) when their secret changes.
  *
  * A page asks with `found` and gets a grant, then confirms with `founded`; its `claim` identifies
  * the attempt. The first confirmation wins, by compare-and-swap, and a page writes nothing before
  * it is confirmed. The grant's lease only saves other pages from trying in vain, so clock skew does
  * no harm.
+ *
+ * Members report their ensemble periodically, and a record without reports expires. A server that
+ * starts without records grants nothing during a startup pause, while these reports arrive.
  */
 export class Bootstrap {
   readonly #terms: GrantTerms
@@ -103,10 +107,12 @@ export class Bootstrap {
   #store: Store | null = null
   /** The end of the startup pause, in monotonic milliseconds. Nothing is granted before it. */
   #youngUntil: number
+  /** True if the key WHOLE is stored, or is not needed. A restart then needs no startup pause. */
   #hasWhole = false
   /**
-   * The server's downtime before this start. It does not count towards the age of records up to
-   * `newest`.
+   * The server's downtime before this start, estimated as the time since `newest`, the latest
+   * report in the store. Members could not report meanwhile, so it does not count towards the age
+   * of records up to `newest`.
    */
   #downtime = { newest: 0, duration: 0 }
   /** Members' reports that could not be stored yet: the ensemble of each topic. */
@@ -168,11 +174,13 @@ export class Bootstrap {
    * a grant, and is stored later if the store fails now.
    */
   async founded(topic: string, ensemble: string, claim: string | null): Promise<Confirmation> {
+    // The answer is REFUSED if there is no room for the record, and null if the store fails.
     const answer = await this.#decide<Confirmation | null>(topic, REFUSED, null, (mark, now) => {
       if (mark !== null && 'ensemble' in mark) {
         if (mark.ensemble !== ensemble) return [{ type: 'refused', ensemble: mark.ensemble }]
         if (Math.abs(now - mark.heard) < this.#terms.keep * RENEW_AFTER) return [{ type: 'confirmed' }]
       } else if (claim !== null && ((mark !== null && mark.claim !== claim) || this.#unrecorded.has(topic)))
+        // Another page has the grant, or a member has reported an ensemble that is not stored yet.
         return [REFUSED]
       return [{ type: 'confirmed' }, { ensemble, heard: now }]
     })
@@ -284,6 +292,7 @@ export class Bootstrap {
     if ('claim' in mark) return mark.until > now && mark.until < now + 2 * lease ? mark : null
     if (mark.next !== undefined) return now - mark.heard < RETIRED_FOR ? mark : null
     const { newest, duration } = this.#downtime
+    // `heard` may be older than the last report by RENEW_AFTER, so allow that much more time.
     return now - mark.heard - (mark.heard <= newest ? duration : 0) < keep * (1 + RENEW_AFTER) ? mark : null
   }
 }

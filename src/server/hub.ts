@@ -16,8 +16,12 @@ import { Topics } from './topics.ts'
 
 export interface HubOptions {
   readonly limits: Limits
+  /** The timeouts and limits for deciding which page may create ("found") an ensemble. */
   readonly founding: GrantTerms
-  /** True if the store knows every existing ensemble, so that no startup pause is needed. */
+  /**
+   * True if the store knows every existing ensemble. Otherwise no page may create one for a while
+   * after startup, so that members can first report those that exist.
+   */
   readonly isComplete: boolean
   /**
    * True if `open` will provide a log store. Until then, pages are told that the store has failed.
@@ -66,6 +70,7 @@ interface Client {
    * signals.
    */
   receiver: BinaryReceiver | null
+  /** True once the hub has closed ("cut") the connection for a bad message or an exceeded limit. */
   isCut: boolean
 }
 
@@ -76,8 +81,13 @@ const BURST_SECONDS = 10
  *
  * The hub introduces pages to each other with the y-webrtc signaling protocol (subscribe,
  * unsubscribe, publish, ping). It does not inspect published messages, or echo them to their
- * sender. It passes other requests on: creating an ensemble to Bootstrap, relayed connections to
- * SignalLinks, and stored logs to LogStore. It has no periodic timer, so the host calls `maintain`.
+ * sender. It passes other requests on: creating an ensemble (`found`, `founded`) to Bootstrap,
+ * relayed connections between pages (`link`) to SignalLinks, and stored logs (`keep`) to LogStore.
+ * It has no periodic timer, so the host calls `maintain`.
+ *
+ * The pages of an ensemble share a topic, which is derived from their secret. When they change the
+ * secret, they *retire* the topic: its subscribers are dropped, and its logs are fenced (made
+ * read-only) or deleted. `next` is then the id of the log that succeeds them.
  */
 export class Hub {
   readonly #options: HubOptions
@@ -130,6 +140,7 @@ export class Hub {
   /** The reply to a page's ping, which lists this server's features. */
   get pong(): string {
     const keeps = this.#options.keepsLogs && { keeps: true, store: this.#stores?.id ?? undefined }
+    // Retiring a topic is offered only if the record of it survives a restart.
     const isDurable = this.#options.keepsLogs || (this.#stores !== null && !(this.#stores.marks instanceof MemoryStore))
     return JSON.stringify({ type: 'pong', links: this.#links !== null, ...keeps, ...(isDurable && { retires: true }) })
   }
@@ -225,6 +236,8 @@ export class Hub {
     for (const topic of topics) {
       const limit = this.#topics.subscribe(client, topic)
       if (limit !== null) return this.#cutAtLimit(client, limit, 'too many topics')
+      // Only a topic that is derived from a secret (`isKey`) can be retired. If it is, tell the
+      // page.
       if (!isKey(topic)) continue
       this.bootstrap.successorOf(topic).then(
         (next) => next !== null && this.#dismiss(topic),
@@ -236,6 +249,8 @@ export class Hub {
   }
 
   async #retire(client: Client, { topic, next }: Extract<SignalMessage, { readonly type: 'retire' }>): Promise<void> {
+    // The first request to retire a topic wins, and `first` is its `next`. The outcome `taken`
+    // means that another device changed the secret first.
     const first = await this.bootstrap.retire(topic, next)
     if (first === next) this.#stores?.peers?.send({ type: 'retired', topic, next })
     let outcome: RetireOutcome = first === null ? 'failed' : 'taken'
@@ -268,6 +283,7 @@ export class Hub {
     const { keepsLogs, limits } = this.#options
     this.#topics.leave(client)
     if (this.logs !== null) {
+      // The log of a retired topic is open only to a page that knows its successor.
       const admits = async (): Promise<boolean> =>
         isResumed || [null, log.next].includes(await this.bootstrap.successorOf(log.topic))
       const parts = { bytesPerSecond: limits.logBytesPerSecond, access: client.access, isResumed, admits }

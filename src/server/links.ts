@@ -24,6 +24,7 @@ interface End {
 export class SignalLinks {
   readonly #bytesPerSecond: number
   readonly #refusals: Refusals
+  /** The other processes of this signaling server, if it has several. */
   #peers: Peers | null = null
   /** The ends that are waiting for their other end, by link id. */
   readonly #waiting = new Map<string, End>()
@@ -43,6 +44,8 @@ export class SignalLinks {
   detectSplits(peers: Peers): void {
     this.#peers = peers
     peers.listen((message) => {
+      // A process broadcasts `linkWaits` for each end that waits there. A process that has the
+      // other end replies `linkSplit`, and both close their end.
       if (message.type !== 'linkWaits' && message.type !== 'linkSplit') return
       const { type, id } = message
       const end = this.#waiting.get(id)

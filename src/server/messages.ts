@@ -1,6 +1,8 @@
 /**
  * The JSON messages that a page sends to a signaling server: those of the y-webrtc protocol, and
- * Tabkeeper's own for relayed links, stored logs and creating an ensemble.
+ * Tabkeeper's own for relayed links, stored logs and creating an ensemble. A topic is the
+ * publish/subscribe channel that the pages of one ensemble share. `ensemble` is a fingerprint (a
+ * hash) of the ensemble's id, and a log's id is `topic/ensemble`.
  */
 export type SignalMessage =
   | { readonly type: 'subscribe' | 'unsubscribe'; readonly topics: readonly string[] }
@@ -15,7 +17,10 @@ export type SignalMessage =
    * newest. The log of a retired topic is read-only, and needs the `next` that retired it.
    */
   | { readonly type: 'keep'; readonly topic: string; readonly ensemble: string | null; readonly next?: string }
-  /** Retires a topic because its secret has changed. `next` is the id of the succeeding log. */
+  /**
+   * Retires (closes) a topic because its secret has changed. `next` is the id of the succeeding
+   * log.
+   */
   | { readonly type: 'retire'; readonly topic: string; readonly next: string }
   /**
    * Asks whether the sender may create the ensemble of this topic. `claim` identifies the attempt.

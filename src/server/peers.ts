@@ -1,6 +1,7 @@
 /** A message between signaling server processes that share a store. */
 export type PeerMessage =
   | { readonly type: 'publish'; readonly topic: string; readonly text: string }
+  /** The topic was closed by a change of its secret. `next` is the id of the succeeding log. */
   | { readonly type: 'retired'; readonly topic: string; readonly next: string }
   /** `isHeld` asks whether any connection has this log's write lease, and `held` answers yes. */
   | { readonly type: 'isHeld' | 'held'; readonly id: string }

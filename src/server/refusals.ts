@@ -1,6 +1,10 @@
 import { flagOf, type LimitName } from './limits.ts'
 
-/** The limit that was reached, or another cause. */
+/**
+ * The limit that was reached, or another cause. `founding.topicsMax` limits how many ensembles the
+ * server remembers. `splitLink` means that the two ends of a relayed connection reached different
+ * server processes.
+ */
 export type RefusalReason =
   | LimitName
   | 'founding.topicsMax'

@@ -1,4 +1,6 @@
 // Validates incoming signals, which are untrusted, and converts outgoing ones to their wire format.
+// Signals are the messages by which pages find each other and negotiate WebRTC connections. Each
+// names its sender (`from`), and the sender's `incarnation`, a counter of its restarts.
 import { isEnsembleId, isReplicaId } from '../base/ids.ts'
 import type { Candidate, Envelope, MemberRole, Negotiation, Signal } from './signal.ts'
 
@@ -14,9 +16,10 @@ const CANDIDATE_LENGTH_MAX = 4096
 export const BOX_LENGTH_MAX = 60_000
 
 /**
- * A negotiation step of the type `socket` is sent as an ICE candidate with this prefix, for
- * compatibility. Older versions harmlessly buffer a candidate until a description arrives, which
- * never happens. For an unknown type, some would report that the sender lacks the secret.
+ * A negotiation step of the type `socket` offers a link that a signaling server relays. It is sent
+ * as an ICE candidate with this prefix, for compatibility. Older versions harmlessly buffer a
+ * candidate until a description arrives, which never happens. For an unknown type, some would
+ * report that the sender lacks the secret.
  */
 const SOCKET = 'tabkeeper socket\n'
 
@@ -27,7 +30,10 @@ export function forWire(signal: Signal): Signal {
   return { ...signal, data: { type: 'candidate', candidate } }
 }
 
-/** Validates a plain signal, an encrypted signal or a knock. Returns null if `value` is invalid. */
+/**
+ * Validates a plain signal, an encrypted ("sealed") signal, or a knock: a probe by which pages
+ * detect that their secrets differ. Returns null if `value` is invalid.
+ */
 export function parseEnvelope(value: unknown): Envelope | null {
   if (!isRecord(value)) return null
   const { kind, from, to, box, tag } = value

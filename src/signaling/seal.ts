@@ -24,8 +24,9 @@ export type Opened =
   | { readonly kind: 'forged' }
 
 /**
- * The signals that stay true forever. They are idempotent, so they have no sequence number, and can
- * be encrypted long before they are sent.
+ * The signals that stay true forever: that a replica has shut down, and that a session has ended.
+ * They are idempotent, so they have no sequence number (`n` is 0), and can be encrypted long before
+ * they are sent.
  */
 const LASTING: ReadonlySet<string> = new Set(['bye', 'sessionEnded'] satisfies Signal['kind'][])
 
@@ -35,6 +36,10 @@ const PEERS_MAX = 4096
 /** The size of the replay window: how many sequence numbers, up to the highest, are remembered. */
 const WINDOW = 512
 
+/**
+ * The latest known run of another replica. Its `incarnation` is a counter that grows with each
+ * restart, whereas its `life` is random.
+ */
 interface PeerRun {
   readonly incarnation: number
   readonly life: string
@@ -104,6 +109,7 @@ export class Seal {
     if (to !== null && inside.toLife !== this.#life) return { kind: 'notOurs' }
     const known = this.#peers.get(from)
     if (known !== undefined && signal.incarnation < known.incarnation) return { kind: 'replayed' }
+    // A new `life` counts from 1 again, so it gets a new replay window.
     const peer =
       known?.life === inside.life
         ? known
@@ -117,11 +123,13 @@ export class Seal {
     return { kind: 'signal', signal }
   }
 
+  /** Returns the data that AES-GCM authenticates without encrypting it. */
   #bound(from: ReplicaId, to: ReplicaId | null): Uint8Array<ArrayBuffer> {
     return utf8(`tabkeeper signal 1\n${this.#parts.topic}\n${from}\n${to ?? '*'}`)
   }
 }
 
+/** The plaintext inside a sealed signal. */
 interface Inner {
   readonly life: string
   readonly n: number

@@ -14,6 +14,10 @@ export class SealedSignaling implements MemberSignaling {
   readonly #medium: Signaling
   readonly #parts: Pick<SealParts, 'key' | 'subtle' | 'random'>
   readonly #forged: () => void
+  /**
+   * The state of the current `join`, or null. `out` and `in` are the ends of two promise chains,
+   * which keep the outgoing and the incoming signals in order.
+   */
   #joined: { readonly seal: Seal; out: Promise<void>; in: Promise<void> } | null = null
   /** The signals that `prepare` has encrypted in advance, by their JSON. */
   readonly #prepared = new Map<string, SealedSignal>()
@@ -59,6 +63,10 @@ export class SealedSignaling implements MemberSignaling {
     })
   }
 
+  /**
+   * Encrypts a shutdown signal in advance, so that `send` can pass it on synchronously. A page that
+   * is closing has no time for asynchronous encryption.
+   */
   async prepare(signal: Goodbye): Promise<void> {
     const joined = this.#joined
     const sealed = await joined?.seal.seal(signal)

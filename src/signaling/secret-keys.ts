@@ -18,8 +18,8 @@ export interface SecretKeys {
   /** The key by which the two ends of a new link prove that they know the secret. */
   readonly link: Uint8Array<ArrayBuffer>
   /**
-   * The 32-byte key for thin clients. Its holder can only be a client, because none of the other
-   * keys can be derived from it.
+   * The 32-byte key for thin clients, which are pages with a session but no replica. Its holder can
+   * only be a client, because none of the other keys can be derived from it.
    */
   readonly client: Uint8Array<ArrayBuffer>
   /** A public fingerprint of the secret, by which members detect that their secrets differ. */

@@ -79,6 +79,7 @@ export class ServerConnection {
   #socket: ServerSocket | null = null
   #stopTimer: () => void = () => {}
   #failures = 0
+  /** True if any message has arrived since the last ping. */
   #answered = true
   /** When the oldest unanswered ping was sent, or null. */
   #pingedAt: number | null = null
@@ -125,7 +126,10 @@ export class ServerConnection {
     return this.open && this.#keeps
   }
 
-  /** True if connected to a server that can retire topics, which a change of the secret needs. */
+  /**
+   * True if connected to a server that can retire topics: close the publish/subscribe channel of an
+   * ensemble whose secret has changed.
+   */
   get retires(): boolean {
     return this.open && this.#retires
   }
@@ -204,6 +208,7 @@ export class ServerConnection {
   #ping(socket: ServerSocket): void {
     this.#answered = false
     this.#pingedAt ??= this.#now()
+    // With `links: true`, the pong lists all of the server's features.
     this.say({ type: 'ping', links: true })
     const within = this.#hurry ? CONNECTION.pingHurried + 2 * this.roundTrip : CONNECTION.pingEvery
     this.#timer(within, () => (this.#answered ? this.#ping(socket) : this.#lost(socket)))
@@ -219,6 +224,7 @@ export class ServerConnection {
     this.#again()
   }
 
+  /** Schedules the next attempt to connect. */
   #again(): void {
     if (this.#ended) return
     const longest = this.#hurry ? CONNECTION.backoffHurried : CONNECTION.backoffMax
@@ -238,6 +244,7 @@ export class ServerConnection {
     socket.close()
   }
 
+  /** Replaces the only timer, which is the opening timeout, the next ping or the backoff. */
   #timer(ms: number, then: () => void): void {
     this.#stopTimer()
     this.#stopTimer = this.#parts.after(ms, then)

@@ -3,13 +3,17 @@ import type { Envelope } from './signal.ts'
 import type { Signaling } from './signaling.ts'
 import { attempt } from './uncaught.ts'
 
-/** How many negotiation steps are remembered for deduplication. */
+/**
+ * How many negotiation steps (WebRTC offers, answers and ICE candidates) are remembered, so that
+ * one that arrives over several transports is passed on only once.
+ */
 const REMEMBERED = 1024
 
 /** Combines several signaling transports ("media") into one, which sends and receives on all. */
 export class SeveralSignalings implements Signaling {
   onreach: (() => void) | null = null
   readonly #media: readonly Signaling[]
+  /** The negotiation steps that were already passed on, as JSON, oldest first. */
   readonly #passed = new Set<string>()
   /**
    * The transports that have finished joining. The others are not used yet, because an

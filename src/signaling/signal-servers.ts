@@ -43,6 +43,10 @@ export type ServerTrouble = (url: string, reason: string | null) => void
 /** Called for each signal, once per server that delivers it. */
 type Receive = (signal: Envelope) => void
 
+/**
+ * A request that waits for its answer. The answer must come from `to`, repeat `topic` and `claim`
+ * (the id of the attempt), and have one of `types`.
+ */
 interface Question {
   readonly to: ServerConnection | undefined
   readonly topic: string
@@ -62,26 +66,35 @@ const RETRY_AFTER_MAX = 60_000
 const REMIND_EVERY = 3_600_000
 
 /**
- * A member's connections to its signaling servers, which are all used concurrently. They speak the
- * publish/subscribe protocol of y-webrtc, with extensions. In particular, they decide which page
- * may create an ensemble. Only the first server in sorted order is asked that, so that all pages
- * ask the same one.
+ * A page's connections to its signaling servers, which are all used concurrently. Pages exchange
+ * signals (announcements and connection offers) by publishing them to a topic, a channel name that
+ * the pages of one ensemble share. The protocol is that of y-webrtc, with these extensions:
+ * - A server decides which page may create ("found") an ensemble. Only the first server in sorted
+ *   order is asked that, so that all pages ask the same one.
+ * - A server retires a topic, which closes it, when the ensemble's secret changes.
+ * - Over additional sockets, a server may store an ensemble's encrypted log, and relay links
+ *   between pages that cannot connect directly.
  */
 export class SignalServers {
   #connections: readonly ServerConnection[] = []
   readonly #parts: ConnectionParts
   readonly #trouble: ServerTrouble
-  /** The id of the log store that has answered at each address, or null if several have. */
+  /**
+   * The id of the log store (the database or folder) that has answered at each address, or null if
+   * several have. That is a misconfiguration, because pages would then see different logs.
+   */
   readonly #stores = new Map<string, string | null>()
   /** The reasons why additional sockets were refused. Each is reported once. */
   readonly #refusals = new Set<string>()
   #hurry = false
+  /** The local subscribers of each topic. */
   readonly #topics = new Map<string, Set<Receive>>()
+  /** The subscribers' callbacks for when a server has connected or reconnected. */
   readonly #reached = new Set<() => void>()
   readonly #questions = new Set<Question>()
   /**
-   * The fingerprints of ensembles that exist (see `bootstrapMark`), by topic. The first server gets
-   * them after each reconnection, and every `REMIND_EVERY`.
+   * The fingerprints (hashed ids) of ensembles that exist, by topic. The first server gets them
+   * after each reconnection, and every `REMIND_EVERY`.
    */
   readonly #known = new Map<string, string>()
   #stopReminding: () => void = () => {}
@@ -104,6 +117,7 @@ export class SignalServers {
     this.start(urls)
   }
 
+  /** Connects to these servers. `#connections[0]` is then the one that decides on creation. */
   start(urls: readonly string[]): void {
     if (this.#ended) return
     const sorted = [...new Set(urls.map((url) => new URL(url).href))].sort()
@@ -214,8 +228,10 @@ export class SignalServers {
   }
 
   /**
-   * Asks one server to retire a topic in favor of the log `next`. Resolves with undefined if the
-   * request must be retried.
+   * Asks one server to retire a topic. `next` is the id of the log that the ensemble has under its
+   * new secret. Resolves with `retired` if the old logs are read-only, `replaced` if they are
+   * deleted, `taken` if another device changed the secret first, or undefined if the request must
+   * be retried.
    */
   async retire(url: string, topic: string, next: string): Promise<Exclude<RetireOutcome, 'failed'> | undefined> {
     const to = this.#connections.find((one) => one.url === url)
@@ -292,6 +308,10 @@ export class SignalServers {
           one.answer(message)
   }
 
+  /**
+   * Sends a request, by default to the first server. Resolves with its answer, which has one of
+   * `types`, or with null if there is no connection or no answer in time.
+   */
   #ask(
     message: Message & { readonly topic: string; readonly claim: string | null },
     types: readonly string[],

@@ -1,3 +1,6 @@
+// The messages ("signals") by which pages find each other and open links, their direct connections.
+// A member is a page or process that runs a replica. An incarnation is one run of a replica, from
+// its start to its shutdown.
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 
 /**

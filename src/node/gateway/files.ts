@@ -31,7 +31,9 @@ function exclusiveHere(): Exclusive {
 
 /**
  * Sets up the gateway's store for the files that the pages of its ensemble share. Their content
- * goes into the folder `files` of the data directory.
+ * goes into the folder `files` of the data directory. `browser` is the id under which the gateway's
+ * copies are counted, as if it were a browser of its own. `post` passes events to the code that
+ * manages the links to other members.
  */
 export const gatewayFiles = (
   data: string,
@@ -45,6 +47,7 @@ export const gatewayFiles = (
     {
       store: async () => new FolderStore(serverFolder(join(data, 'files'))),
       exclusive: exclusiveHere(),
+      // Unlike a page, a gateway stays online.
       lasting: true,
       clock: nodeClock,
       random: (into) => crypto.getRandomValues(into),

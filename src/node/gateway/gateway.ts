@@ -101,6 +101,7 @@ export interface EnsembleOptions {
   readonly voters?: 1 | 3 | 5
 }
 
+/** The known options, each with the wrong names for which a warning suggests it. */
 const GATEWAY: WrongNames<GatewayOptions> = {
   listen: 'address port host',
   data: 'dir directory dataDir path',
@@ -120,6 +121,7 @@ const GATEWAY: WrongNames<GatewayOptions> = {
  */
 export class Gateway {
   readonly #replica: Replica
+  /** Links the replica to the other members of its ensemble. Null for a standalone gateway. */
   readonly #member: InProcessMember | null
   readonly #listener: TcpListener
   readonly #options: GatewayOptions
@@ -160,6 +162,11 @@ export class Gateway {
     }
   }
 
+  /**
+   * Opens the log, wires the replica to its parts, and starts it. `ensembleMember` provides the
+   * signaling by which the gateway finds the ensemble's pages, and is null for a standalone
+   * gateway.
+   */
   static async #start(
     options: GatewayOptions,
     ensembleMember: GatewayMember | null,
@@ -190,6 +197,7 @@ export class Gateway {
     // Replicas with the same browser id can fail together. No page fails together with a gateway,
     // so it gets an id of its own.
     const browser = `node-${recovered.replica}`
+    // The dispatcher assigns queued tasks to workers. It runs only while this replica leads.
     const dispatcher = new LeadersDispatcher({
       clock: nodeClock,
       random: (into) => crypto.getRandomValues(into),
@@ -240,10 +248,13 @@ export class Gateway {
         rejectServing?.(why ?? new KeeperError('Closed', 'the gateway was closed'))
       },
     }
+    // The state machine: the tree, its sessions and its watches.
     const server = new Server({
       enforceQuota: options.enforceQuota ?? false,
       ...(options.superDigest === undefined ? {} : { superDigest: options.superDigest }),
+      // When a page closes gracefully, its running tasks go back to their queues.
       lastRequests: (ephemerals, read) => returnTasks(ephemerals, read).map(multiPacket),
+      // The watch event that assigns a task to a worker also carries the task's record.
       nodeToBringWith: recordOfLease,
     })
     const replica = new Replica({
@@ -254,10 +265,15 @@ export class Gateway {
       listener,
       browser,
       voters: ensembleMember === null ? 1 : (options.ensemble?.voters ?? 3),
+      // Unlike a page, a gateway stays online, so it is preferred as leader and as the only voter.
       lasting: true,
     })
+    // Synchronizes with the copy of the log at a signaling server, if there is one. The leader
+    // writes that copy, so it is woken above after each commit (`delivered`) and when leadership
+    // ends.
     const serverLog = new ServerLogSync(replica, log, recovered.ensemble, server, () => new Server())
     files = ensembleMember && gatewayFiles(options.data, recovered, browser, replica, (event) => member?.handle(event))
+    // Called when a page has announced its shutdown, so that `lastRequests` applies to its session.
     const saidGoodbye = (session: SessionId): void => server.saidGoodbye(session)
     member = ensembleMember?.member(replica, { recovered, browser, files, saidGoodbye, serverLog }) ?? null
     const gateway = new Gateway(replica, options, ended, member, clients)
@@ -269,6 +285,7 @@ export class Gateway {
       await (member === null ? untilServing : member.join())
       if (options.abort?.aborted === true) throw abortedBySignal(options.abort)
       gateway.#address = await gateway.#listener.listen(options.listen)
+      // `retired` aborts when the ensemble's secret was changed. The gateway then shuts down.
       const retired = ensembleMember?.retired
       retired?.throwIfAborted()
       retired?.addEventListener('abort', () => {
@@ -364,6 +381,10 @@ function votesAlone({ replica, entries, baseConfig }: Recovered): boolean {
   return voters.length === 1 && voters[0] === replica
 }
 
+/**
+ * Chooses the ids for an empty data directory. It joins the ensemble that `seek` finds, with an
+ * empty log, or else creates one, whose first entries make this replica the only voter.
+ */
 async function newIdentity(ensembleMember: GatewayMember | null, abort: AbortSignal | undefined): Promise<NewIdentity> {
   const replica = (randomBytes(6).readUIntBE(0, 6) || 1) as ReplicaId
   const joined = (await ensembleMember?.seek(abort)) ?? null

@@ -36,6 +36,7 @@ async function loadWebRtc(notice: (message: string) => void): Promise<NativeWebR
   }
 }
 
+/** The known options, each with the wrong names for which a warning suggests it. */
 const ENSEMBLE: WrongNames<EnsembleOptions> = {
   name: 'ensemble id',
   secret: 'password key token',
@@ -76,6 +77,10 @@ const isSocketAddress = (url: unknown): boolean =>
  */
 export class GatewayMember {
   readonly #options: EnsembleOptions
+  /**
+   * The keys derived from the secret, the connections to the signaling servers, and the topic (the
+   * channel at those servers) on which the members meet.
+   */
   readonly #setup: SecretSetup
   readonly #webRtc: NativeWebRtc | null
   readonly #notice: (message: string) => void
@@ -135,6 +140,8 @@ export class GatewayMember {
     const { create, name } = this.#options
     if (create === 'always') return this.#warnIfExists(signal).then(() => null)
     let reported = false
+    // `findOrCreate` calls this after each search without an answer. Returning a number makes it
+    // search for that many more milliseconds, and never create the ensemble.
     const wait = (): number => {
       if (!reported)
         this.#notice(
@@ -158,6 +165,8 @@ export class GatewayMember {
     const { servers, topic } = this.#setup
     const waited = sleep(SERVER_WAIT, undefined, { signal, ref: false }).catch(() => undefined)
     await Promise.race([servers?.firstOpen, waited])
+    // Ask for permission to create ("found") the ensemble, with a random id for the attempt. The
+    // denial `founded` means that it exists.
     const answer = await servers?.mayFound(topic, randomBytes(16).toString('hex'))
     if (answer?.kind === 'denied' && answer.reason === 'founded')
       this.#notice(
@@ -167,6 +176,12 @@ export class GatewayMember {
       )
   }
 
+  /**
+   * Creates the object that links the running replica to the other members. `about` has the log's
+   * content (`recovered`), the gateway's id as a failure domain (`browser`), its file store, a
+   * callback for sessions whose pages closed gracefully (`saidGoodbye`), and the synchronization
+   * with the log's copy at a signaling server (`serverLog`).
+   */
   member(
     replica: RunningReplica,
     about: Pick<InProcessMemberOptions, 'recovered' | 'browser' | 'files' | 'saidGoodbye' | 'serverLog'>,

@@ -67,6 +67,10 @@ export class TcpListener {
     clearTimeout(cut)
   }
 
+  /**
+   * Reads the first four bytes, which are either a four-letter word or the start of a client's
+   * connect request, and passes the socket on accordingly.
+   */
   #accept(socket: Socket): void {
     this.#sockets.add(socket)
     socket.on('close', () => this.#sockets.delete(socket))
@@ -80,6 +84,7 @@ export class TcpListener {
       if (first.length < 4) return
       socket.off('data', readWord)
       const word = first.toString('latin1', 0, 4)
+      // `refusal` is the reply to a word that ZooKeeper knows and the gateway does not support.
       const refusal = refusalOf(word)
       if (isWord(word) || refusal !== null) {
         socket.off('end', hangUp)
@@ -100,6 +105,7 @@ export class TcpListener {
     )
   }
 
+  /** Hands a ZooKeeper client's socket to the replica, with `first`, the bytes already read. */
   #serve(socket: Socket, first: Buffer): void {
     const terms = this.#terms
     if (terms === null) return void socket.destroy()

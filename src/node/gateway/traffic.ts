@@ -70,9 +70,10 @@ export class ConnectionTraffic {
       const connects = this.received === 0
       this.received++
       this.#traffic.received++
+      // `acknowledge` and `resumeWatches` are Tabkeeper's extensions. The former is never answered.
       if (!connects && type === OPCODES.acknowledge) continue
       // A `resumeWatches` request may be split over several packets, of which only the last is
-      // answered.
+      // answered. The final byte of each packet, `end`, is its flag `last`.
       if (!connects && type === OPCODES.resumeWatches && end === 0) continue
       this.outstanding++
       this.outstandingBytes += bytes
@@ -84,6 +85,10 @@ export class ConnectionTraffic {
     }
   }
 
+  /**
+   * Counts responses and watch events. It matches each response with its request, to record the
+   * latency, and updates `last`.
+   */
   answered(frame: Uint8Array, now: number): void {
     let newest: { readonly operation: string; readonly start: number } | null = null
     let { xid: lastXid } = this.last

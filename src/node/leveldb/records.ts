@@ -18,6 +18,7 @@ const FORMAT = 1
 export interface Identity {
   readonly ensemble: EnsembleId
   readonly replica: ReplicaId
+  /** A number that grows each time the replica opens its log, and fences off earlier writers. */
   readonly incarnation: number
 }
 
@@ -40,6 +41,12 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
   return { ensemble, replica, incarnation }
 }
 
+/**
+ * Encodes the log's metadata. `base` is the snapshot's zxid, `baseConfig` the configuration there,
+ * and `logFrom` the zxid after which the log records begin. `memory` is what other voters have
+ * promised and acknowledged. `demoted` means that this replica may have lost acknowledged writes,
+ * and must not vote until a leader allows it again.
+ */
 export function encodeState(state: StateRecord): Uint8Array {
   const writer = new Writer(128).int(state.acceptedEpoch).int(state.currentEpoch)
   writer.long(state.committed).long(state.base).long(state.logFrom)
@@ -62,6 +69,7 @@ export const decodeState = (bytes: Uint8Array): StateRecord =>
       snapshotSerial: reader.long(),
       snapshotChunks: reader.int(),
       baseConfig: readOptionalEntry(reader),
+      // Only a browser's log has a separate journal.
       journal: 0,
       // A record from an older version ends here, without these fields.
       ...(reader.remaining === 0
@@ -92,6 +100,8 @@ export function withLineage(state: StateRecord, bytes: Uint8Array | undefined): 
   const { epoch, leaders } = readRecord('lineage', bytes, (from) =>
     decode(from, (reader) => ({
       epoch: reader.int(),
+      // The numbers 8 and 12 are the minimum sizes of an element, in bytes, for checking the
+      // counts.
       leaders: reader.vector((one) => ({ id: one.long() as ReplicaId, led: one.vector((x) => x.long(), 8) }), 12),
     })),
   )

@@ -41,6 +41,10 @@ import {
 const SERIALS = 2 ** 20
 const DURABLE = { sync: true } as const
 
+/**
+ * `recovered` is the log's content, from which the replica starts. `layout` is an in-memory model
+ * of where its records lie, by which later writes are planned.
+ */
 export interface StoredLog {
   readonly recovered: Recovered
   readonly layout: Layout
@@ -102,6 +106,7 @@ export async function claim(store: LevelStore, demandReadable: DemandReadable): 
   const [kept, stateBytes, lineage] = await Promise.all([db.get(IDENTITY), db.get(STATE), db.get(LINEAGE)])
   if (kept === undefined || stateBytes === undefined) throw storageFailed('the directory holds no replica')
   const before = decodeIdentity(kept)
+  // The lineage, which replica led each epoch, is a part of the state with a key of its own.
   const state = withLineage(decodeState(stateBytes), lineage)
   // Validate before writing anything: a log in a newer format must stay untouched.
   await readLog(db, before, state, [], demandReadable)
@@ -137,7 +142,10 @@ async function readSnapshot(db: Level, state: StateRecord): Promise<Uint8Array[]
   return chunks
 }
 
-/** Reads the records of the log, and checks that no entry is missing between them. */
+/**
+ * Reads the records of the log, and checks that no entry is missing between them. Returns the
+ * entries after the snapshot, together with the stored state.
+ */
 async function readLog(
   db: Level,
   identity: Identity,
@@ -145,10 +153,14 @@ async function readLog(
   snapshot: readonly Uint8Array[],
   demandReadable: DemandReadable,
 ): Promise<StoredLog> {
+  // `base` is the snapshot's zxid, and `baseConfig` the configuration there. `memory` is what other
+  // voters have promised and acknowledged. `demoted` means that this replica may have lost
+  // acknowledged writes, and must not vote until a leader allows it again.
   const { acceptedEpoch, currentEpoch, base, baseConfig, memory, demoted } = state
   const entries: Entry[] = []
   const batches: Batch[] = []
   let { committed } = state
+  // The first record follows `logFrom`, which may lie before the snapshot.
   let previous = state.logFrom
   for await (const [key, value] of db.iterator({ gte: logKey(0 as Zxid), lt: LOG_END })) {
     const record = readLogRecord(key, value, () => demandReadable({ baseConfig, entries }))

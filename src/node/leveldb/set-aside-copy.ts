@@ -29,6 +29,8 @@ export async function writeCopy(
   const name = new Date(wall).toISOString().replaceAll(':', '-')
   const store = await LevelStore.open(join(directory, COPIES, name))
   try {
+    // `makeFirstLog` builds the log of a new ensemble (`child`, with random ids) from the log of an
+    // old one. So present the tree as such a `parent` log: a snapshot without entries.
     const child = {
       ensemble: randomBytes(16).toString('hex') as EnsembleId,
       replica: (randomBytes(6).readUIntBE(0, 6) || 1) as ReplicaId,
@@ -43,6 +45,7 @@ export async function writeCopy(
       baseConfig: { zxid, kind: 'format', bytes: encodeFormat(HIGHEST_FORMAT) },
       snapshot: [...chunks],
       entries: [],
+      // The parent remembers nothing about other voters, and is not barred from voting.
       memory: [],
       demoted: false,
       committed: zxid,

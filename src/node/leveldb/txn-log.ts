@@ -52,7 +52,9 @@ export async function openLevelLog(
       await createLog(store, { ensemble, replica }, entries, options.secretTag)
     } else if (options.secretTag !== undefined && !(await knowsSecret(store, options.secretTag)))
       throw new KeeperError('WrongSecret', `The log in ${directory} is of an ensemble with another secret.`)
+    // The callback throws UpdateNeeded if the log has a newer format than this version knows.
     const { log, recovered } = await claimLevelLog(store, (kept) => demandReadable(kept, HIGHEST_FORMAT))
+    // `copied` tells the caller that the log may be stale, as after a restore from a backup.
     const copied = (await wasCopied(store)) ? { copied: true } : {}
     return {
       recovered: { ...recovered, ...copied },
@@ -86,7 +88,8 @@ const PART_BYTES = 2_000_000
 
 /**
  * Creates the log with group commit: each group of writes is one LevelDB batch. The batch is
- * fsynced unless all of its writes are `relaxed`.
+ * fsynced unless all of its writes are `relaxed`. `layout` is an in-memory model of the stored log,
+ * which translates changes (append, truncate, install a snapshot) into database steps.
  */
 function levelTxnLog(store: LevelStore, incarnation: number, layout: Layout): TxnLog {
   let snapshots: Promise<unknown> = Promise.resolve()
@@ -102,11 +105,14 @@ function levelTxnLog(store: LevelStore, incarnation: number, layout: Layout): Tx
       const before = layout.state.committed
       for (const { committed } of group) layout.noteCommitted(committed)
       const steps = layout.planAll(group)
+      // Each log record carries the committed zxid. So a higher one needs a write of the state
+      // record (epochs, snapshot position) only if the batch has no steps.
       const stateChanged = layout.takeStateChanged() || (steps.length === 0 && layout.state.committed > before)
       const batch = new WriteBatch(store.db, layout.state.committed)
       for (const step of steps) await batch.add(step)
       if (stateChanged) {
         batch.put(STATE, encodeState(layout.state))
+        // The lineage, which replica led each epoch, is a part of the state with a key of its own.
         batch.put(LINEAGE, encodeLineage(layout.state))
       }
       await batch.write(!group.every(({ relaxed }) => relaxed))
@@ -114,7 +120,10 @@ function levelTxnLog(store: LevelStore, incarnation: number, layout: Layout): Tx
 
   const writes = new GroupCommit(commit, asFailure)
 
-  /** Writes the snapshot in parts, so that log writes can run in between. */
+  /**
+   * Writes the snapshot of the tree at `zxid` in parts, so that log writes can run in between.
+   * Resolves with the number of chunks.
+   */
   const saveSnapshot: TxnLog['saveSnapshot'] = async (zxid, config, chunks, dropUpTo) => {
     const written = layout.beginSnapshot()
     let count = 0
@@ -140,6 +149,7 @@ function levelTxnLog(store: LevelStore, incarnation: number, layout: Layout): Tx
       if (size >= PART_BYTES) await writePart()
     }
     if (part.length > 0) await writePart()
+    // One last write makes the snapshot current, and drops the log records up to `dropUpTo`.
     const changes = (): Step[] => layout.planSnapshot(zxid, config, written, count, dropUpTo)
     await writes.write({ changes, relaxed: false, committed: 0 as Zxid })
     store.freeSpace(dropUpTo, zxid, written.serial)
@@ -159,6 +169,7 @@ function levelTxnLog(store: LevelStore, incarnation: number, layout: Layout): Tx
       snapshots = saved.catch(() => undefined)
       return saved
     },
+    // Stores a backup of the tree in a subfolder, where it outlives this log.
     keepCopy: (zxid, chunks) =>
       writeCopy(store.directory, zxid, chunks).catch((error: unknown) => {
         throw asFailure(error)

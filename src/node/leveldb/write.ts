@@ -5,11 +5,13 @@ import { decodeLogRecord, encodeChunk, encodeLogRecord } from './records.ts'
 import { chunkKey, chunkPrefix, type Level, LOG_END, logKey, SNAPSHOTS, storageFailed } from './store.ts'
 
 /**
- * Translates the steps that `Layout` plans for a log write into one atomic LevelDB batch. Each step
- * sees the result of the steps before it.
+ * Translates the steps of one write to a gateway's transaction log into one atomic LevelDB batch.
+ * Each step sees the result of the steps before it. The log consists of records of consecutive
+ * entries, keyed by their first zxid, and of snapshots, which are split into chunks.
  */
 export class WriteBatch {
   readonly #db: Level
+  /** The highest zxid known to be committed. It is stored in each record that is written. */
   readonly #committed: Zxid
   /** The pending writes by key. A null value deletes the key. */
   readonly #changes = new Map<string, Uint8Array | null>()
@@ -23,6 +25,16 @@ export class WriteBatch {
     this.#changes.set(key, value)
   }
 
+  /**
+   * Adds a step:
+   * - `put` appends a record.
+   * - `clear` deletes all records.
+   * - `forget` deletes the records that start at or before `zxid`.
+   * - `chunks` stores a snapshot, which `zxid` and `serial` identify.
+   * - `sweep` deletes all snapshots except that one.
+   * - `cut` truncates the log after `zxid`. `split` is the first zxid of a record that spans the
+   *   cut.
+   */
   async add(step: Step): Promise<void> {
     switch (step.kind) {
       case 'put':

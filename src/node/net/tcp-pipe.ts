@@ -41,6 +41,7 @@ export interface ConnectOptions {
   readonly timeout?: number
 }
 
+/** The known options, each with the wrong names for which a warning suggests it. */
 const CONNECT: WrongNames<ConnectOptions> = { timeout: 'connectTimeout ms' }
 
 /** Settings of a TCP pipe. */
@@ -139,6 +140,7 @@ export class TcpPipe implements FramePipe {
     this.#restBytes += chunk.length
     if (this.#restBytes < this.#needed) return
     const bytes = this.#rest.length === 1 ? chunk : Buffer.concat(this.#rest, this.#restBytes)
+    // `whole` counts the leading bytes that form complete packets. The rest waits for more data.
     let whole = 0
     this.#needed = 4
     while (bytes.length - whole >= 4) {

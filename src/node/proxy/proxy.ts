@@ -74,6 +74,7 @@ export interface ProxyOptions {
   readonly notice?: (message: string) => void
 }
 
+/** The known options, each with the wrong names for which a warning suggests it. */
 const PROXY: WrongNames<ProxyOptions> = {
   listen: 'address port host',
   zookeeper: 'servers hosts upstream',
@@ -103,6 +104,7 @@ export class WebSocketProxy {
   #address: Address
   /** The number of connections for which no ZooKeeper server could be reached. */
   #failures = 0
+  /** True once `notice` was told that an address has reached its connection limit. */
   #reported = false
 
   /**

@@ -1,4 +1,7 @@
-// The commands of the signaling server: `signal`, and `init`, `list`, `delete` and `backup`.
+// The commands of the signaling server: `signal` runs it, and `init`, `list`, `delete` and `backup`
+// manage its store. `keep` is the location of that store (a folder or a PostgreSQL URL), which
+// holds the encrypted logs of ensembles. `data` is a folder that only records which ensembles
+// exist. The `founding` options govern which page may create an ensemble.
 import { routeOf } from '../../member/signaling-setup.ts'
 import { GRANT_TERMS, WHOLE } from '../../server/bootstrap.ts'
 import { Hub } from '../../server/hub.ts'
@@ -126,6 +129,8 @@ export async function init(args: readonly string[]): Promise<number> {
   const [keep] = parsePlaces(args, {}).places
   const stores = await ServerStores.open({ keep }, 'create', logLine)
   try {
+    // WHOLE declares the record of existing ensembles complete, which it is for a new store. The
+    // server then need not pause at startup for members to report theirs.
     if (stores.isNew) await stores.marks.swap({ key: WHOLE, expected: null, value: '1' })
   } finally {
     await stores.close()
@@ -139,6 +144,7 @@ export async function listOrDelete(command: 'list' | 'delete', args: readonly st
   const { values, places } = parsePlaces(args, { ensemble: text, owner: text, id: text, data: text })
   const { ensemble, owner, id, data } = values
   const filter: LogFilter = {
+    // The server does not know the names of ensembles, only their hashes ("routes").
     ...(ensemble !== undefined && { route: await routeOf(ensemble) }),
     ...(owner !== undefined && { owner }),
     ...(id !== undefined && { id }),
@@ -185,6 +191,7 @@ async function withAdmin(keep: string, data: string | undefined, act: (admin: Ad
   const stores = await ServerStores.open({ keep, data: data ?? variable(variableOf('data')) }, 'inspect', logLine)
   try {
     const terms = { limits: DEFAULT_LIMITS, founding: GRANT_TERMS, isComplete: false, keepsLogs: true }
+    // A Hub is the server's logic. This one gets no connections, and only lists and deletes logs.
     const hub = new Hub({ ...terms, notice: logLine })
     // `alwaysOn` keeps this command from counting as a day of server uptime, by which logs expire.
     await hub.open({ ...stores, alwaysOn: true })

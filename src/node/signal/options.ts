@@ -110,6 +110,7 @@ export interface SignalOptions extends SignalLimits {
   readonly founding?: Partial<GrantTerms>
 }
 
+// The known options, each with the wrong names for which a warning suggests it ("did you mean …?").
 const SIGNAL: WrongNames<SignalOptions> = {
   path: 'url',
   origins: 'origin cors allowedOrigins',

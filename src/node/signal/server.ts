@@ -60,6 +60,10 @@ export function attachSignal(server: Server, options: SignalOptions = {}): Attac
   return attach(server, options, true)
 }
 
+/**
+ * Wires the hub (the server's logic) to its storage and its WebSockets. With `keepsTrying`,
+ * attempts to open the store continue after `ready` has rejected.
+ */
 function attach(server: Server, options: SignalOptions, keepsTrying: boolean): AttachedSignal {
   const { path, keep, data, founding = {}, firstStart = false, notice = logLine } = options
   const admit = admission(options)

@@ -47,6 +47,7 @@ export class SignalSockets {
   readonly #waiting = new Set<Duplex>()
   readonly #openByAddress = new OpenByAddress()
   readonly #heartbeat: NodeJS.Timeout
+  /** The number of refused pages whose WebSocket is open only to deliver the reason. */
   #dismissing = 0
   #isOpen = true
   /** The number of connections that were refused. */
@@ -90,6 +91,7 @@ export class SignalSockets {
     this.#openByAddress.add(address, socket)
     socket.once('close', () => this.#waiting.delete(socket))
     const url = request.url ?? '/'
+    // The route is the hash of the ensemble's name, from the URL. `authorize` may decide by it.
     const route = URL.canParse(url, 'http://server') ? routeIn(new URL(url, 'http://server')) : null
     const failed = (message: string): void => refusals.report('unauthorized', message)
     const access = await decideAccess(() => authorize(request, route), route, failed)
@@ -179,6 +181,7 @@ export class SignalSockets {
   }
 }
 
+/** Adapts a WebSocket to the interface that the hub uses. */
 const lineOf = (socket: WebSocket): Line => ({
   send: (message, sent) => socket.send(message, sent),
   unsentBytes: () => socket.bufferedAmount,

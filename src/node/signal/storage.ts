@@ -58,6 +58,8 @@ export class SignalStorage {
   }
 
   async #open(): Promise<void> {
+    // `firstStart` is the operator's statement that the store is new, so an empty one is
+    // initialized.
     const { firstStart } = this.#options
     const stores = await ServerStores.open(this.#options, firstStart ? 'create' : 'serve', this.#notice)
     try {
@@ -67,7 +69,8 @@ export class SignalStorage {
       throw error instanceof KeeperError ? error : storageFailed(`the store cannot be read: ${reasonOf(error)}`, error)
     }
     this.#stores = stores
-    // Write the ensembles that members have reported so far. The periodic check retries on failure.
+    // Members report their ensembles, so that none is created twice. Write the reports that arrived
+    // before the store was open. The periodic check retries on failure.
     await this.#hub.bootstrap.flush().catch(() => undefined)
     if (firstStart && stores.logs !== null && !stores.isNew)
       this.#notice(
@@ -97,11 +100,14 @@ export class SignalStorage {
     }
   }
 
+  /** Runs from the opening of the stores until `close`, and then closes them. */
   async #run(): Promise<void> {
     const { keep } = this.#options
     const hub = this.#hub
     const stores = this.#stores as ServerStores
     const isFolder = keep !== undefined && !isPostgresUrl(keep)
+    // Only this process can open the folder, so it serves the commands `list`, `delete` and
+    // `backup` on a local port.
     const stopAdmin = isFolder ? await serveAdmin(keep, localAdmin(hub, stores), this.#notice) : null
     // Errors are ignored here: a store reports its own failure, and the work is repeated.
     const repeat = async (work: () => Promise<unknown>): Promise<void> => {

@@ -32,6 +32,7 @@ export class PostgresPeers implements Peers {
   #waitingLength = 0
   #isBusy = false
   #isClosed = false
+  /** The parts received so far of a batch that is still incomplete. */
   #parts = ''
   #timer: NodeJS.Timeout | undefined
 
@@ -101,6 +102,10 @@ export class PostgresPeers implements Peers {
     if (!this.#isClosed) this.#notice(`Signals do not reach the other processes now: ${dialFailure(error)}`)
   }
 
+  /**
+   * Sends the waiting messages, or reconnects if the connection is broken. Without messages it
+   * still runs the statement, which tests the connection.
+   */
   async #flush(): Promise<void> {
     if (this.#isBusy || this.#isClosed) return
     this.#isBusy = true

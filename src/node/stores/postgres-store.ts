@@ -202,6 +202,10 @@ export function nameOfDatabase(url: string): string {
   return `the database ${host}${pathname}`
 }
 
+/**
+ * Yields a key range with one query per page. Each page continues from the last key of the previous
+ * one, and its row limit adapts to the size of the values.
+ */
 async function* pages(
   { gte, lt, reverse }: KeyRange,
   query: (text: string, values: unknown[]) => Promise<readonly Row[]>,

@@ -33,8 +33,13 @@ const MADE = 'made'
 const ID = 'id'
 /** The key by which `wasCopied` (restore-detection.ts) notices that a folder was copied. */
 const PLACE = 'place'
+/** A backup is written in transactions of about this many bytes. */
 const FILL_BYTES = 4 * 1024 * 1024
 
+/**
+ * True for a key of the `marks` store: a record of an ensemble, or WHOLE, the flag that these
+ * records are complete.
+ */
 const isMark = (key: string): boolean => key === WHOLE || (key >= MARKS.gte && key < MARKS.lt)
 
 /** Returns true if the store failed to open for a reason that a retry will probably overcome. */
@@ -117,6 +122,7 @@ export class ServerStores implements HubStores {
   async fill(entries: AsyncIterable<StoreEntry>): Promise<void> {
     const logs = this.logs as NodeStore
     const write = async (store: Store, changes: Map<string, Uint8Array>): Promise<void> => {
+      // This swap leaves MADE absent. It is only a way to write `changes` in one transaction.
       await store.swap({ key: MADE, expected: null, value: null, changes })
       changes.clear()
     }
@@ -193,6 +199,7 @@ export class ServerStores implements HubStores {
     const marks = await FolderStore.open(directory)
     this.#opened.push(marks)
     this.marks = marks
+    // Refuse a folder that has any key other than the marks, such as a gateway's data directory.
     for (const range of [
       { ...ALL_KEYS, lt: MARKS.gte },
       { ...ALL_KEYS, gte: MARKS.lt },

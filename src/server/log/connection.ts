@@ -33,11 +33,16 @@ const WAITING_BYTES_MAX = 1024 * 1024
 
 /** Which log a connection uses. */
 export interface OpenedLog {
+  /** The signaling channel of the ensemble's pages, which is derived from their secret. */
   readonly topic: string
   /** Null selects the topic's most recently written log. */
   readonly ensemble: string | null
+  /** A fingerprint of the page's browser, by which pages learn that other browsers use the log. */
   readonly browser: string | null
-  /** The id of the succeeding log. A page must know it to read the log of a retired topic. */
+  /**
+   * The id of the succeeding log. A page must know it to read the log of a retired topic, whose
+   * secret was changed.
+   */
   readonly next?: string
 }
 
@@ -51,10 +56,14 @@ export interface LogConnectionParts {
 }
 
 /**
- * The server's side of a page's connection to one ensemble's stored log. It parses the binary
- * requests of server-log-protocol.ts, and passes them to the LogStore. It first sends a summary of
- * the log (`kept`). Then it replies with `stored`, `holds`, `read` and `upload`, each type in the
- * order of the requests. After `refused` it closes the connection.
+ * The server's side of a page's connection to one ensemble's stored log, a chain of numbered,
+ * encrypted blocks. Each block starts with the tag (the last 16 bytes) of the previous one. This
+ * class parses the page's binary requests, and passes them to the LogStore.
+ *
+ * It first sends a summary of the log (`kept`). Then it replies with `stored` to an append, `holds`
+ * to a request for the exclusive write lease, `read` after the blocks of a read, and `upload` to
+ * each step of a snapshot upload. Replies of one type keep the order of the requests. After
+ * `refused` it closes the connection.
  */
 export class LogConnection implements BinaryReceiver, LogUser {
   readonly #logs: LogStore
@@ -67,6 +76,7 @@ export class LogConnection implements BinaryReceiver, LogUser {
    * and the topic has no log.
    */
   #id: string | null = null
+  /** The bytes of received blocks that are not durable yet. */
   #waiting = 0
   /** The number of reads whose blocks are being fetched from the disk. */
   #reading = 0
@@ -75,6 +85,7 @@ export class LogConnection implements BinaryReceiver, LogUser {
   #refused = false
   readonly access: Access
   browser: string | null
+  /** True if blocks that the page knows may have been replaced. Its reads are then refused. */
   isStale = false
 
   constructor(logs: LogStore, socket: Line, log: OpenedLog, parts: LogConnectionParts) {
@@ -101,6 +112,11 @@ export class LogConnection implements BinaryReceiver, LogUser {
     })
   }
 
+  /**
+   * Handles a request: an opcode, an eight-byte block number, and content. Returns false if it
+   * violates the protocol or the page does not read its replies, and the caller then closes the
+   * connection.
+   */
   pass(data: Uint8Array): boolean {
     if (this.#id === null || data.length < HEADER_BYTES) return false
     if (this.#socket.unsentBytes() + this.#reading * ANSWER_BYTES > UNSENT_BYTES_MAX) return false
@@ -203,6 +219,10 @@ export class LogConnection implements BinaryReceiver, LogUser {
     this.#answer(id, { type: 'read', next: (blocks.at(-1)?.number ?? number - 1) + 1 })
   }
 
+  /**
+   * Sends a reply, together with the log's status: its size, whether a quota is almost used up
+   * (`full`), whether another browser has used it (`others`), and whether it needs repair.
+   */
   #answer(id: string, answer: { readonly type: string; readonly next?: number }): void {
     const log = this.#logs.get(id)
     const full = this.#logs.shortage(id)

@@ -54,10 +54,13 @@ export interface LogStoreParts {
   readonly refusals?: Refusals
   /** Monotonic milliseconds. */
   readonly now?: () => number
-  /** This and the following fields are passed on from HubStores, which describes them. */
+  /** The store's random id, or null if it has none. */
   readonly id?: string | null
+  /** The broadcast to other server processes that share the store, or null if there are none. */
   readonly peers?: Peers | null
+  /** True if the store may have lost writes. All logs are then checked for missing blocks. */
   readonly wasDamaged?: boolean
+  /** True if the service has no downtime, so that every calendar day counts for expiry. */
   readonly alwaysOn?: boolean
 }
 
@@ -118,8 +121,9 @@ const withBrowser = ({ browsers = [] }: StoredLog, browser: string | null): read
   browser === null || browsers.length > 1 || browsers.includes(browser) ? null : [...browsers, browser]
 
 /**
- * Returns the log's route, owner and quota after this connection has used it. Only the owner can
- * change the quota.
+ * Returns the log's route (the hash of the ensemble's name), owner and quota after this connection
+ * has used it. `access` is what the server's `authorize` hook granted the connection. Only the
+ * owner can change the quota.
  */
 function termsOf(log: StoredLog, access: Access = {}): Pick<StoredLog, 'route' | 'owner' | 'quota'> {
   const owner = log.owner ?? access.owner
@@ -128,13 +132,18 @@ function termsOf(log: StoredLog, access: Access = {}): Pick<StoredLog, 'route' |
 
 /**
  * The ensemble logs that a signaling server stores. A log is a chain of numbered blocks, which
- * pages encrypt: a snapshot, followed by records. Each block starts with the tag (the last 16
- * bytes) of the previous one. A block is accepted only if it continues the chain, so of two
- * concurrent writers one is refused, with `moved`.
+ * pages encrypt: a snapshot, followed by records of one or more blocks. Each block starts with the
+ * tag (the last 16 bytes) of the previous one. A block is accepted only if it continues the chain,
+ * so of two concurrent writers one is refused, with `moved`. A new snapshot is either appended like
+ * a record, or uploaded beside the log while appends continue.
  *
- * A log's metadata is its *head*, and only the heads of logs in use are in memory. A page *votes*
- * if it runs the witness, the voter whose log this is; it then holds the log's write lease. This
- * class enforces leases and quotas, stored-log.ts computes the changes, and OpenLog writes them.
+ * A log's id is `topic/ensemble`: the signaling channel that is derived from the ensemble's secret,
+ * and a hash of the ensemble's id. Its metadata is its *head*, and only the heads of logs in use
+ * are in memory.
+ *
+ * A stored log can count as one voter in its ensemble's quorum. The page that casts this vote is
+ * said to *vote*, and holds the log's write lease, which keeps other pages from writing. This class
+ * enforces leases and quotas, stored-log.ts computes the changes, and OpenLog writes them.
  */
 export class LogStore {
   /** A random id of the store, by which pages detect two different stores behind one address. */
@@ -226,8 +235,9 @@ export class LogStore {
   }
 
   /**
-   * Returns the summary that a page gets first. `id` is null if it named no ensemble and the topic
-   * has none.
+   * Returns the summary that a page gets first: the range of blocks, their sizes, and in `room` the
+   * size of the largest snapshot that fits now. `id` is null if the page named no ensemble and the
+   * topic has none.
    */
   summary(id: string | null, by?: LogUser): Omit<LogSummary, 'ensemble'> {
     const log = (id === null ? null : this.get(id)) ?? emptyLog()
@@ -282,12 +292,16 @@ export class LogStore {
     const { number, bytes, snapshot } = block
     if (!follows(log, number, bytes)) return 'moved'
     const isSnapshot = snapshot !== null
+    // Unless this block continues the connection's own unfinished record or snapshot, that is
+    // discarded. The log then ends earlier than the page expects.
     const continues = unfinished?.by === by && unfinished.isSnapshot === isSnapshot && !snapshot?.begins
     if (!continues && open.discardUnfinished()) return 'moved'
     // A record needs a complete snapshot before it, and a later block of a snapshot needs the first
     // one.
     if (isSnapshot ? !snapshot.begins && !continues : log.snapshot === 0) return 'moved'
+    // `heard` renews the write lease, and returns true if this connection holds it.
     const votes = this.#leases.heard(id, by)
+    // A snapshot replaces the log, so only its own size must fit into the quota.
     const size = (isSnapshot ? (log.begun?.bytes ?? 0) : log.bytes) + bytes.length
     const quota = this.#quotaOf(log, by)
     if (!this.#fits(size, quota, bytes.length, votes, votes && !isSnapshot ? log : null)) return 'full'
@@ -296,11 +310,15 @@ export class LogStore {
       if (head.bytes === 0) Object.assign(head, termsOf(head, by.access))
       const browsers = withBrowser(head, by.browser)
       if (browsers !== null) head.browsers = browsers
+      // Remember the size at which the quota was exceeded, so that the reserve is granted only
+      // once.
       if (!isSnapshot) head.overdrawnAt = size > quota ? (head.overdrawnAt ?? head.bytes) : undefined
       head.heard = Date.now()
       head.day = this.#days.today
       addBlock(edit, block)
     })
+    // `begun` is set while the record or snapshot lacks its last block. Remember who sends it, and
+    // the tag to roll back to.
     if (open.log?.begun == null) open.unfinished = null
     else if (!continues) open.unfinished = { by, after: bytes.subarray(0, TAG_BYTES), isSnapshot }
     return this.#counted(await written)
@@ -319,6 +337,8 @@ export class LogStore {
       const { blocks } = log.upload
       return blocks === null ? {} : { next: blocks.next, tag: blocks.last }
     }
+    // The log must end with a complete record, and must have grown since the last uploaded
+    // snapshot.
     if (log === null || log.begun !== null || number === log.boundary || !follows(log, number, tag))
       return { refused: 'moved' }
     // If this write fails, the upload's first block is refused.
@@ -335,6 +355,7 @@ export class LogStore {
     const retained = isLast ? await this.#toRetain(id, log, upload.at, upload.bytes + bytes.length) : undefined
     const open = this.#writable(id, by, isLoaded)
     if (typeof open === 'string') return open
+    // Another request may have reloaded the head or replaced the upload during the waits above.
     if (log === null || open.log !== log || log.upload !== upload || !continuesUpload(log, number, bytes))
       return 'moved'
     const size = (upload?.bytes ?? 0) + bytes.length
@@ -360,6 +381,7 @@ export class LogStore {
     const log = { ...open.log }
     await open.written
     const { blocks, damaged } = await (backward ? readBackward : readForward)(this.#store, id, log, number, bytes)
+    // `isStale` means that blocks which this connection knows were deleted or replaced.
     if (by.isStale) return 'moved'
     if (damaged === null) return blocks
     // A block also seems to be missing if another process has replaced it, or if its write failed.
@@ -431,7 +453,8 @@ export class LogStore {
       if (stored.successor !== undefined) await this.retire(id.slice(0, id.indexOf('/')), stored.successor)
       if (!isOld(stored) && !isAbandoned(stored)) continue
       await this.#with(id, async (open) => {
-        // Check again, because a page may have connected since the scan read this head.
+        // Check again, because a page may have connected since the scan read this head. The sweep
+        // itself counts as one user.
         const { log, users } = open
         if (log === null || users.size > 1 || !(isOld(log) || isAbandoned(log))) return
         const rule: (edit: LogEdit) => void = isOld(log) ? dropLog : dropUpload
@@ -498,7 +521,8 @@ export class LogStore {
   }
 
   /**
-   * Returns the log's quota in bytes. For an empty log, it comes from the authorization of `by`.
+   * Returns the log's quota in bytes. An owner's quota covers all of that owner's logs, so the size
+   * of the others is subtracted. For an empty log, the quota comes from the authorization of `by`.
    */
   #quotaOf(log: StoredLog, by?: LogUser): number {
     const { owner, quota } = log.bytes === 0 ? termsOf(log, by?.access) : log
@@ -555,6 +579,10 @@ export class LogStore {
       void open.edit((edit) => Object.assign(edit.log, fields))
   }
 
+  /**
+   * Registers `by` as a user of the log, and loads its head. With `asksPeers`, it first finds out
+   * whether a page holds the write lease at another process.
+   */
   async #load(id: string, by: LogUser, asksPeers: boolean): Promise<OpenLog> {
     const known = this.#open.get(id)
     const open = known ?? new OpenLog(id, this.#store, () => this.#usage)
@@ -572,6 +600,7 @@ export class LogStore {
     return open
   }
 
+  /** Keeps the log open during `act`, for the server's own work and without a connection. */
   async #with<T>(id: string, act: (open: OpenLog) => Promise<T>): Promise<T> {
     const user: LogUser = { browser: null }
     try {
@@ -581,6 +610,7 @@ export class LogStore {
     }
   }
 
+  /** Reads the whole log, and marks the first missing block as damaged. */
   async #findHole(open: OpenLog): Promise<void> {
     const log = open.log ?? emptyLog()
     for (let from = log.first; from < log.next; ) {

@@ -24,18 +24,27 @@ interface Unfinished {
   readonly isSnapshot: boolean
 }
 
+/**
+ * Summarizes where the log's snapshot and its oldest block lie. If this changes, blocks were
+ * replaced or deleted.
+ */
 const layoutOf = (log: StoredLog): string => [log.first, log.boundary, oldestOf(log)].join()
 
 /**
- * The cached head (the metadata) of a stored log that connections of this process use. Every edit
- * is a compare-and-swap against the head that it was based on, so a stale cache does no harm. Edits
- * are pipelined, so the cache runs ahead of the store. If one fails, all later ones fail too, and
- * the head is reloaded.
+ * The cached head (the metadata) of a log that a signaling server stores, while connections of this
+ * process use it. A log is a chain of numbered blocks: a snapshot, followed by records of one or
+ * more blocks.
+ *
+ * Every edit is a compare-and-swap against the head that it was based on, so a stale cache does no
+ * harm. Edits are pipelined, so the cache runs ahead of the store. If one fails, all later ones
+ * fail too, and the head is reloaded. An edit resolves with null when it is durable, with `moved`
+ * if the stored head was different, or with `failed` if the store has failed.
  */
 export class OpenLog {
   readonly id: string
   readonly users = new Set<LogUser>()
   readonly #store: Store
+  /** Returns the server's totals of stored bytes, against which quotas are checked. */
   readonly #usage: () => Usage
   /**
    * The head's JSON as it will be once all pending swaps succeed. Null if the log does not exist.
@@ -79,8 +88,8 @@ export class OpenLog {
   }
 
   /**
-   * Applies one of the functions of stored-log.ts, and writes its changes and the head in one
-   * transaction.
+   * Lets `rule` modify the head and name the blocks to write or delete. Then writes those changes
+   * and the head in one transaction.
    */
   edit(rule: (edit: LogEdit) => void): Promise<Refusal | null> {
     const log = this.#log ?? emptyLog()
@@ -89,6 +98,7 @@ export class OpenLog {
     rule({ id: this.id, log, change: (key, value) => changes.set(key, value) })
     this.#log = log.bytes > 0 ? log : null
     if (log.next < next || layoutOf(log) !== layout) this.#markUsersStale()
+    // Count the log's new size towards the quotas now, and undo that if the write is refused.
     const [usage, after] = [this.#usage(), weightOf(log)]
     usage.replace(before, after)
     const written = this.#swap(this.#log && JSON.stringify(log), changes)
@@ -124,8 +134,12 @@ export class OpenLog {
       await this.written
       const head = textOf(await this.#store.get(headKey(this.id)))
       const log = head === null ? null : (JSON.parse(head) as StoredLog)
+      // `begun` marks an unfinished record. Its first block starts with the tag that a rollback
+      // needs.
       const first = log?.begun && (await this.#store.get(blockKey(this.id, log.begun.at)))
       const [was, is] = [this.#log ?? emptyLog(), log ?? emptyLog()]
+      // Blocks that the connections know may be gone: an unfinished record, a truncated end, or
+      // those that a snapshot has replaced.
       if (was.begun !== null || is.next < was.next || layoutOf(is) !== layoutOf(was)) this.#markUsersStale()
       this.unfinished = first ? { by: null, after: first.subarray(0, TAG_BYTES), isSnapshot: false } : null
       this.#head = head

@@ -14,9 +14,13 @@ export interface BlocksRead {
 }
 
 /**
- * Reads about `bytes` bytes of a stored log, starting at the block `from`. A read stops at the end
- * of an uploaded snapshot, because older pages require the blocks of one reply to form a single
- * chain, in which each block starts with the tag of the previous one.
+ * Reads about `bytes` bytes of a stored log, starting at the block `from`. The log has the blocks
+ * from `first` to just before `next`. Those before `boundary` are a snapshot that was uploaded
+ * separately, and have keys of their own.
+ *
+ * A read stops at the end of that snapshot, because older pages require the blocks of one reply to
+ * form a single chain, in which each block starts with the tag (the last 16 bytes) of the previous
+ * one.
  */
 export function readForward(
   store: Store,
@@ -66,6 +70,7 @@ async function readRange(
     // The block at which LevelDB finds corruption counts as missing.
     if ((error as { readonly code?: unknown }).code !== 'LEVEL_CORRUPTION') throw error
   }
+  // If the read ended before both the size limit and the end of the range, a block is missing.
   const damaged = length < bytesMax && blocks.length < until - from ? expected() : null
   return { blocks: reverse ? blocks.reverse() : blocks, damaged }
 }

@@ -43,7 +43,10 @@ export interface StoredLog {
   retained?: Retained | undefined
   /** A snapshot upload in progress. It becomes part of the log with its last block. */
   upload?: Upload | undefined
-  /** The size of the log when a voting page first exceeded the quota. */
+  /**
+   * The size of the log just before it exceeded its quota. A page for which this log casts a vote
+   * in the quorum may write a limited amount beyond that, to move the vote elsewhere.
+   */
   overdrawnAt?: number | undefined
   /** The highest block that is known to be damaged. */
   damaged?: number | undefined
@@ -53,13 +56,15 @@ export interface StoredLog {
    */
   successor?: string | undefined
   /**
-   * The route (the hash of the ensemble's name), and the owner and quota that `authorize` returned.
+   * The route (the hash of the ensemble's name), and the owner and quota that the server's
+   * `authorize` hook returned.
    */
   route?: string | undefined
   owner?: string | undefined
   quota?: number | undefined
 }
 
+/** The blocks from `from` to just before the log's `boundary`, and their size. */
 export interface Retained {
   readonly from: number
   readonly bytes: number
@@ -125,6 +130,8 @@ export const follows = (log: StoredLog, number: number, bytes: Uint8Array): bool
 export function addBlock(edit: LogEdit, { number, bytes, snapshot, continues = false }: StoredBlock): void {
   const { id, log, change } = edit
   if (snapshot?.begins) makeRoom(edit)
+  // `begun` is the record or snapshot that this block belongs to, including this block. It stays in
+  // the head only if more blocks will follow.
   const before = snapshot?.begins ? null : log.begun
   const begun = { at: before?.at ?? number, bytes: (before?.bytes ?? 0) + bytes.length }
   log.begun = (snapshot === null ? continues : !snapshot.ends) ? begun : null
@@ -178,8 +185,11 @@ export function addUploadBlock(edit: LogEdit, number: number, bytes: Uint8Array,
   upload.blocks = { first, next: number + 1, last: tagOf(bytes) }
   upload.bytes += bytes.length
   change(snapshotKey(id, upload.at, number), bytes)
+  // An uploaded snapshot is numbered so that it ends just before `upload.at`. Its numbers overlap
+  // those of the blocks that it replaces, which is why it has keys of its own.
   if (number + 1 < upload.at) return
   deleteBefore(edit, retained?.from ?? upload.at)
+  // The log now consists of the snapshot and the records that were appended during the upload.
   replaced(log, first, upload.bytes, log.bytes - upload.replaces + upload.bytes)
   if ((log.damaged ?? 0) < upload.at) log.damaged = undefined
   log.boundary = upload.at
@@ -225,7 +235,10 @@ function deleteBefore({ id, log, change }: LogEdit, until: number): void {
   for (let number = oldestOf(log); number < until; number++) change(blockKey(id, number), null)
 }
 
-/** Updates the head for a log that now starts with a new snapshot, at the block `first`. */
+/**
+ * Updates the head for a log that now starts with a new snapshot, at the block `first`. `snapshot`
+ * is the size of that snapshot, and `bytes` the size of the whole log.
+ */
 function replaced(log: StoredLog, first: number, snapshot: number, bytes: number): void {
   const damaged = (log.damaged ?? -1) < first ? undefined : log.damaged
   Object.assign(log, {

@@ -29,6 +29,10 @@ export class UptimeDays {
   }
 }
 
+/**
+ * Counts `date` unless it is counted already, and returns the total. The store holds `[last counted
+ * date, total]`.
+ */
 async function count(store: Store, date: number): Promise<number> {
   for (;;) {
     const expected = textOf(await store.get(DAYS))

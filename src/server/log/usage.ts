@@ -7,8 +7,8 @@ export interface Weight {
 }
 
 /**
- * A retired log does not count against its owner's quota, because the owner needs the space for the
- * log that replaces it.
+ * A log with a `successor` was retired by a change of the ensemble's secret. It does not count
+ * against its owner's quota, because the owner needs the space for the log that replaces it.
  */
 export const weightOf = (log: StoredLog): Weight => ({
   bytes: footprint(log),

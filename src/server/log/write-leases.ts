@@ -10,6 +10,7 @@ const HELD_MS = 2000
  * safety: a block is accepted only if it follows the last one in any case.
  */
 export class WriteLeases {
+  /** The connection that has each log's lease, and the time of its last message, by log id. */
   readonly #holders = new Map<string, { readonly by: object; heard: number }>()
   /**
    * For each log that is open here, when another process last reported that it has the lease
