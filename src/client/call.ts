@@ -1,3 +1,7 @@
+// A call is one pending request of a ZooKeeper client. The session queues it, and a connection
+// sends it and passes it the reply. A *numbered* write keeps its request id (xid) across
+// connections, so that the server recognizes a resend and returns its cached reply. Only
+// Tabkeeper's replicas support that, ZooKeeper servers do not.
 import { ERROR_CODES, errorName, KeeperError } from '../base/errors.ts'
 import { requestWeight } from '../jute/numbers.ts'
 import { isPlainRead } from '../jute/plain-reads.ts'
@@ -42,10 +46,7 @@ export interface PendingCall {
    * dropped.
    */
   readonly done: boolean
-  /**
-   * The write's number in the session, which it keeps when it is resent (see RequestNumbers). 0
-   * until it has one.
-   */
+  /** The xid of a numbered write, which it keeps when it is resent. 0 until it has one. */
   number: number
   /** True for a write that was sent, and so may have been applied. */
   readonly uncertain: boolean
@@ -105,6 +106,7 @@ export class Call<K extends ResponseKind, T> implements PendingCall {
   #reject!: (error: KeeperError) => void
   number = 0
   #done = false
+  /** How often the request was sent. */
   #sent = 0
 
   /** `packet` is the encoded request. */
@@ -152,6 +154,7 @@ export class Call<K extends ResponseKind, T> implements PendingCall {
     try {
       value = this.#result(err, body)
     } catch (error) {
+      // Any other error, such as a DecodeError, is the connection's to handle.
       if (!(error instanceof KeeperError)) throw error
       this.#settled()
       this.#reject(error)

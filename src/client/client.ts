@@ -50,6 +50,10 @@ export class Client implements ZnodeClient {
   readonly #requests: Requests
   readonly #watches: Watches
   readonly #listeners: StateListeners
+  /**
+   * The key pairs from `addKey`. The client of the next session takes them over, and authenticates
+   * with them again.
+   */
   readonly #keys: Set<KeyPair>
   readonly #keyAuth: KeyAuth | undefined
   #closing: Promise<void> | null = null
@@ -73,7 +77,10 @@ export class Client implements ZnodeClient {
     this.#chroot = new Chroot(options.chroot)
     this.#listeners = new StateListeners(onError)
     this.#requests = new Requests((call) => this.#session.submit(call))
+    // `previous` is the client of an expired session, which this one replaces. This one inherits
+    // its keys, credentials and watches.
     const { previous } = options
+    // True if the server can keep several watches per client and path.
     const coexist = (): boolean => this.#session.watchesCoexist
     this.#keys = previous === undefined ? new Set() : previous.#keys
     this.#keyAuth = options.keyAuth
@@ -119,7 +126,8 @@ export class Client implements ZnodeClient {
     return this.#session.endCode
   }
   /**
-   * When the client's own deadline expired the session, by `clock`. −Infinity in all other cases.
+   * The time, by `options.clock`, at which the client gave up its session after a whole session
+   * timeout without a connection. −Infinity if the session is alive, or has ended in another way.
    */
   get overSince(): number {
     return this.#session.overSince
@@ -168,6 +176,7 @@ export class Client implements ZnodeClient {
         },
         refused: (err) => {
           if (err !== ERROR_CODES.NoNode) throw failure(err, path)
+          // A watch on a missing node waits for its creation.
           register('exist')
           return null
         },
@@ -196,8 +205,9 @@ export class Client implements ZnodeClient {
   }
 
   /**
-   * Checks the arguments of a read that may set a watch. `at` is the server's path. The caller must
-   * call `register` on the reply, and `settled` when the read has settled. See `Watches.arm`.
+   * Checks the arguments of a read that may set a one-shot watch. `at` is the server's path, which
+   * includes the chroot, and `watch` is the flag for the request. The caller must call `register`
+   * on the reply, which activates the watch's callback, and `settled` when the read has settled.
    */
   #armRead(path: string, options: ReadOptions) {
     checkPath(path)
@@ -293,6 +303,10 @@ export class Client implements ZnodeClient {
     this.#keys.add(pair)
   }
 
+  /**
+   * Returns a proof that this client has the private key: the public key and a signature that is
+   * valid for this session only.
+   */
   async #prove(pair: KeyPair, session: SessionId, password: Uint8Array): Promise<Uint8Array> {
     if (this.#keyAuth === undefined) throw refuse('keyAuth', 'is needed to prove keys')
     return this.#keyAuth.prove(pair, session, password)
@@ -369,6 +383,11 @@ export class Client implements ZnodeClient {
     return this.close()
   }
 
+  /**
+   * Passes a change of the session's state on to the listeners and to the watch streams (the
+   * iterators that `watch()` returns). Streams get `lost` when the connection breaks. When it is
+   * back they get `resumed` if all missed changes were replayed, and otherwise `resync`.
+   */
   #changed(change: StateChange): void {
     if (change.state === 'suspended') this.#watches.interrupted('lost', this.lastZxid)
     // If the server can resume watches, the streams are notified later, by the `resumed` callback,

@@ -19,9 +19,9 @@ import { Keepalive } from './keepalive.ts'
 import type { RequestNumbers } from './request-numbers.ts'
 
 /**
- * How many suspect reads (those on their last attempt, see `PendingCall.suspect`) may be in flight.
- * Even their largest replies together fit into a replica's send queue for one client
- * (`linkQueueBytesMax`).
+ * How many requests may be in flight for a *suspect* read to be sent. That is a read on its last
+ * attempt, after several connections were lost with it, perhaps because the replies overflowed the
+ * server's send queue. This many of the largest replies fit into that queue (`linkQueueBytesMax`).
  */
 const SUSPECTS_MAX = 7
 
@@ -34,9 +34,11 @@ const isAboutSession = (err: number): boolean => err === ERROR_CODES.SessionMove
 const REFUSAL_BYTES = 16
 
 export interface ConnectionEvents {
+  /** The server has answered the connect request. */
   established(response: ConnectResponse): void
   /** Reports the zxid of each reply, before the call receives that reply. */
   replied(zxid: number): void
+  /** A watch has fired. `zxid` is that of the change. */
   event(event: WatcherEvent, zxid: number): void
   /**
    * The server has replayed all watch events since the last connection (true), or cannot (false).
@@ -55,9 +57,13 @@ export interface ConnectionEvents {
 }
 
 /**
- * One connection to a server: the handshake, then pipelined requests and their replies, in order. A
- * packet is one request or reply, and a frame is a batch of packets in one message of the pipe. The
- * connection ends when its pipe closes.
+ * One connection of a ZooKeeper client to a server: the handshake, then pipelined requests and
+ * their replies, in order. A packet is one request or reply, and a frame is a batch of packets in
+ * one message of the pipe. The connection ends when its pipe closes.
+ *
+ * Tabkeeper's replicas extend the protocol with *numbered* writes: a write keeps its request id
+ * (xid) across connections, and the server caches its reply until the client acknowledges it. So a
+ * write can be resent without being applied twice.
  */
 export class Connection {
   readonly #pipe: FramePipe
@@ -71,14 +77,18 @@ export class Connection {
   /** The size of the requests in flight, in bytes. */
   #requestBytes = 0
   readonly #batch = new PacketBatch()
+  /** The encoded connect request. */
   readonly #hello: Uint8Array
   readonly #answerTimeout: number
   #isEstablished = false
   #ended = false
   #nextXid = 1
-  /** Null until the server has shown that it supports Tabkeeper's protocol extensions. */
+  /**
+   * The session's source of xids. Null until the server has shown that it supports Tabkeeper's
+   * protocol extensions; `#nextXid` is used instead.
+   */
   #numbers: RequestNumbers | null = null
-  /** The last value of `repliesRead` that was sent to the server. */
+  /** The xid of the last write whose reply this client has acknowledged to the server. */
   #acknowledged = 0
 
   /**
@@ -137,6 +147,7 @@ export class Connection {
     if (call.write) this.#acknowledge()
     const xid = this.#takeXid(call)
     const { packet } = call
+    // The first four bytes of the encoded request are its xid, big-endian.
     packet[0] = xid >>> 24
     packet[1] = xid >>> 16
     packet[2] = xid >>> 8
@@ -183,6 +194,10 @@ export class Connection {
     this.#pipe.send(this.#batch.take())
   }
 
+  /**
+   * Closes the connection, rejects the unanswered calls that must not be resent, and reports the
+   * others to `lost`. `full` means that the server accepts no more clients.
+   */
   end(reason: string, full = false): void {
     if (this.#ended) return
     this.#ended = true
@@ -201,6 +216,7 @@ export class Connection {
     )
   }
 
+  /** Adds a packet to the frame being built. */
   #post(packet: Uint8Array): void {
     if (this.#batch.length > 0 && this.#batch.length + packet.length > LIMITS.messageBytesMax) this.flush()
     this.#batch.add(packet)
@@ -230,6 +246,7 @@ export class Connection {
 
   #established(response: ConnectResponse): void {
     this.#isEstablished = true
+    // A timeout of 0 means that the session has expired.
     if (response.timeOut > 0) this.#keepalive.start(response.timeOut)
     this.#events.established(response)
   }
@@ -254,6 +271,7 @@ export class Connection {
     }
   }
 
+  /** Settles the oldest call in flight with this reply. */
   #answer(header: ReplyHeader, body: Uint8Array): void {
     const { xid, err, zxid } = header
     const next = this.#inFlight[this.#head]
@@ -272,6 +290,7 @@ export class Connection {
     this.#requestBytes -= call.packet.length
     if (this.#numbers !== null && call.write) this.#numbers.repliesRead = xid
     this.#head++
+    // Drop the answered calls only once they fill half of the array, to keep this cheap.
     if (this.#head * 2 < this.#inFlight.length) return
     this.#inFlight.splice(0, this.#head)
     this.#head = 0

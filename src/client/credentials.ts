@@ -21,8 +21,8 @@ export class Credentials {
   #unanswered: Entry[] = []
 
   /**
-   * Reuses the credentials of `previous`, an ended session. Key proofs are left out, because each
-   * is valid for one session only.
+   * Reuses the credentials of `previous`, an ended session. Those with the scheme `key` are left
+   * out: each is a public key followed by a signature that is valid for one session only.
    */
   constructor(previous?: Credentials) {
     this.#entries = previous === undefined ? [] : previous.#entries.filter(({ scheme }) => scheme !== 'key')

@@ -59,6 +59,7 @@ export class EventBuffer<T> extends Opaque implements AsyncIterableIterator<T, u
   next(): Promise<Result<T>> {
     if (this.#next < this.#events.length) {
       const value = this.#events[this.#next++] as T
+      // Drop the events that were read once they fill half of the array, to keep this cheap.
       if (this.#next * 2 >= this.#events.length) {
         this.#events.splice(0, this.#next)
         this.#next = 0
@@ -67,6 +68,7 @@ export class EventBuffer<T> extends Opaque implements AsyncIterableIterator<T, u
     }
     if (this.#end === null) return new Promise((resolve) => this.#pendingReads.push(resolve))
     const { error } = this.#end
+    // The error is delivered only once.
     this.#end = { error: null }
     return error === null ? Promise.resolve({ done: true, value: undefined }) : Promise.reject(error)
   }

@@ -65,6 +65,7 @@ export class EventCursor {
     return true
   }
 
+  /** Starts counting the events of the transaction with this zxid. */
   #begin(zxid: Zxid): void {
     this.#partial = zxid
     this.#seen.clear()

@@ -76,6 +76,7 @@ export function warnOfLookalike(argument: string, name: string): void {
 export function probablyMeant(key: string, known: Readonly<Record<string, string>>): string | null {
   const asked = plain(key)
   let best: string | null = null
+  // `least` is the distance to beat. At first it allows one edit for every three letters.
   let least = Math.max(1, Math.floor(asked.length / 3)) + 1
   for (const [name, wrongNames] of Object.entries(known)) {
     for (const candidate of `${name} ${wrongNames}`.trimEnd().split(' ')) {
@@ -88,6 +89,7 @@ export function probablyMeant(key: string, known: Readonly<Record<string, string
   return best
 }
 
+/** Normalizes a name for comparison. */
 const plain = (key: string): string => key.toLowerCase().replace(/[_-]/g, '').slice(0, 50)
 
 /** The Levenshtein distance: how many letters must be changed, added or left out. */

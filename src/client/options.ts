@@ -33,8 +33,9 @@ export interface ClientOptions {
   readonly session?: { readonly id: SessionId; readonly password: Uint8Array }
   /**
    * The preceding client, whose session has ended. The new client takes over its credentials, keys,
-   * one-shot watches and `lasting` watch streams, and reports the changes that these have missed.
-   * If the server no longer has all of those changes, the streams get `resync`.
+   * one-shot watches and those `watch()` iterators that have the option `lasting`, and reports the
+   * changes that these have missed. If the server no longer has all of those changes, the iterators
+   * get the notice `resync`.
    */
   readonly previous?: Client
   /**

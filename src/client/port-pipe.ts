@@ -35,8 +35,10 @@ export function portPipe(port: PipePort): FramePipe {
   const pipe: FramePipe = {
     send: (frame) => {
       if (!open) return
+      // A whole buffer is posted, so a frame that is only a part of its buffer is copied first.
       const buffer = frame.byteLength === frame.buffer.byteLength ? frame.buffer : frame.slice().buffer
       port.postMessage(buffer, buffer.byteLength > COPIED_MAX ? [buffer] : [])
+      // Release the frame's memory now, instead of waiting for the garbage collector.
       free(frame)
     },
     close: () => {

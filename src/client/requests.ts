@@ -42,6 +42,7 @@ export class Requests {
     const { path, signal, settled } = terms
     const packet = encodeRequest(0, request)
     if (!isSignal(signal)) {
+      // No call is created, so run the caller's cleanup here.
       settled?.()
       throw refuse('signal', 'must be an AbortSignal')
     }

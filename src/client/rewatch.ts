@@ -42,6 +42,7 @@ export function resumePackets(paths: Readonly<Record<Kind, readonly string[]>>, 
 export const rewatchPackets = (paths: Readonly<Record<Kind, readonly string[]>>, lastZxid: Zxid): Uint8Array[] =>
   batchesOf(paths).map((batch) => encodeBatch(batch, lastZxid))
 
+/** Distributes the watched paths over batches that each fit into BATCH_BYTES. */
 function batchesOf(paths: Readonly<Record<Kind, readonly string[]>>): Batch[] {
   const batches: Batch[] = []
   let batch = emptyBatch()

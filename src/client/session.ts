@@ -30,7 +30,10 @@ export interface SessionTerms {
    * in the stream of watch events.
    */
   readonly previous: Session | undefined
-  /** Signs a new session's challenge with each of the client's keys. */
+  /**
+   * Signs the new session's id and password with each of the client's private keys. The results,
+   * the *key proofs*, are credentials that are valid for this session only.
+   */
   readonly prove: (id: SessionId, password: Uint8Array) => Promise<readonly Uint8Array[]>
   /** A watch has fired. `zxid` is that of the change; 0 or −1 if the server does not send it. */
   readonly event: (event: WatcherEvent, zxid: number) => void
@@ -61,7 +64,12 @@ const GATHERING_MICROTASKS = 24
 /**
  * One ZooKeeper session across successive connections. It holds the session's state, queues calls
  * while there is no connection, reconnects with backoff, and expires the session if that takes
- * longer than the session timeout.
+ * longer than the session timeout. Calls are sent in frames, which are batches of requests.
+ *
+ * The handshake *offers* Tabkeeper's protocol extensions, called additions. A Tabkeeper replica
+ * answers with a *grant*, a ZooKeeper server does not. With a grant, the server replays the watch
+ * events that were missed, and writes are *numbered*: they keep their request id across
+ * connections, so that a resent write is not applied twice.
  */
 export class Session {
   readonly #connector: Connector
@@ -73,15 +81,21 @@ export class Session {
   #password: Uint8Array
   #timeout: number
   readonly #numbers: RequestNumbers
+  /** Tracks up to which zxid replies and watch events have arrived. */
   readonly #cursor: EventCursor
   readonly #startedAt: number
+  /** False in a successor session until the inherited keys have signed it. */
   #hasProvenKeys: boolean
   #resumes = false
   #connection: Connection | null = null
+  /** The calls that wait to be sent or resent, in order. */
   #waiting: PendingCall[] = []
+  /** Passes reads to this page's own replica while there is no connection. */
   readonly #offline: OfflineReads | null
+  /** True while a flush is scheduled. */
   #flushing = false
   #closing = false
+  /** While `suspended`, the time at which the session expires, by `clock`. */
   #deadline: number | null = null
   #cancelDeadline: (() => void) | null = null
   #end: { readonly code: FailureCode; readonly reason: string } | null = null
@@ -158,13 +172,14 @@ export class Session {
 
   /**
    * True while there is no connection, if the client had one before or this page has a replica.
-   * Calls then wait at most a session timeout, and the replica answers plain reads.
+   * Calls then wait at most a session timeout, and the replica answers reads that set no watch.
    */
   get #isAway(): boolean {
     const { previous, askOffline } = this.#terms
     return this.#state === 'suspended' || (this.#state === 'connecting' && (previous ?? askOffline) !== undefined)
   }
 
+  /** Starts to connect. */
   start(): void {
     void this.#connect()
   }
@@ -251,6 +266,8 @@ export class Session {
     } catch (error) {
       const code = error instanceof KeeperError ? error.code : null
       const reason = error instanceof Error ? error.message : String(error)
+      // Retry, unless the connector knows that the session is over, or the servers are full and
+      // this client never had a session.
       if (code === 'SessionExpired') this.finish(code, reason)
       else if (code !== 'TooManySessions' || !this.#endIfNew(reason)) this.#retry()
       return
@@ -265,6 +282,7 @@ export class Session {
         established: (response) => this.#established(connection, response),
         replied: (zxid) => {
           this.#cursor.replied(zxid as Zxid)
+          // The reply may have made space for calls that backpressure has held back.
           if (this.#waiting.length > 0) this.#flushSoon()
         },
         event: (event, zxid) => {
@@ -279,6 +297,7 @@ export class Session {
         },
         unanswered: () => this.#reconnect.unanswered(),
         lost: (reason, repeatable, full) => {
+          // `full` means that the server accepts no more clients.
           if (!full || !this.#endIfNew(reason)) this.#lost(reason, repeatable)
         },
       },
@@ -321,6 +340,10 @@ export class Session {
     return true
   }
 
+  /**
+   * Handles the server's connect response: resends the credentials, the watches and the waiting
+   * calls, in that order, and reports `connected`.
+   */
   #established(connection: Connection, response: ConnectResponse): void {
     if (response.timeOut <= 0) {
       this.finish('SessionExpired', 'the session is over')
@@ -337,11 +360,15 @@ export class Session {
     this.#state = 'connected'
     this.#clearDeadline()
     this.#reconnect.succeeded()
+    // `continued` means that the server still knows this client's numbered writes, and
+    // `grant.since` is the zxid at which it began to track them.
     this.#resumes = response.grant !== undefined
     if (response.grant?.continued !== true) this.#restartNumbers()
     this.#numbers.since = response.grant?.since
     if (this.#resumes) connection.startNumbering(this.#numbers)
     for (const packet of this.#credentials.packets()) connection.addSpecial(packet)
+    // Restore the watches. With a grant, the server replays all events after `since`, and the
+    // cursor filters out those that had already arrived.
     if (this.#resumes) this.#cursor.resumed()
     const since = this.#resumes ? this.#cursor.resumeFrom : this.#cursor.lastZxid
     for (const packet of this.#terms.rewatch(since, this.#resumes)) connection.addSpecial(packet)
@@ -350,7 +377,9 @@ export class Session {
     this.#report('connected')
   }
 
-  /** Proves the client's keys to a new session, and then continues with `#established`. */
+  /**
+   * Adds key proofs for this session to the credentials, and then continues with `#established`.
+   */
   #proveKeys(connection: Connection, response: ConnectResponse): void {
     const proved = (proofs: readonly Uint8Array[]): void => {
       this.#hasProvenKeys = true
@@ -373,6 +402,10 @@ export class Session {
     }
   }
 
+  /**
+   * Handles a lost connection: suspends the session, starts its expiry timer, and reconnects.
+   * `repeatable` lists the unanswered calls that are safe to resend.
+   */
   #lost(reason: string, repeatable: readonly PendingCall[]): void {
     this.#connection = null
     if (this.#end !== null || this.#closing) {

@@ -8,6 +8,7 @@ import { KEY_AUTH } from './key-auth.ts'
 import { microtask } from './microtask.ts'
 import { StateListeners, uncaught } from './state-listeners.ts'
 
+/** The names of the client's methods that `calls` may retry in the next session. */
 const READS = /^(exists|get|multiRead|sync|whoAmI)/
 const WRITES = /^(create|delete|set|multi$)/
 
@@ -41,6 +42,8 @@ export class Sessions {
       try {
         return await connector()
       } catch (error) {
+        // SessionExpired from a connector means that no connection will ever be possible. Its
+        // subclass SessionEndedError ends only the current session.
         this.#isLast ||= hasCode(error, 'SessionExpired') && !(error instanceof SessionEndedError)
         throw error
       }
@@ -67,6 +70,7 @@ export class Sessions {
    * page has not yet learned that it must stop writing.
    */
   readonly calls: ZnodeClient = new Proxy(Object.create(null) as Record<keyof ZnodeClient, unknown>, {
+    // `made` caches the retrying wrappers. Other members come straight from the current client.
     get: (made, name: keyof ZnodeClient) => {
       if (made[name] !== undefined) return made[name]
       const member: unknown = this.#client[name]
@@ -86,10 +90,14 @@ export class Sessions {
       try {
         return await call(client)
       } catch (error) {
+        // Retry only if the call was certainly not applied, and was made after the session's expiry
+        // (`overSince`, which is −Infinity if only the server knew of it). Never retry a write if
+        // the session may have had ephemeral nodes.
         const isOver = client.state === 'lost' && hasCode(error, 'SessionExpired') && error.outcome !== 'unknown'
         if (!isOver || madeAt < client.overSince || (isWrite && client.mayOwnNodes)) throw error
         // Wait one microtask, so that `#renew` runs first.
         await new Promise<void>(microtask)
+        // No new session has followed.
         if (this.#client === client) throw error
       }
     }
@@ -120,6 +128,7 @@ export class Sessions {
     path: string,
     options: { readonly recursive?: boolean; readonly signal?: AbortSignal } = {},
   ): Promise<AsyncIterableIterator<WatchNotice>> {
+    // `lasting` makes the watch outlive its session.
     const lasting = { ...checkObject(options, 'options'), lasting: true }
     return this.#untilAnswered((client) => client.watch(path, lasting), false)
   }
@@ -131,6 +140,7 @@ export class Sessions {
     await this.#client.close(reason)
   }
 
+  /** Creates the client for one session. */
   #begin(options: ClientOptions): Client {
     const client = Client.connect(this.#connector, { ...options, keyAuth: KEY_AUTH })
     client.onState((change) => this.#changed(client, change))

@@ -29,6 +29,7 @@ export function createOp<K extends 'create' | 'create2'>(
   kind: K,
   at = '',
 ): MultiOp & { readonly kind: K | 'createContainer' | 'createTTL' } {
+  // In a `multi`, `multiOps` has already checked the option names.
   const mode: CreateMode = (at === '' ? checkOptions(options, CREATE_OPTIONS) : options).mode ?? 'persistent'
   if (!Object.hasOwn(CREATE_FLAGS, mode))
     throw refuse(`${at}mode`, `must be one of ${Object.keys(CREATE_FLAGS).join(', ')}, not ${String(mode)}`)

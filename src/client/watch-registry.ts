@@ -67,6 +67,7 @@ export class WatchRegistry<L extends object> {
     if (type !== 'NodeChildrenChanged') for (const paths of [data, exist]) take(paths, path, listeners)
     if (type === 'NodeChildrenChanged' || type === 'NodeDeleted') take(children, path, listeners)
     for (const listener of this.#persistent.persistent.get(path) ?? []) listeners.add(listener)
+    // Recursive watches of the node and of all its ancestors match too.
     if (type !== 'NodeChildrenChanged' && this.#persistent.persistentRecursive.size > 0) {
       for (let at = path; ; at = parentOf(at)) {
         for (const listener of this.#persistent.persistentRecursive.get(at) ?? []) listeners.add(listener)
@@ -119,6 +120,7 @@ export class WatchRegistry<L extends object> {
     }
   }
 
+  /** Returns the tables that a removal of this type covers, each with the kind to report. */
   #tables(type: WatchType): (readonly [RemovedKind, Paths<L>])[] {
     const { data, exist, children } = this.#oneShot
     const tables: (readonly [RemovedKind, Paths<L>])[] = []

@@ -29,6 +29,10 @@ export class WatchStream extends EventBuffer<WatchNotice> {
     this.isLasting = isLasting
   }
 
+  /**
+   * Pushes a notice about the connection. `lost`: it is broken. `resumed`: it is back, and all
+   * missed changes were delivered. `resync`: it is back, but the reader must read the nodes again.
+   */
   interrupted(type: 'lost' | 'resumed' | 'resync', zxid: Zxid): void {
     this.push({ type, path: this.path, zxid })
   }

@@ -52,15 +52,21 @@ const TYPES = new Map<number, WatchEventType>(
  * The watches of a client: their listeners, their streams (the iterators that `watch()` returns),
  * and the requests that set and remove them. `add`, `stream` and `remove` take client paths.
  * Everything else uses server paths, which include the client's chroot.
+ *
+ * A server before ZooKeeper 3.9 keeps only one watch per client and path, so a new watch would
+ * replace that of a stream. On such a server, later watches of the path *share* the stream's watch:
+ * they are registered here, and receive its events.
  */
 export class Watches {
   /** Sends requests in the current session. */
   #requests: Requests
   readonly #chroot: Chroot
   readonly #onError: (error: unknown) => void
+  /** The listeners, by path and kind of watch. */
   readonly #registry = new WatchRegistry<WatchListener | WatchStream>()
   /** The streams that are open. */
   readonly #streams = new Set<WatchStream>()
+  /** The watches that the server holds for streams, and the requests that share them. */
   readonly #onServer: ServerWatches
 
   /** `coexist` returns true if the server can keep several watches per client and path. */
@@ -185,6 +191,7 @@ export class Watches {
     if (!isSignal(signal)) throw refuse('signal', 'must be an AbortSignal')
     if (signal?.aborted) throw abortedBySignal(signal, path)
     const at = this.#chroot.absolute(path)
+    // Removes the watches from this client's own tables.
     const forget = (): readonly RemovedKind[] => {
       if (!this.#registry.has(at, type, watch)) throw failure(ERROR_CODES.NoWatcher, path)
       const kinds = this.#registry.remove(at, type, watch)
@@ -200,6 +207,7 @@ export class Watches {
       // The signal does not abort this request: watches that the server removes must be removed
       // here, too.
       const removed = this.#requests.ask(
+        // With `watch`, the server's watch stays for other listeners, so only check that it exists.
         { kind: watch === undefined ? 'removeWatches' : 'checkWatches', path: at, type: WATCHER_TYPES[type] },
         {
           path,
@@ -231,6 +239,10 @@ export class Watches {
     if (this.#onServer.isRecursive(parent)) this.#notify('NodeChildrenChanged', parent, change)
   }
 
+  /**
+   * Calls the listeners of a change. `node` is the znode that a Tabkeeper replica may piggyback on
+   * the event to save the client a read; `bring` attaches it to a copy of the event.
+   */
   #notify(type: WatchEventType, path: string, zxid: Zxid, node?: BroughtNode): void {
     const event: WatchEvent = { type, path: this.#chroot.relative(path), zxid }
     const withNode = node === undefined ? event : bring({ ...event }, node)
@@ -253,13 +265,18 @@ export class Watches {
    */
   rewatch(since: Zxid, resumes: boolean): readonly Uint8Array[] {
     const streams = [...this.#streams].map(({ path, mode }) => [this.#chroot.absolute(path), mode] as const)
+    // `shared` lists the paths that have no stream any more, but whose resent requests still rely
+    // on a stream's watch.
     const shared = this.#onServer.reconnected(streams)
     const registered = this.#registry.paths()
     const paths = { ...registered, persistent: [...new Set([...registered.persistent, ...shared])] }
     return resumes ? resumePackets(paths, since) : rewatchPackets(paths, since)
   }
 
-  /** Pushes a notice about the connection to all streams. */
+  /**
+   * Pushes a notice about the connection to all streams. `lost`: it is broken. `resumed`: it is
+   * back, and all missed changes were delivered. `resync`: it is back, but changes may be missing.
+   */
   interrupted(type: 'lost' | 'resumed' | 'resync', lastZxid: Zxid): void {
     for (const stream of this.#streams) stream.interrupted(type, lastZxid)
   }

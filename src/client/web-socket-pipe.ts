@@ -1,3 +1,5 @@
+// A pipe carries *frames* between a ZooKeeper client and its server. A frame is a batch of packets
+// (requests or replies), each after its 4-byte length. A connector is a function that opens a pipe.
 import { KeeperError } from '../base/errors.ts'
 import { LIMITS } from '../base/limits.ts'
 import { splitPackets } from '../jute/packets.ts'
@@ -44,6 +46,7 @@ export const webSocketPipe =
 /** Wraps an open socket in a pipe. */
 function pipeOver(socket: PipeSocket): FramePipe {
   let over = false
+  // `full` tells the client that the proxy accepts no more connections from it.
   const end = (reason: string, full = false): void => {
     if (over) return
     over = true
