@@ -1,5 +1,7 @@
-// Helpers for recipes that outlive a session. When a keeper's session expires, it opens a new one
-// with a new client. These helpers run each attempt in one session, and restart it in the next.
+// Helpers for recipes (locks, elections and so on) that outlive a session. When a session expires,
+// the page opens a new one with a new client. A recipe's context has the current `client`, and
+// `renewed`, which waits for the next session. These helpers run each attempt in one session, and
+// restart it in the next.
 import type { Zxid } from '../base/zxid.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import type { RecipeContext } from './context.ts'
@@ -75,6 +77,7 @@ export async function* valuesAcrossSessions<T>(
   isCurrent: (client: ZnodeClient, state: WatchedState<T>, watch: Watch) => Promise<boolean>,
   signal?: AbortSignal,
 ): AsyncGenerator<T, void, undefined> {
+  // The zxid of the last value that was yielded, so that no value repeats, even in a new session.
   let reported: Zxid | null | undefined
   const values = async function* ({ client }: RecipeContext): AsyncGenerator<T, void, undefined> {
     while (signal?.aborted !== true) {

@@ -1,3 +1,11 @@
+// A barrier is closed while its `gate` node exists. A double barrier stores the number of its
+// latest round in the node `rounds`. Each round is a child `round-<number>`, with one ephemeral
+// child for each page that has entered.
+//
+// Imported helpers: `untilAnswered` retries a step after a lost connection. `untilTrue` repeats a
+// check whenever its watch fires. `settleOutcome` is a `sync`, after which reads show all earlier
+// writes. `waitSignal` merges `timeout` and `signal` into one signal. `pinSession` binds a context
+// to the current session, so that calls fail when it ends.
 import { fromUtf8 } from '../base/bytes.ts'
 import { hasCode } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
@@ -59,6 +67,8 @@ export class Barrier extends Opaque {
     const { client, clock } = this.#context
     using wait = waitSignal(clock, options)
     wait.signal.throwIfAborted()
+    // The creation zxid of the gate that this wait saw first. A different one means that the
+    // barrier was opened and closed again in between.
     let closedAt: Zxid | null = null
     const isOpen = async (watch: Watch): Promise<boolean> => {
       const node = await dataOrNull(client, this.#path, { watch })
@@ -120,6 +130,7 @@ export class DoubleBarrier extends Opaque {
     using wait = waitSignal(clock, options)
     wait.signal.throwIfAborted()
     for (;;) {
+      // `round` is the path of the round's node, and `own` that of this page's node in it.
       const { round, own } = await this.#join(wait.signal)
       let isAdmitted = false
       // `#begin` writes into the round's node, so its version shows whether the round has begun.
@@ -132,6 +143,7 @@ export class DoubleBarrier extends Opaque {
         await this.#begin(round, wait.signal)
         await untilTrue(client, hasBegun, wait.signal)
         if (isAdmitted) return { round: numberOf(round), leave: (leaving = {}) => this.#leave(round, own, leaving) }
+        // The round began without this page, so try the next one.
         await deleteEphemeral(client, own, wait.signal)
       } catch (error) {
         deleteEphemeral(client, own).catch(() => {})
@@ -186,6 +198,7 @@ export class DoubleBarrier extends Opaque {
       const last = Number(fromJson(data) ?? 0)
       const path = `${this.#path}/round-${last}`
       const node = last === 0 ? null : await untilAnswered(client, (call) => client.exists(path, call), signal)
+      // Version 0 means that the round has not started.
       if (node?.version === 0) return path
       const next = `${this.#path}/round-${last + 1}`
       const open: readonly Op[] = [
@@ -220,6 +233,7 @@ export class DoubleBarrier extends Opaque {
         await untilAnswered(client, (call) => client.multi(begin, call), signal)
         return
       } catch (error) {
+        // BadVersion: the round has already started. NoNode: a page has given up, so count again.
         if (hasCode(error, 'BadVersion')) return
         if (!hasCode(error, 'NoNode')) throw error
       }

@@ -1,3 +1,7 @@
+// Imported helpers: `acrossSessions` runs a function, and runs it again in the next session if its
+// session expires. `untilAnswered` retries a step after a lost connection. `waitSignal` merges
+// `timeout` and `signal` into one signal. A `WrongNames` table lists the valid options, each with
+// wrong names for a "did you mean" warning.
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -70,11 +74,15 @@ export class Cache extends Opaque implements AsyncDisposable {
   readonly #nodes = new Map<string, CachedNode>()
   /** The paths of changed nodes that have not been reread yet. */
   readonly #changed = new Set<string>()
+  /** Wakes the loop in `#run`. */
   readonly #hasWork = new WakeSignal()
   readonly #stop = new AbortController()
+  /** The open iterators of `events`. */
   readonly #readers = new Set<EventBuffer<CacheEvent>>()
+  /** Resolves when the background updates have stopped. */
   readonly #running: Promise<void>
   readonly #becomesReady: Promise<void>
+  /** The error that stopped the updates permanently, or null. */
   #failure: unknown = null
   /** True once the initial load is complete. */
   #isReady = false
@@ -155,6 +163,8 @@ export class Cache extends Opaque implements AsyncDisposable {
     const now: CacheEvent[] = [...this.#nodes.values()].map((node) => ({ type: 'put', node, previous: null }))
     if (this.#isReady) now.push({ type: 'ready' })
     const over = new AbortController()
+    // The arguments: the initial events, the capacity, the events that replace the content on
+    // overflow, and the cleanup when the iteration ends.
     const reader = new EventBuffer<CacheEvent>(
       now,
       buffer,
@@ -217,6 +227,7 @@ export class Cache extends Opaque implements AsyncDisposable {
     this.#isDisconnected = false
     this.#toRead = 'all'
     const notices = await untilAnswered(client, () => client.watch(this.path, { recursive: true, signal }), signal)
+    // `end` gets the error with which the watch ends, for example when the session expires.
     let end: { readonly error: unknown } | null = null
     const listening = this.#listen(notices).catch((error: unknown) => {
       end = { error }
@@ -249,6 +260,11 @@ export class Cache extends Opaque implements AsyncDisposable {
     else if (covered === 'missed' && !this.#isDisconnected) this.#report({ type: 'ready' })
   }
 
+  /**
+   * Records what the watch reports, for the next update. Besides changes of nodes, it reports
+   * `lost` when the connection breaks, and then `resumed` if all missed changes were replayed, or
+   * `resync` if not.
+   */
   async #listen(notices: AsyncIterable<WatchNotice>): Promise<void> {
     for await (const { type, path } of notices) {
       if (type === 'lost') {
@@ -286,6 +302,7 @@ export class Cache extends Opaque implements AsyncDisposable {
       )
       paths = below.flat()
     }
+    // Reread the cached nodes that the walk did not find, which drops those that are gone.
     await this.#read([...this.#nodes.keys()].filter((path) => !found.has(path)))
   }
 
@@ -294,6 +311,8 @@ export class Cache extends Opaque implements AsyncDisposable {
     for (const path of paths) this.#changed.delete(path)
     const nodes = new Map<string, Omit<CachedNode, 'path'> | null>()
     const take = (at: number, node: Omit<CachedNode, 'path'> | null) => nodes.set(paths[at] as string, node)
+    // `readNodes` reads in batches, with the last argument, and passes each result to `take`. A
+    // node that is missing or unreadable becomes null.
     await readNodes(this.#client, paths, take, this.#stop.signal, (...read) =>
       unlessForbidden(dataOrNull(...read), null),
     )

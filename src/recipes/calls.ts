@@ -1,5 +1,6 @@
-// RPC support for services.ts. A service's payload is stored as JSON in a znode, together with the
-// names of its functions. The calls themselves are messages between pages (see `Calls`).
+// RPC support for service discovery. A page *offers* a service by publishing an object, the
+// payload, which is stored as JSON in a znode, together with the names of its functions. The calls
+// themselves are messages between pages (see `Calls`).
 import { warn } from '../client/known-options.ts'
 import type { ServiceInstance } from './services.ts'
 
@@ -39,6 +40,8 @@ export function functionsOf(payload: unknown): Functions {
       typeof value === 'function' && !/^(then|toJSON)$/.test(name) ? [[name, value.bind(payload)]] : [],
     ),
   )
+  // Collect in `left` the functions that are left out. `JSON.stringify` only serves to walk the
+  // object.
   const left: string[] = []
   JSON.stringify(payload, function (this: unknown, name, value) {
     if (typeof value === 'function' && !(this === payload && functions.has(name))) left.push(name)

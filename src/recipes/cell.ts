@@ -1,3 +1,7 @@
+// Imported helpers: `ExactlyOnceWriter` commits a transaction exactly once, even if its reply is
+// lost. `untilAnswered` retries a step after a lost connection. `settleOutcome` is a `sync`, after
+// which reads show all earlier writes. `waitSignal` merges `timeout` and `signal` into one signal.
+// A `WrongNames` table lists the valid options, each with wrong names for a "did you mean" warning.
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -177,9 +181,12 @@ export class Cell<T> extends Opaque {
     // `exists` also watches a node that is missing.
     const isCurrent = async (client: ZnodeClient, { zxid }: WatchedState<unknown>, watch: Watch): Promise<boolean> =>
       ((await client.exists(this.path, { watch }))?.mzxid ?? null) === zxid
+    // Yields the result of `read`, and again whenever it has changed, also in later sessions.
+    // `isCurrent` sets the watch, and returns false if the node has changed since the read.
     yield* valuesAcrossSessions(this.#context, read, isCurrent, signal)
   }
 
+  /** The compare-and-swap loop of `update`, with a random backoff after each conflict. */
   async #change(change: (current: T | undefined) => T, signal: AbortSignal): Promise<Versioned<T>> {
     const { client, clock, random } = this.#context
     for (let attempt = 0; ; attempt++) {
@@ -222,6 +229,7 @@ export class Cell<T> extends Opaque {
     }
   }
 
+  /** Creates the cell's node with its first value, and the parent if that is missing. */
   async #create(value: T, text: string, signal?: AbortSignal): Promise<Versioned<T>> {
     const { client } = this.#context
     for (;;) {
@@ -239,6 +247,7 @@ export class Cell<T> extends Opaque {
     return this.#writer.commit([op], signal)
   }
 
+  /** Parses the node's data. Returns null if the cell has no value, or the data is not JSON. */
   #versioned(node: Node | null): Versioned<T> | null {
     const value = node === null ? undefined : fromJson(node.data)
     if (node === null || value === undefined) return null

@@ -25,6 +25,7 @@ const IDS_ROOT = '/tk/ids'
  * ```
  */
 export class Counter extends Opaque {
+  /** A shared JSON value, whose `update` is a compare-and-swap loop that applies exactly once. */
   readonly #cell: Cell<number>
 
   /** @internal */
@@ -72,6 +73,9 @@ function checkInteger(argument: string, value: number): number {
 export class IdGenerator extends Opaque {
   readonly #counter: Counter
   readonly #block: number
+  /**
+   * The reserved numbers that are still unused: those above `#next`, up to and including `#end`.
+   */
   #next = 0
   #end = 0
   readonly #mutex = new AsyncMutex()

@@ -1,3 +1,10 @@
+// An election is a lock queue: each candidate (a *contender*) is an ephemeral sequential node with
+// its id as data, and the first one leads.
+//
+// Imported helpers: `pinSession` binds a context to the current session, so that calls fail when it
+// ends. `untilAnswered` retries a step after a lost connection. `waitSignal` merges `timeout` and
+// `signal` into one signal. A `WrongNames` table lists the valid options, each with wrong names for
+// a "did you mean" warning.
 import { textOrEmpty } from '../base/bytes.ts'
 import { hasCode } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
@@ -113,6 +120,7 @@ export class Election extends Opaque {
     const policy = checkLossPolicy(checkWait(options, LEAD_OPTIONS).lossPolicy)
     const rejoin = checkFlag(options.rejoin, 'rejoin')
     for (;;) {
+      // The signal of the term. It stays null until this candidate leads.
       let term: AbortSignal | null = null
       const session = pinSession(this.#context)
       try {
@@ -138,6 +146,7 @@ export class Election extends Opaque {
     }
   }
 
+  /** Runs one term in one session: joins the queue, waits to be first, runs `fn`, and leaves. */
   async #term<T>(
     { client, clock, random }: RecipeContext,
     fn: (leadership: Leadership) => T | PromiseLike<T>,
@@ -149,6 +158,8 @@ export class Election extends Opaque {
     const path = await enterQueue(client, random, this.#queue, 'exclusive', this.#id, wait.signal)
     try {
       await untilGranted(client, path, wait.signal)
+      // The hold represents the acquired lock. Its signal aborts when the node is deleted, the
+      // session ends or, depending on `policy`, the connection breaks.
       const hold = await openHold(client, this.#id, 'exclusive', path, policy, wait.signal)
       try {
         wait.signal.throwIfAborted()
@@ -201,6 +212,8 @@ export class Election extends Opaque {
       value === null
         ? (await this.#watchQueue(client, watch)) === 0
         : (await dataOrNull(client, value.path, { watch })) !== null
+    // Yields the result of `read`, and again whenever it has changed, also in later sessions.
+    // `isCurrent` sets the watch, and returns false if the leader has changed since the read.
     for await (const first of valuesAcrossSessions(this.#context, read, isCurrent, signal)) yield first?.leader ?? null
   }
 
@@ -213,6 +226,7 @@ export class Election extends Opaque {
     return sortContenders((await client.getChildren(this.#queue, { watch })).children).length
   }
 
+  /** Reads the first candidate, and starts over if its node disappears in between. */
   async #first(client: ZnodeClient, signal?: AbortSignal): Promise<First | null> {
     for (;;) {
       const first = sortContenders(await childrenOf(client, this.#queue, signal))[0]

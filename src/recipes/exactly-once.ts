@@ -50,6 +50,7 @@ export class ExactlyOnceWriter {
   }
 }
 
+/** One mark. Its node holds the serial number of the last write that was applied through it. */
 class Mark {
   readonly #client: ZnodeClient
   readonly #path: string
@@ -65,6 +66,8 @@ class Mark {
   async commit(ops: readonly Op[], signal?: AbortSignal): Promise<Zxid> {
     const serial = String(++this.#serial)
     for (;;) {
+      // An earlier attempt has an unknown outcome. `settleOutcome` is a `sync`, after which the
+      // mark shows whether that attempt was applied.
       if (this.#exists === null) {
         await settleOutcome(this.#client, this.#path, signal)
         const mark = await this.#read(signal)
@@ -82,9 +85,11 @@ class Mark {
         const [first] = await this.#client.multi([mark, ...ops], signal === undefined ? {} : { signal })
         this.#exists = true
         if (first?.op === 'setData') return first.stat.mzxid
+        // The result of a `create` has no stat, so read the zxid from the new node.
         return (await this.#read(signal))?.zxid ?? this.#client.lastZxid
       } catch (error) {
         if (hasCode(error, 'ConnectionLoss')) continue
+        // The transaction was refused, so the mark is unchanged.
         if (!hasCode(error, 'Aborted')) this.#exists = existed
         if (!hasCode(error, 'NoNode') || error.results?.[0] !== 'NoNode') throw error
         // The operation on the mark failed, not one of `ops`: another client has deleted the mark,

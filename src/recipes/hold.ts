@@ -106,6 +106,7 @@ export async function openHold(
   const lose = (loss: LossCause): void => {
     if (!end.signal.aborted) end.abort(new LockLostError(name, loss))
   }
+  // Aborts when another page asks for the lock, with the text that it wrote as the reason.
   const asked = new AbortController()
   /**
    * Reads the node and watches it. Another page writes into the node to request the lock, and
@@ -123,6 +124,8 @@ export async function openHold(
   }
   let stat: Stat
   try {
+    // The read is retried after a lost connection. Repeat it while the connection is interrupted,
+    // because the state listener below would miss that.
     do stat = await look(signal)
     while (policy === 'suspended' && client.state === 'suspended')
     if (end.signal.aborted || stat.ephemeralOwner !== client.sessionId)

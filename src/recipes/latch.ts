@@ -22,6 +22,7 @@ const parts = (stored: Stored | undefined) => (typeof stored === 'object' ? stor
  */
 export class CountdownLatch extends Opaque {
   readonly #context: RecipeContext
+  /** A shared JSON value, whose `update` is a compare-and-swap loop that applies exactly once. */
   readonly #cell: Cell<Stored>
   readonly #count: number
 

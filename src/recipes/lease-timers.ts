@@ -1,7 +1,9 @@
 /**
- * A lease (lease.ts) expires by the leader's wall clock, but that clock can jump. So the holder
- * also times its lease locally, and records in an ephemeral child of the lease's node whether that
- * timer has fired. Other pages use both to decide whether the lease has expired.
+ * A lease is a lock that lasts for a fixed duration, stored in a persistent node. It expires that
+ * long after the node's `mtime`, by the wall clock of the ensemble's leader, but that clock can
+ * jump. So the page that holds the lease also times it locally, and records in an ephemeral child
+ * of the lease's node whether that timer has fired. Other pages use both to decide whether the
+ * lease has expired. The parameter `lease` is always the path of the lease's node.
  */
 import type { Op, Stat } from '../client/api.ts'
 import type { RecipeContext } from './context.ts'
@@ -27,7 +29,7 @@ export const timerPath = (lease: string): string => `${lease}/timer`
 
 /**
  * Returns the operations that replace the timer node, for the transaction that writes this version
- * of the lease.
+ * of the lease. `old` is the existing timer node, if any.
  */
 export function timerOps(lease: string, version: number, duration: number, old: NodeData | null): Op[] {
   const path = timerPath(lease)
@@ -83,8 +85,11 @@ export class LeaseTimers {
   isOver(lease: string, { mtime, version }: Stat, duration: number, timer: NodeData | null, now: number): boolean {
     const state = fromJson(timer?.data ?? null) as Partial<TimerState> | null | undefined
     const late = now - (mtime + duration)
-    // A timer that still runs long after the end shows that the leader's clock was set forward.
+    // The holder's timer exists. The lease is over if it has fired, or if the leader's clock says
+    // so by a small margin. A timer that still runs long after the end shows that the leader's
+    // clock was set forward, so the lease is then still valid.
     if (state?.version === version) return state.hasFired === true || (late >= 0 && late < TIMER_LATE_MAX)
+    // There is no timer for this version, so the leader's clock decides.
     if (now >= mtime) {
       this.#seen.delete(lease)
       return late >= 0

@@ -1,3 +1,11 @@
+// A lease is a persistent node with its holder and duration as JSON, and it expires that long after
+// the node's `mtime`. The holder also runs a local timer, and records in an ephemeral child whether
+// it has fired (`LeaseTimers`), in case the clock of the ensemble's leader jumps.
+//
+// Imported helpers: `ExactlyOnceWriter` commits a transaction exactly once, even if its reply is
+// lost. `untilAnswered` retries a step after a lost connection. `waitSignal` merges `timeout` and
+// `signal` into one signal. A `WrongNames` table lists the valid options, each with wrong names for
+// a "did you mean" warning.
 import { hasCode } from '../base/errors.ts'
 import type { Op, Stat } from '../client/api.ts'
 import { refuse } from '../client/arguments.ts'
@@ -14,6 +22,7 @@ import { untilAnswered } from './retry.ts'
 
 export const LEASES_ROOT = '/tk/leases'
 
+/** The content of a lease's node. `duration` is in milliseconds. */
 interface Terms {
   readonly holder: string
   readonly duration: number
@@ -110,9 +119,12 @@ export class LeaseRecipe implements Leases {
       const { mtime: now } = await untilAnswered(client, (call) => client.setData(LEASES_ROOT, null, call), signal)
       const read = (at: string) => untilAnswered(client, (call) => dataOrNull(client, at, call), signal)
       const [found, timer] = await Promise.all([read(path), read(timerPath(path))])
+      // `held` is null if the lease never existed or was released.
       const held = found && termsOf(found.data)
       const isOver = found === null || held === null || this.#timers.isOver(path, found.stat, held.duration, timer, now)
       if (!isOver && held.holder !== holder) return null
+      // Take or renew the lease with compare-and-swap, and replace the timer node in the same
+      // transaction. `version` is the one that the lease's node will then have.
       const version = (found?.stat.version ?? -1) + 1
       const write: Op =
         found === null
@@ -125,6 +137,7 @@ export class LeaseRecipe implements Leases {
         throw error
       }
       this.#timers.start(path, version, duration)
+      // Read the node back for its `mtime`. Start over if the lease has already been lost again.
       const node = await read(path)
       if (node === null || termsOf(node.data)?.holder !== terms.holder) continue
       state.version = Math.max(state.version, node.stat.version)

@@ -1,5 +1,9 @@
 // ZooKeeper's lock recipe, shared by locks, elections and semaphores. A queue is a znode, and each
 // request (a contender) is an ephemeral sequential child of it. The first contenders hold the lock.
+//
+// Imported helpers: `untilAnswered` retries a step after a lost connection. `findCreated` syncs and
+// looks for the child with a given prefix, to learn whether a `create` with a lost reply succeeded.
+// `deleteIfCreated` deletes such a child in the background.
 import { hasCode, KeeperError } from '../base/errors.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { abortError } from '../client/abort.ts'
@@ -39,6 +43,7 @@ export function sortContenders(children: readonly string[]): readonly Contender[
   for (const name of children) {
     const found = CONTENDER.exec(name)
     if (found === null) continue
+    // `own` is the mode in a name of this library. `exclusive` matches another client's write lock.
     const [, own, exclusive, sequence] = found
     const mode = (own as LockMode | undefined) ?? (exclusive === undefined ? 'shared' : 'exclusive')
     contenders.push({ name, mode, sequence: Number(sequence) })
@@ -167,7 +172,9 @@ export async function stealLock(
         const contenders = sortContenders(children)
         const sequence = Math.min(contenders[0]?.sequence ?? 0, 0) - 1
         const path = `${queue}/${prefix}-${String(-sequence).padStart(10, '0')}`
-        // `cversion` counts the nodes that were created and those that were deleted.
+        // `created` is the sequence number that the next child would get: the number of children
+        // ever created. `cversion` counts creations plus deletions, `numChildren` creations minus
+        // deletions.
         const created = (stat.cversion + stat.numChildren) / 2
         const holders = contenders
           .slice(0, countHolders(contenders))

@@ -1,3 +1,11 @@
+// ZooKeeper's lock recipe. Each request (a *contender*) is an ephemeral sequential node in the
+// lock's queue, and the first ones hold the lock. A *hold* is the handle of an acquired lock: its
+// `signal` aborts when the lock is lost, and its `guard()` is an operation that makes a `multi`
+// fail from then on.
+//
+// Imported helpers: `untilAnswered` retries a step after a lost connection. `waitSignal` merges
+// `timeout` and `signal` into one signal. A `WrongNames` table lists the valid options, each with
+// wrong names for a "did you mean" warning.
 import { hasCode } from '../base/errors.ts'
 import { type SessionId, sessionToHex } from '../base/ids.ts'
 import { jsonable } from '../base/jsonable.ts'
@@ -176,6 +184,7 @@ export class Locks extends Opaque {
     // The hold is null only with `ifAvailable`, and that overload's callback accepts null.
     if (hold === null) return await (callback as (hold: Hold | null) => T | PromiseLike<T>)(null)
     const over = new AbortController()
+    // Rejects if another page steals or revokes the lock. The callback itself keeps running then.
     const takenAway = new Promise<never>((_, reject) => {
       const look = (): void => {
         const { reason } = hold.signal
@@ -251,6 +260,7 @@ export class Locks extends Opaque {
     const contenders = sortContenders(await childrenOf(client, queue, signal))
     const paths = contenders.slice(0, countHolders(contenders)).map((contender) => `${queue}/${contender.name}`)
     const revocations = paths.map(async (path) => {
+      // Ask the holder by writing into its node, which it watches. False means that it is gone.
       if (!(await requestRelease(client, path, reason, signal))) return
       const stop = new AbortController()
       const graceIsOver = sleep(clock, Number(grace), AbortSignal.any([stop.signal, signal]))
@@ -281,6 +291,10 @@ export class Locks extends Opaque {
     return (await this.#acquire(name, { ...checkWait(options, ACQUIRE_OPTIONS), ifAvailable: false })) as Hold
   }
 
+  /**
+   * Joins the lock's queue and waits for its turn. With `ifAvailable`, resolves with null instead
+   * of waiting.
+   */
   async #acquire(name: string, options: LockOptions): Promise<Hold | null> {
     const { client, clock, random } = this.#context
     const { mode = 'exclusive', lossPolicy, signal, timeout } = options
@@ -297,6 +311,7 @@ export class Locks extends Opaque {
       ? await stealLock(client, random, queue, wait.signal)
       : await enterQueue(client, random, queue, mode, null, wait.signal)
     try {
+      // `blocker` is the contender to wait for, if any. `zxid` becomes the fencing token.
       const position = ifAvailable
         ? await positionOf(client, path, wait.signal)
         : { blocker: null, zxid: await untilGranted(client, path, wait.signal) }

@@ -1,3 +1,8 @@
+// Imported helpers: `NamedEphemeral` is an ephemeral node with a chosen name, which one session's
+// users share by reference counting. `writeOwn` writes a node only if this session owns it.
+// `acrossSessions` runs a function, and runs it again in the next session if its session expires.
+// `untilAnswered` retries a step after a lost connection. A `WrongNames` table lists the valid
+// options, each with wrong names for a "did you mean" warning.
 import { KeeperError } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'
 import { jsonable } from '../base/jsonable.ts'
@@ -87,6 +92,7 @@ export class Group extends Opaque {
     const id = checkOptions(options, JOIN_OPTIONS).id ?? nonce(this.#context.random)
     const path = `${this.#path}/${toNodeName('id', id)}`
     const { client } = this.#context
+    // `'container'` is the mode of the group's node, if that has to be created.
     const node = new NamedEphemeral(client, path, 'container')
     const isCreated = await node.create(data).catch((error: unknown) => {
       // Not awaited: there may be no connection.
@@ -111,6 +117,8 @@ export class Group extends Opaque {
     let createdBy = firstClient
     const stop = new AbortController()
     let failure: unknown = null
+    // Runs once in each session. `createWhenFree` waits until no other session has a node at the
+    // path, such as the expired one.
     const stay = async ({ client }: RecipeContext): Promise<void> => {
       if (client !== createdBy) {
         node = new NamedEphemeral(client, path, 'container')
@@ -178,9 +186,11 @@ export class Group extends Opaque {
     options.signal?.addEventListener('abort', () => stop.abort(), { signal })
     if (options.signal?.aborted) return
     const hasChanged = new WakeSignal()
+    // `end` gets the error with which the watch ends. The loop below throws it.
     let end: { readonly error: unknown } | null = null
     const listen = async (notices: AsyncIterable<WatchNotice>): Promise<void> => {
       try {
+        // `lost` only reports a broken connection. Another notice follows when it is back.
         for await (const { type } of notices) if (type !== 'lost') hasChanged.wake()
         end = { error: new KeeperError('Closed') }
       } catch (error) {

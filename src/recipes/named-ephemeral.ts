@@ -1,3 +1,6 @@
+// Imported helpers: `untilAnswered` retries a step after a lost connection. `settleOutcome` is a
+// `sync`, after which reads show all earlier writes. `ensureNode` creates a node and its ancestors
+// if they are missing.
 import { hasCode } from '../base/errors.ts'
 import { NO_SESSION } from '../base/ids.ts'
 import { parentOf } from '../base/paths.ts'
@@ -38,6 +41,7 @@ function sharedAt(client: ZnodeClient, path: string): Shared {
 export class NamedEphemeral {
   readonly #client: ZnodeClient
   readonly #path: string
+  /** The mode with which a missing parent is created. */
   readonly #parentMode: CreateMode
   readonly #shared: Shared
   /** True if the node may have been created, although no reply has confirmed it. */
@@ -73,6 +77,8 @@ export class NamedEphemeral {
           }
           if (!hasCode(error, 'NodeExists')) throw error
         }
+        // The node exists. If it is this session's, from a lost reply or another object, write the
+        // data into it. If it has disappeared meanwhile, try again.
         const owner = await this.#owner(signal)
         if (owner !== null && owner !== client.sessionId) {
           this.#isUncertain = false
@@ -97,6 +103,7 @@ export class NamedEphemeral {
       await untilGone(this.#client, this.#path, signal)
       written = data()
     }
+    // The data may have changed while the node was being created.
     while (written !== data()) {
       written = data()
       await writeOwn(this.#client, this.#path, written, signal)

@@ -59,6 +59,7 @@ export async function untilChange(
         },
         { signal: unsubscribe.signal },
       )
+      // `untilAnswered` calls `arm` again if the connection is lost during its read.
       untilAnswered(client, () => arm(callback.onEvent), signal).then((wait) => {
         if (!wait) resolve()
       }, reject)

@@ -1,3 +1,5 @@
+// Node operations for the recipes. Most survive a lost connection through `untilAnswered`, which
+// retries a step once the client has reconnected.
 import { hasCode } from '../base/errors.ts'
 import { parentOf } from '../base/paths.ts'
 import { unlessAborted } from '../client/abort.ts'
@@ -88,6 +90,7 @@ export async function findCreated(
   prefix: string,
   signal?: AbortSignal,
 ): Promise<string | null> {
+  // A `sync`, after which the `create` is either visible or will never be applied.
   await settleOutcome(client, parent, signal)
   const name = (await childrenOf(client, parent, signal)).find((child) => child.startsWith(prefix))
   return name === undefined ? null : `${parent}/${name}`

@@ -1,3 +1,9 @@
+// The participants form a group with one ephemeral node each. Every page computes the same
+// assignment from the group's members, and takes the lock of each item that is assigned to it.
+//
+// Imported helpers: `acrossSessions` runs a function, and runs it again in the next session if its
+// session expires. A `WrongNames` table lists the valid options, each with wrong names for a "did
+// you mean" warning.
 import { hasCode } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import { refuse } from '../client/arguments.ts'
@@ -112,7 +118,10 @@ export class Partition extends Opaque {
     options.signal?.addEventListener('abort', () => stop.abort(), { signal: stop.signal })
     if (options.signal?.aborted) return
     await using _membership = await group.join(null, { id })
-    /** The items that this page works on, or whose locks it waits for. */
+    /**
+     * The items that this page works on, or whose locks it waits for. Aborting `giveAway` stops the
+     * work, and `done` resolves when it has stopped.
+     */
     const shares = new Map<string, { readonly giveAway: AbortController; readonly done: Promise<void> }>()
     const failures: unknown[] = []
     let members: readonly string[] = []
@@ -170,6 +179,7 @@ export class Partition extends Opaque {
    * reassigned, so that no other page repeats the work.
    */
   async #workInSession(session: RecipeContext, item: string, giveAway: AbortSignal, work: Work): Promise<void> {
+    // `signal` remains `giveAway` until the lock is acquired.
     let signal = giveAway
     try {
       await using hold = await new Locks(session, this.#locks).acquire(item, { signal: giveAway })

@@ -1,3 +1,11 @@
+// Each item is a persistent sequential child of the queue's node. Consumers take turns through one
+// lock per queue. A *hold* is the handle of that lock, and its `guard()` is an operation that makes
+// a transaction fail once the lock is lost.
+//
+// Imported helpers: `ExactlyOnceWriter` commits a transaction exactly once, even if its reply is
+// lost. `untilAnswered` retries a step after a lost connection. `untilTrue` repeats a check
+// whenever its watch fires. `waitSignal` merges `timeout` and `signal` into one signal.
+// `pinSession` binds a context to the current session, so that calls fail when it ends.
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import type { Data, ZnodeClient } from '../client/api.ts'
@@ -119,6 +127,10 @@ export class PlainQueue extends Opaque {
     return (await childrenOf(this.#context.client, this.#path)).length
   }
 
+  /**
+   * Acquires the consumers' lock, waits for an item, and calls `use` with the first one. If `use`
+   * resolves with null, the item was gone, and the next one is tried.
+   */
   async #withFirst<T>(
     options: WaitOptions,
     use: (hold: Hold, path: string, item: QueueItem) => Promise<{ readonly result: T } | null>,
@@ -180,6 +192,7 @@ export class PlainQueue extends Opaque {
 /** Returns the name of the next item to take, or null if there is none. */
 function firstOf(names: readonly string[]): string | null {
   let best: string | null = null
+  // The priority and sequence number of `best`. The lowest pair wins.
   let key: readonly [number, number] = [0, 0]
   for (const name of names) {
     const found = ITEM.exec(name)

@@ -1,3 +1,7 @@
+// Imported helpers: `NamedEphemeral` is an ephemeral node that one session's users share by
+// reference counting; its `createWhenFree` waits until no other session has a node at the path.
+// `acrossSessions` runs a function, and runs it again in the next session if its session expires. A
+// keeper is the page's connection to the ensemble, which opens these sessions.
 import { KeeperError } from '../base/errors.ts'
 import { abortError } from '../client/abort.ts'
 import type { Data } from '../client/api.ts'
@@ -49,8 +53,11 @@ export async function keepPresent(
   if (options.signal?.aborted) leave()
   stop.signal.throwIfAborted()
   let current = data
+  // The first session. Each later one has another client.
   const session = pinSession(context)
   let node = new NamedEphemeral(session.client, path)
+  // Runs once in each session: creates the node if the session is new, then watches it and
+  // recreates it whenever it is gone.
   const keep = async ({ client }: RecipeContext): Promise<void> => {
     if (client !== session.client) {
       node = new NamedEphemeral(client, path)
@@ -68,6 +75,7 @@ export async function keepPresent(
     node.release().catch(() => {})
     throw error
   }
+  // `kept` resolves when the maintenance in the background has stopped.
   const kept = acrossSessions(context, keep, stop.signal).catch((error: unknown) => stop.abort(error))
   let closed: Promise<void> | null = null
   const close = (): Promise<void> => {

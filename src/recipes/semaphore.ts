@@ -1,3 +1,10 @@
+// A *hold* is the handle of acquired permits. Its `signal` aborts when they are lost.
+//
+// Imported helpers: `untilAnswered` retries a step after a lost connection. `untilTrue` repeats a
+// check whenever its watch fires. `settleOutcome` is a `sync`, after which reads show all earlier
+// writes. `waitSignal` merges `timeout` and `signal` into one signal. `pinSession` binds a context
+// to the current session, so that calls fail when it ends. A `WrongNames` table lists the valid
+// options, each with wrong names for a "did you mean" warning.
 import { hasCode } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import { abortError } from '../client/abort.ts'
@@ -59,6 +66,7 @@ const LEASE = /^([0-9]{1,6})-[0-9a-f]+$/
 export class Semaphore extends Opaque {
   readonly #context: RecipeContext
   readonly #name: string
+  /** The total number of permits. */
   readonly #max: number
   readonly #path: string
 
@@ -123,9 +131,12 @@ export class Semaphore extends Opaque {
     using wait = waitSignal(clock, { signal, timeout })
     wait.signal.throwIfAborted()
     await this.#agree(wait.signal)
+    // `waiting` is this request's node in the queue, and `lease` the node that will replace it.
     const waiting = await enterQueue(client, random, `${this.#path}/line`, 'exclusive', null, wait.signal)
     const lease = `${this.#path}/leases/${permits}-${nonce(random)}`
     try {
+      // Wait to be first in the queue. With `ifAvailable`, give up instead if another request
+      // (`blocker`) is ahead, or too few permits are free.
       if (!ifAvailable) await untilGranted(client, waiting, wait.signal)
       else if (
         (await positionOf(client, waiting, wait.signal)).blocker !== null ||
@@ -215,6 +226,7 @@ export class Semaphore extends Opaque {
   }
 }
 
+/** Adds up the permits in the names of these leases. */
 function sum(leases: readonly string[]): number {
   let used = 0
   for (const name of leases) used += Number(LEASE.exec(name)?.[1] ?? 0)

@@ -1,3 +1,9 @@
+// Each instance of a service is an ephemeral node `<service>/<id>`, with its payload and the names
+// of its functions as JSON. So a service can be read as a `Group`, whose members are the instances.
+// The *keeper* is the page's connection to the ensemble.
+//
+// Imported helpers: `waitSignal` merges `timeout` and `signal` into one signal. A `WrongNames`
+// table lists the valid options, each with wrong names for a "did you mean" warning.
 import { KeeperError } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'
 import { jsonable } from '../base/jsonable.ts'
@@ -124,8 +130,11 @@ export class Services extends Opaque {
     const json = toJson(payload, 'payload')
     const functions = functionsOf(payload)
     const data = withNames(json, functions)
+    // Register the functions with the RPC layer before the node announces them. `end` withdraws
+    // them.
     const end = functions.size === 0 ? null : (await this.#calls()).offer(`${service}/${id}`, functions)
     try {
+      // `keepPresent` creates the ephemeral node, and recreates it in each later session.
       const presence = await keepPresent(this.#context, path, data, signal === undefined ? {} : { signal })
       if (end !== null) presence.signal.addEventListener('abort', end, { once: true })
       return presence
@@ -212,11 +221,14 @@ export class ServiceProvider extends Opaque implements AsyncDisposable {
   readonly #failuresMax: number
   readonly #downFor: number
   readonly #stop = new AbortController()
+  /** The times of each instance's latest failed requests, by id. */
   readonly #failures = new Map<string, number[]>()
   #instances: readonly ServiceInstance[] = []
+  /** The last choice of `roundRobin`, as an index, and of `sticky`, as an id. */
   #index = -1
   #sticky: string | null = null
   #following: Promise<void> = Promise.resolve()
+  /** The error that ended the watch of the instances, or null. */
   #failure: unknown = null
 
   /** @internal */
