@@ -1,3 +1,5 @@
+// Manages the lifetime of a keeper, this page's connection to the ensemble, for React. A *notice*
+// is an event that explains why the keeper waits, or what was refused or repaired.
 import type { ClientState, Keeper, KeeperEvents } from '../index.ts'
 import { Source, SourceMap, type Standing } from './source.ts'
 
@@ -43,7 +45,11 @@ export interface Opener {
   open(signal: AbortSignal, onNotice: (notice: Notice) => void): Promise<Keeper>
 }
 
-/** A keeper that stays open as long as a provider or a hook uses it. */
+/**
+ * A keeper that stays open as long as a provider or a hook uses it. It is a *source*, an external
+ * store: `follow` starts with the first user and publishes new state with `show`, and its signal
+ * aborts when the last user is gone.
+ */
 export class OpenKeeper extends Source<KeeperStatus> {
   /** Resolves when the keeper is open, or rejects with the reason if it could not be opened. */
   readonly opened: Promise<Keeper>
@@ -96,6 +102,7 @@ export const keepers = new SourceMap()
  * The React context that a provider passes to its hooks: which keeper to use, and how to open it.
  */
 export interface Scope {
+  /** Identifies the keeper in `keepers`. */
   readonly key: string
   /** The status to show before the OpenKeeper has started. */
   readonly first: KeeperStatus
@@ -108,6 +115,7 @@ export interface Scope {
  * reason if it could not be opened.
  */
 export function keeperOf({ key, make }: Pick<Scope, 'key' | 'make'>, signal: AbortSignal): Promise<Keeper> {
+  // `hold` takes a reference, and calls `make` if there is no such keeper yet.
   const [source, release] = keepers.hold(key, make)
   signal.addEventListener('abort', release, { once: true })
   return source.opened

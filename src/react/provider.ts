@@ -1,3 +1,7 @@
+// The React provider of a keeper, this page's connection to the ensemble. `keepers` is a
+// reference-counted map of the open keepers, by a key that is derived from their options. The
+// provider passes its hooks a *scope*: that key, and how to open the keeper. A *notice* is an event
+// that explains why the keeper waits, or what was refused or repaired.
 import { createElement, type ReactElement, type ReactNode, useEffect, useMemo, useRef } from 'react'
 import { Keeper, type KeeperOpenOptions } from '../index.ts'
 import { givenStatus, type KeeperStatus, keepers, OPENING, type Opener, OpenKeeper, type Scope } from './open-keeper.ts'
@@ -60,6 +64,7 @@ function notify<K extends 'onNotice' | 'onProgress' | 'onCopy'>(
  */
 function openerOf(key: string, { invitation, ...options }: Options, latest: Latest): Opener {
   const { iceServers, signal } = options
+  // `released` aborts when no provider or hook uses the keeper any more.
   const open: Opener['open'] = async (released, onNotice) => {
     let isOpening = true
     const given: Options = {
@@ -102,8 +107,10 @@ export function KeeperProvider(props: KeeperProviderProps): ReactElement {
   const key = keeper === undefined ? optionKey(options) : `given #${idOf(keeper)}`
   // biome-ignore lint/correctness/useExhaustiveDependencies: the key changes with the options
   const scope: Scope = useMemo(() => {
+    // `isGiven` means that the application has opened the keeper, and closes it itself.
     const opener: Opener =
       keeper === undefined ? openerOf(key, options, latest) : { isGiven: true, open: () => Promise.resolve(keeper) }
+    // The status that hooks see in their first render.
     const first = keeper === undefined ? OPENING : givenStatus(keeper)
     return { key, first, make: () => new OpenKeeper(opener, first), throwOnError }
   }, [key, keeper, throwOnError])
@@ -118,6 +125,8 @@ export function KeeperProvider(props: KeeperProviderProps): ReactElement {
       if (all.size === 0) providers.delete(key)
     }
   }, [key])
+  // `usePart` keeps the keeper open while the component is mounted, and subscribes to one part of
+  // its status. OPENING is the status in server-side rendering.
   const error = usePart(keepers, key, scope.make, OPENING, errorOf)
   if (throwOnError && error !== null) throw error
   return createElement(ScopeContext.Provider, { value: scope }, children)

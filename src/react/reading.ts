@@ -66,6 +66,8 @@ export async function followNode(
   const notices = await acrossSessions(keeper, signal, () => keeper.watch(path, { signal }))
   let newest = await readAgain()
   for await (const { type, zxid } of notices) {
+    // `lost` only reports a broken connection. Another notice follows when it is back, and causes a
+    // read. A zxid of 0 means that the server sent none.
     if (type === 'lost' || type === ignore) continue
     const isKnown = type.startsWith('Node') && zxid !== 0 && zxid <= newest
     if (!isKnown) newest = await readAgain()

@@ -1,3 +1,6 @@
+// A *source* is an external store: it runs a function while a component uses it, and that function
+// publishes new state with `show`. Here that function is `follow`. The *scope* is the provider's
+// React context, which leads to the keeper, this page's connection to the ensemble.
 import type { Keeper, Stat } from '../index.ts'
 import { decode, encode, type Format } from './format.ts'
 import { keepEqual } from './keep-equal.ts'
@@ -42,6 +45,7 @@ export class SharedValue extends Source<ValueState> {
   #keeper!: Promise<Keeper>
   /** Null if the node does not exist, and undefined before the first read. */
   #known: Known | null | undefined
+  /** Why the last write failed. The next change clears it. */
   #failure: Error | null = null
   /** The optimistic changes, which are shown but not written yet. */
   #changes: readonly Change[] = []
@@ -62,6 +66,7 @@ export class SharedValue extends Source<ValueState> {
       this.#update(await this.#read(keeper))
       return this.#known?.zxid ?? 0
     }
+    // Calls `read` now and after each change that is newer than the zxid that it last returned.
     await followNode(keeper, this.#path, read, { ignore: 'NodeChildrenChanged', signal })
   }
 
@@ -77,12 +82,15 @@ export class SharedValue extends Source<ValueState> {
     return this.#saving
   }
 
+  /** Writes the pending changes in batches, until none is left. A batch that fails is dropped. */
   async #save(): Promise<void> {
     while (this.#changes.length > 0) {
       const changes = this.#changes
       try {
         const keeper = await this.#keeper
         const commit = (): Promise<Known> => this.#commit(keeper, changes)
+        // Retry after a lost connection or session, but (`once`) not if the write may have been
+        // applied.
         this.#known = await acrossSessions(keeper, this.#signal, commit, { once: true })
       } catch (error) {
         this.#failure = asError(error)
@@ -95,6 +103,7 @@ export class SharedValue extends Source<ValueState> {
     this.#saving = null
   }
 
+  /** Applies the changes to the last known value and writes the result, retrying on a conflict. */
   async #commit(keeper: Keeper, changes: readonly Change[]): Promise<Known> {
     let known = this.#known === undefined ? await this.#read(keeper) : this.#known
     for (;;) {
@@ -117,6 +126,7 @@ export class SharedValue extends Source<ValueState> {
       const { data, stat } = await keeper.getData(this.#path)
       if (stat.mzxid === this.#known?.zxid) return this.#known
       try {
+        // `keepEqual` reuses the unchanged parts of the previous value, which avoids re-renders.
         const value = keepEqual(this.#known?.value, decode(data, this.#as, this.#path))
         return knownFrom(value, stat)
       } catch (error) {
@@ -138,6 +148,7 @@ export class SharedValue extends Source<ValueState> {
     this.#render()
   }
 
+  /** Publishes the known value with the pending changes applied on top. */
   #render(): void {
     const known = this.#known?.value
     let value = known

@@ -22,6 +22,9 @@ const UNKNOWN: BatchStatus<never> = Object.freeze({ progress: null, results: und
 export function useBatch<Out>(batch: Batch<Out> | null): BatchStatus<Out> {
   const scope = useScope()
   const key = batch === null ? null : JSON.stringify(['batch', idOf(batch)])
+  // A *source* is an external store: it runs a function while a component uses it, and that
+  // function publishes new state with `show`. Components with the same key share it. `keepEqual`
+  // reuses the unchanged parts of the previous value, which avoids re-renders.
   const make = () =>
     sourceOf<BatchStatus<Out>>(UNKNOWN, async (show, signal) => {
       if (batch === null) return

@@ -1,3 +1,9 @@
+// Hooks for channels, which carry messages between pages. Each page can also *share* one value on a
+// channel, such as its cursor position, which the other pages see.
+//
+// A *source* is an external store: it runs a function while a component uses it, and that function
+// publishes new state with `show`. The *scope* is the provider's React context, which leads to the
+// keeper, this page's connection to the ensemble.
 import { useCallback, useEffect, useMemo, useRef } from 'react'
 import type { Channel, ChannelMessage, OtherPage, PostOptions } from '../index.ts'
 import { keeperOf, type Scope } from './open-keeper.ts'
@@ -22,6 +28,7 @@ class ChannelSource extends Source<ChannelState> {
    * True while `error` comes from the component's last message or value, and not from the channel.
    */
   #isRefused = false
+  /** Actions that wait until the channel is open. */
   #early: ((channel: Channel) => void)[] = []
   onmessage: ((event: ChannelMessage<unknown>) => void) | null = null
 
@@ -39,6 +46,7 @@ class ChannelSource extends Source<ChannelState> {
     channel.onmessage = (event) => this.onmessage?.(event)
     channel.addEventListener('change', () => this.show({ others: channel.others }))
     channel.addEventListener('state', () => {
+      // A healthy channel must not clear the error of the component's last message or value.
       this.show(
         channel.error === null && this.#isRefused ? { isPending: false } : { isPending: false, error: channel.error },
       )
@@ -47,6 +55,9 @@ class ChannelSource extends Source<ChannelState> {
     for (const act of this.#early.splice(0)) this.act(act)
   }
 
+  /**
+   * Runs an action on the channel, or queues it until that is open. An error goes into the state.
+   */
   act(act: (channel: Channel) => void): void {
     if (this.#channel === null) return void this.#early.push(act)
     try {

@@ -16,6 +16,8 @@ const NONE: Children = Object.freeze({ children: Object.freeze([]), isPending: t
  * `path` is null, the hook stays pending.
  */
 export function useChildren(path: string | null): Children {
+  // `useFollowed` runs its callback once the keeper (this page's connection to the ensemble) is
+  // open, and aborts it when no component needs it. The callback publishes new state with `show`.
   return useFollowed(sharedSources, ['children'], path, NONE, async (keeper, parent, show, signal) => {
     let shown = NONE.children
     const read = async (): Promise<number> => {
@@ -23,10 +25,12 @@ export function useChildren(path: string | null): Children {
         if (hasCode(error, 'NoNode')) return { children: [], stat: { pzxid: 0 } }
         throw error
       })
+      // Keep the old array if the names are equal, to avoid a re-render.
       shown = keepEqual(shown, children)
       show({ children: shown, isPending: false })
       return stat.pzxid
     }
+    // Calls `read` now and after each change that is newer than the zxid that it last returned.
     await followNode(keeper, parent, read, { ignore: 'NodeDataChanged', signal })
   })
 }

@@ -22,6 +22,10 @@ const SHOW_EVERY = 50
  */
 export function useJob<Out = unknown>(queue: string, id: string | null): JobStatus<Out> {
   const unknown: JobStatus<Out> = UNKNOWN
+  // `useFollowed` runs its callback once the keeper (this page's connection to the ensemble) is
+  // open, and aborts it when no component needs it. The callback publishes new state with `show`.
+  // `known` is the non-null `id`. `keepEqual` reuses the unchanged parts of the previous value,
+  // which avoids re-renders.
   return useFollowed(sharedSources, ['job', queue], id, unknown, async (keeper, known, show, signal) => {
     const job = await keeper.queue(queue).job<Out>(known)
     if (job === null) return show({ isPending: false })

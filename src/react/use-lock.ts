@@ -1,3 +1,6 @@
+// `useFollowed` runs its callback once the keeper (this page's connection to the ensemble) is open,
+// and aborts it when no component needs it. The callback publishes new state with `show`. With
+// `useOwnSources`, each component runs its own callback.
 import type { AcquireOptions, Hold, Leadership, LeadOptions } from '../index.ts'
 import { acrossSessions } from './reading.ts'
 import type { Standing } from './source.ts'
@@ -30,8 +33,11 @@ export function useLock(name: string | null, options: Omit<AcquireOptions, 'sign
   return useFollowed(useOwnSources(), ['lock', options], name, UNLOCKED, async (keeper, lock, show, signal) => {
     const acquire = () => keeper.locks.acquire(lock, { ...options, signal })
     while (!signal.aborted) {
+      // `acrossSessions` retries after a lost connection or session.
       const hold = await acrossSessions(keeper, signal, acquire)
       const leave = (): Promise<void> => hold.release().catch(() => undefined)
+      // `signal` aborts when the component unmounts or its arguments change, `hold.signal` when the
+      // lock is released or lost.
       signal.addEventListener('abort', leave, { signal: hold.signal })
       if (!signal.aborted) show({ hold, isPending: false })
       else await leave()

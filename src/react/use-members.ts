@@ -37,6 +37,9 @@ export function useMembers<T = unknown>(group: string | null, options?: FormatOp
 export function useMembers(group: string | null, options: FormatOptions = {}): Members<unknown> {
   const as = checkFormat(options)
   const none: Members<unknown> = NO_MEMBERS
+  // `useFollowed` runs its callback once the keeper (this page's connection to the ensemble) is
+  // open, and aborts it when no component needs it. The callback publishes new state with `show`.
+  // `keepEqual` reuses the unchanged parts of the previous value, which avoids re-renders.
   return useFollowed(sharedSources, ['members', as], group, none, async (keeper, name, show, signal) => {
     let shown = none.members
     for await (const members of keeper.membership(name).watch({ signal })) {

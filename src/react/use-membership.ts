@@ -1,3 +1,6 @@
+// A *source* is an external store: it runs a function while a component uses it, and that function
+// publishes new state with `show`. Here that function is `follow`. The *scope* is the provider's
+// React context, which leads to the keeper, this page's connection to the ensemble.
 import { useEffect } from 'react'
 import type { Group, Membership } from '../index.ts'
 import { checkFormat, encode, type Format, type FormatOptions } from './format.ts'
@@ -49,6 +52,7 @@ class MembershipSource extends Source<OwnMembership> {
   protected async follow(signal: AbortSignal): Promise<void> {
     const keeper = await keeperOf(this.#scope, signal)
     const group = keeper.membership(this.#group)
+    // `acrossSessions` retries after a lost connection or session.
     const membership = await acrossSessions(keeper, signal, () => this.#join(group, signal))
     // If `leave` fails, the member disappears when its session ends.
     const leave = (): void => void membership.leave().catch(() => undefined)
@@ -110,6 +114,7 @@ export function useMembership(group: string | null, data?: unknown, options: Mem
   const key = group === null ? null : JSON.stringify(['membership', scope.key, as, group, id])
   const make = () => new MembershipSource(scope, group ?? '', id, as, data)
   const state = useSource(sources, key, make, ABSENT, scope)
+  // Compare JSON data by content, because a component may create a new object in every render.
   const text = as === 'json' ? JSON.stringify(data) : data
   // biome-ignore lint/correctness/useExhaustiveDependencies: equal data need not be written again
   useEffect(() => {

@@ -1,5 +1,7 @@
-// Connects components to sources, the external stores behind all hooks (see source.ts). A scope is
-// the React context through which a KeeperProvider tells its hooks which keeper to use.
+// Connects components to sources, the external stores behind all hooks. A source runs a function
+// `follow`, which publishes new state with `show`. A SourceMap shares sources by key, and runs each
+// while it has users. A scope is the React context through which a KeeperProvider tells its hooks
+// which keeper (connection to the ensemble) to use.
 import { createContext, useCallback, useContext, useState, useSyncExternalStore } from 'react'
 import type { Keeper } from '../index.ts'
 import { keeperOf, type Scope } from './open-keeper.ts'
@@ -40,6 +42,7 @@ export function usePart<S extends Standing, T>(
 ): T {
   // biome-ignore lint/correctness/useExhaustiveDependencies: the key changes with whatever `make` depends on
   const subscribe = useCallback(
+    // `hold` starts or joins the source, and returns it with the function that unsubscribes.
     (listener: () => void) => (key === null ? nothing : sources.hold(key, make, listener)[1]),
     [sources, key],
   )

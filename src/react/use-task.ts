@@ -21,6 +21,10 @@ const UNKNOWN: TaskStatus<never> = Object.freeze({ report: null, result: undefin
  */
 export function useTask<Out = unknown>(queue: string, id: string | null): TaskStatus<Out> {
   const unknown: TaskStatus<Out> = UNKNOWN
+  // `useFollowed` runs its callback once the keeper (this page's connection to the ensemble) is
+  // open, and aborts it when no component needs it. The callback publishes new state with `show`.
+  // `known` is the non-null `id`. `keepEqual` reuses the unchanged parts of the previous value,
+  // which avoids re-renders.
   return useFollowed(sharedSources, ['task', queue], id, unknown, async (keeper, known, show, signal) => {
     // The id alone identifies the task, so the name can be empty.
     const task = keeper.queue(queue).handle('', known)

@@ -26,6 +26,7 @@ const READ_PAUSE = 100
 
 /** Waits for the changes of a queue's tasks. */
 class Changes {
+  /** True if there was a change since `next` last resolved. */
   #isNew = false
   #wake = (): void => undefined
 
@@ -42,7 +43,10 @@ class Changes {
     this.#wake()
   }
 
-  /** Resolves after a change, or after `most` milliseconds. */
+  /**
+   * Resolves after a change, or after `most` milliseconds unless that is null. It always waits at
+   * least READ_PAUSE.
+   */
   async next(most: number | null): Promise<void> {
     await new Promise((resolve) => setTimeout(resolve, READ_PAUSE))
     let timer: ReturnType<typeof setTimeout> | undefined
@@ -66,6 +70,9 @@ const ENDED: readonly string[] = ['done', 'failed', 'cancelled']
 export function useTasks(queue: string | null, query: Omit<TaskQuery, 'signal'> = {}): Tasks {
   const { state, name, limit = LIMIT } = query
   const kind = ['tasks', state, name, String(limit)]
+  // `useFollowed` runs its callback once the keeper (this page's connection to the ensemble) is
+  // open, and aborts it when no component needs it. The callback publishes new state with `show`.
+  // Components with the same `kind` and queue share that state.
   return useFollowed(sharedSources, kind, queue, NONE, async (keeper, queueName, show, signal) => {
     const changes = new Changes(keeper, queueName, signal)
     const read = async (): Promise<readonly TaskReport[]> => {
@@ -75,6 +82,8 @@ export function useTasks(queue: string | null, query: Omit<TaskQuery, 'signal'> 
     }
     let shown = NONE.tasks
     while (!signal.aborted) {
+      // `acrossSessions` retries after a lost connection or session. `keepEqual` reuses the
+      // unchanged parts of the previous value, which avoids re-renders.
       shown = keepEqual(shown, await acrossSessions(keeper, signal, read))
       show({ tasks: shown, isPending: false })
       await changes.next(shown.every((task) => ENDED.includes(task.state)) ? null : READ_EVERY)

@@ -60,6 +60,8 @@ export function useValue<T>(
 export function useValue(path: string | null, initial?: unknown, options: FormatOptions = {}): SharedState<any> {
   const scope = useScope()
   const as = checkFormat(options)
+  // Components with the same key share one store (a "source"), which reads and writes the node.
+  // `scope` is the provider's React context.
   const key = path === null ? null : JSON.stringify(['value', scope.key, as, path])
   const make = (): SharedValue => new SharedValue(scope, path ?? '', as)
   const { value, isSaving, isPending, error } = useSource(sharedSources, key, make, NO_VALUE, scope)
@@ -69,6 +71,7 @@ export function useValue(path: string | null, initial?: unknown, options: Format
   const setValue = useCallback(
     (next: unknown) => {
       if (key === null) throw new Error('useValue has no path yet, so there is nothing to set.')
+      // `hold` keeps the store running until the write has settled, even if the component unmounts.
       const [source, release] = sharedSources.hold(key, make)
       const change = (current: unknown): unknown =>
         typeof next === 'function' ? next(current === undefined ? first : current) : next

@@ -32,15 +32,23 @@ export function useValues<T = unknown>(path: string | null, options?: FormatOpti
 export function useValues(path: string | null, options: FormatOptions = {}): Values<unknown> {
   const as = checkFormat(options)
   const none: Values<unknown> = NONE
+  // `useFollowed` runs its callback once the keeper (this page's connection to the ensemble) is
+  // open, and aborts it when no component needs it. The callback publishes new state with `show`.
+  // `keepEqual` reuses the unchanged parts of the previous value, which avoids re-renders.
   return useFollowed(sharedSources, ['values', as], path, none, async (keeper, parent, show, signal) => {
     const cache = keeper.cache(parent)
+    // The common prefix of the children's paths.
     const above = parent === '/' ? '/' : `${parent}/`
+    // The entries of the last pass by name, with the zxid of their data, to decode only what has
+    // changed.
     let known = new Map<string, { readonly zxid: number; readonly entry: NamedValue<unknown> }>()
     let shown = none.values
     try {
       await cache.ready({ signal })
       // With a buffer of one event, a burst of changes collapses into a single `resync`.
       for await (const { type } of cache.events({ signal, buffer: 1 })) {
+        // `stale` only reports a lost connection. After any other event, rebuild the list from the
+        // direct children in the cache.
         if (type === 'stale') continue
         const now: typeof known = new Map()
         for (const [at, { data, stat }] of cache.nodes) {
