@@ -2,7 +2,9 @@ import type { Reader } from './reader.ts'
 import type { Codec } from './records.ts'
 import type { Writer } from './writer.ts'
 
-// Codecs for single fields, and combinators that build the codecs of records from them.
+// Codecs for single fields of jute, ZooKeeper's serialization format, and combinators that build
+// the codecs of records from them. `string` and `buffer` may be null; `text` and `bytes` have the
+// same layout, but refuse null.
 
 const field = <T>(write: (writer: Writer, value: T) => void, read: (reader: Reader) => T): Codec<T> => ({ write, read })
 

@@ -1,3 +1,5 @@
+// The handshake, the headers and the watch events of ZooKeeper's client protocol, each with its
+// reader and writer. An xid is the id by which a reply is matched to its request.
 import type { SessionId } from '../base/ids.ts'
 import type { Stat } from '../base/stat.ts'
 import { DecodeError, Reader } from './reader.ts'
@@ -75,6 +77,7 @@ export const readConnectRequest = (reader: Reader): ConnectRequest => ({
   ...(reader.remaining > 0 ? { offer: readOffer(new Reader(reader.bytes())) } : {}),
 })
 
+/** Appends the optional field `since`, and returns the bytes of the offer or grant. */
 const withSince = (writer: Writer, since: number | undefined): Uint8Array =>
   (since === undefined ? writer : writer.long(since)).finish()
 const readSince = (reader: Reader): { readonly since?: number } =>

@@ -1,3 +1,6 @@
+// The wire format of ZooKeeper's `multi` and `multiRead`: a list of operations, or of their
+// results, each after a small header. An operation has the same record as the single ("simple")
+// request of its kind.
 import type { Stat } from '../base/stat.ts'
 import { buffer, int, kinds, text } from './fields.ts'
 import { OPCODES } from './opcodes.ts'
@@ -91,6 +94,7 @@ export function readResults(reader: Reader): readonly MultiResult[] {
   for (;;) {
     const { type, done } = readHeader(reader)
     if (done) return results
+    // The results of these two have the layout of `create2`: a path and a stat.
     const isCreate2 = type === OPCODES.createContainer || type === OPCODES.createTTL
     const kind = isCreate2 ? 'create2' : RESULT_KINDS.find((each) => OPCODES[each] === type)
     if (kind === undefined) throw new DecodeError(`no result of type ${type}`)

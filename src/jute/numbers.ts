@@ -1,5 +1,6 @@
-// Request numbers, and size estimates for the replies that the ensemble stores so that a resent
-// write is not executed twice (tree/replies.ts).
+// A client numbers its writes, and the ensemble stores their replies by number, so that a resent
+// write is not executed twice (tree/replies.ts). This file has the arithmetic of these numbers, and
+// size estimates ("weights") by which client and server limit the stored replies.
 import type { Request } from './protocol.ts'
 
 /** Request numbers run from 1 to this value, and then wrap around to 1. */

@@ -1,3 +1,5 @@
+// A packet is one request or reply of ZooKeeper's client protocol. On the wire each follows its
+// 4-byte length. A frame is a batch of whole packets that travels as one message.
 import { concat } from '../base/bytes.ts'
 import { LIMITS } from '../base/limits.ts'
 import { DecodeError, int32 } from './reader.ts'
@@ -71,6 +73,7 @@ export class PacketSplitter {
   }
 }
 
+/** Appends the complete packets in `bytes` to `into`, and returns the offset of the rest. */
 function cut(bytes: Uint8Array, packetBytesMax: number, into: Uint8Array[]): number {
   let at = 0
   while (bytes.length - at >= LENGTH_BYTES) {

@@ -30,6 +30,7 @@ const SHORT = 128
  */
 const remembered: string[] = []
 
+/** Decodes a string through the cache. Returns null if it is not ASCII. */
 function shortText(bytes: Uint8Array, start: number, end: number): string | null {
   let hash = 0
   for (let at = start; at < end; at++) {
@@ -37,6 +38,7 @@ function shortText(bytes: Uint8Array, start: number, end: number): string | null
     if (byte > 0x7f) return null
     hash = Math.imul(hash ^ byte, 0x1000193)
   }
+  // The top 10 bits of the FNV-style hash select the slot.
   hash >>>= 22
   const known = remembered[hash] ?? ''
   for (let i = 0; known.length === end - start; i++) {
@@ -63,6 +65,7 @@ export class Reader {
     return this.#bytes.length - this.#at
   }
 
+  /** Consumes `length` bytes, and returns the offset at which they begin. */
   #take(length: number): number {
     if (length < 0 || length > this.#bytes.length - this.#at) {
       throw new DecodeError(`needs ${length} bytes at ${this.#at}, has ${this.#bytes.length - this.#at}`)

@@ -1,3 +1,5 @@
+// The request records of ZooKeeper's client protocol, and their codecs. A request is *simple* if it
+// is a single record, which all but `multi` and `multiRead` are.
 import { bigLong, bool, buffer, int, kinds, long, string, text } from './fields.ts'
 import { OPCODES } from './opcodes.ts'
 import type { Reader } from './reader.ts'

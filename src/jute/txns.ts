@@ -1,3 +1,9 @@
+// The transactions (txns) of the replicated log, and their binary encoding. The leader *prepares* a
+// txn from each write request, by checking the request and computing its result, and every replica
+// then applies that txn to its tree.
+//
+// A client may *number* its requests: their ids (xids) then continue across connections, and the
+// replicas store the replies, so that a resent write is recognized and not executed twice.
 import { EMPTY } from '../base/bytes.ts'
 import { ERROR_CODES } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'
@@ -19,8 +25,8 @@ export type TreeTxn =
       readonly data: Uint8Array | null
       readonly acl: readonly AclRecord[]
       /**
-       * 0n for a persistent node, the session for an ephemeral one. For containers and TTL nodes
-       * see tree/owner.ts.
+       * 0n for a persistent node, the session for an ephemeral one. Special negative values mark
+       * containers and TTL nodes (tree/owner.ts).
        */
       readonly owner: bigint
       /** How many children were ever created in the parent, this one included. */
@@ -48,7 +54,7 @@ export type TxnBody =
       readonly password: Uint8Array
       readonly numberingId: number
     }
-  /** From here on the session belongs to the connection `origin`. */
+  /** A client has reconnected. From here on its session belongs to the connection `Txn.origin`. */
   | { readonly kind: 'moveSession'; readonly timeout: number; readonly numberingId: number }
   /**
    * `paths` are the session's ephemeral nodes when the txn was prepared. The log omits them if they

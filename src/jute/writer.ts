@@ -7,6 +7,7 @@ const SHARED_BYTES = 16 * 1024
  * full.
  */
 let shared: Uint8Array<ArrayBuffer> | null = null
+/** The offset at which the unused part of `shared` begins. */
 let sharedAt = 0
 
 /**
@@ -24,8 +25,10 @@ let lastLow = 0
  */
 export class Writer {
   #bytes: Uint8Array<ArrayBuffer>
+  /** What was written so far lies in `#bytes` from `#start` to `#at`. */
   #start = 0
   #at = 0
+  /** False if the caller has supplied the buffer, which must then stay out of the pool. */
   readonly #shares: boolean
 
   /**
@@ -36,6 +39,7 @@ export class Writer {
     this.#shares = typeof capacity === 'number'
     if (typeof capacity !== 'number') this.#bytes = capacity
     else if (capacity > SHARED_BYTES) this.#bytes = new Uint8Array(capacity)
+    // Start a new buffer if the pooled one is taken or too full. Otherwise borrow its rest.
     else if (shared === null || capacity > SHARED_BYTES - sharedAt) this.#bytes = new Uint8Array(SHARED_BYTES)
     else {
       this.#bytes = shared
