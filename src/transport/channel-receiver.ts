@@ -3,11 +3,13 @@ import { DecodeError } from '../jute/reader.ts'
 import { isStreamMark, mayOvertake } from './channel-sender.ts'
 
 /**
- * Restores the sending order of messages that arrive on a link's two channels, `control` and
- * `bulk`. ChannelSender uses one channel at a time, and sends a *mark* on it whenever it switches
- * to the other. Heartbeats and introductions are delivered immediately.
+ * Restores the sending order of messages that arrive on the two channels of a link between
+ * replicas: `control`, and `bulk` for large transfers such as snapshots. The sender uses one
+ * channel at a time, and sends a *mark* on it whenever it switches to the other. Heartbeats and
+ * relayed signaling messages (`mayOvertake`) need no order, and are delivered immediately.
  */
 export class ChannelReceiver {
+  /** True while it is the turn of `bulk`, false while it is that of `control`. */
   #streaming = false
   /** Messages that arrived before their turn. */
   readonly #held: { readonly control: Uint8Array[]; readonly bulk: Uint8Array[] } = { control: [], bulk: [] }

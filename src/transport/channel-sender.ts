@@ -39,6 +39,7 @@ export class ChannelSender {
    * it.
    */
   #isOpen = false
+  /** Messages and streams that must follow the current stream, in order. */
   #afterStream: (Uint8Array | Iterator<Uint8Array>)[] = []
   #afterStreamBytes = 0
 
@@ -59,6 +60,7 @@ export class ChannelSender {
   push(message: Uint8Array, onTheWay = 0): void {
     if (mayOvertake(message)) return this.#control.push(message)
     const isFull = onTheWay + this.#control.bytes + message.length > CONTROL_BYTES_MAX
+    // Too much is queued on `control`, so continue on `bulk`, as an overflow stream.
     if (!this.#streaming && isFull && this.#bulk !== null) {
       this.#streaming = true
       this.#isOpen = true
@@ -70,6 +72,7 @@ export class ChannelSender {
     this.#afterStreamBytes += message.length
   }
 
+  /** Queues a stream: messages that are read from the iterator only as they can be sent. */
   pushStream(messages: Iterator<Uint8Array>): void {
     if (this.#bulk === null) return this.#control.pushStream(messages)
     if (this.#streaming) return void this.#afterStream.push(messages)
@@ -91,6 +94,7 @@ export class ChannelSender {
     if (!this.#streaming || this.#bulk === null) return null
     const frame = this.#bulk.next()
     if (frame !== null) return frame
+    // The overflow has drained, so end its stream with a mark.
     if (this.#isOpen) {
       this.#isOpen = false
       this.#bulk.push(MARK)
@@ -108,6 +112,7 @@ export class ChannelSender {
     this.#afterStreamBytes = 0
   }
 
+  /** Switches back to `control`, and requeues what has waited for the end of the stream. */
   #streamEnded(): void {
     const waiting = this.#afterStream
     this.#streaming = false

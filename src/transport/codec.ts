@@ -96,6 +96,7 @@ const epochFrom = (min: number): Codec<number> => ({
 })
 const epoch = epochFrom(0)
 
+/** The last zxid of each epoch in a log, in ascending order. */
 const epochEnds: Codec<readonly Zxid[]> = {
   write: listOf(zxid, 8).write,
   read: (reader) => {
@@ -114,6 +115,11 @@ const zxidOrNull: Codec<Zxid | null> = {
 }
 const epochStart = record<EpochStart>({ epoch, leader: replica, incarnation: int, after: zxidOrNull })
 
+/**
+ * The *lineage* of a log: for each of its latest epochs, which leader began it and after which
+ * zxid. `incarnation` identifies the run of that leader's process. Replicas compare lineages to
+ * tell apart logs that have the same zxids, for example after a restore from a backup.
+ */
 const lineage: Codec<Lineage> = {
   write: (writer, starts) => writer.vector(starts, epochStart.write),
   read: (reader) => {
@@ -131,9 +137,19 @@ const state = oneOf(['looking', 'following', 'leading', 'observing'], 'state')
 const mode = oneOf(['diff', 'trunc', 'snap'], 'sync mode')
 const reason = textOf(REASON_LENGTH_MAX, 'reason')
 const digest = textOf(DIGEST_LENGTH_MAX, 'digest')
+/**
+ * Identifies one attempt of a follower or observer to follow a leader, so that messages of earlier
+ * attempts can be dropped.
+ */
 const nonce = long
 const replicas = listOf(replica, 8)
 
+/**
+ * The wire layout of each message. Fields are written in the order given here. Their meaning does
+ * not matter to this file, and is documented in zab/messages.ts. The messages up to `syncReply` are
+ * those of Zab's election, synchronization and broadcast, except for `candidate`, which prepares an
+ * observer to vote.
+ */
 const FORMATS: { readonly [K in Kind]: Format<Extract<Message, { kind: K }>> } = {
   notification: {
     type: 1,
@@ -173,8 +189,11 @@ const FORMATS: { readonly [K in Kind]: Format<Extract<Message, { kind: K }>> } =
   request: { type: 17, fields: { nonce, requests: listOf(bytes, 4) } },
   syncRequest: { type: 18, fields: { nonce, tag: long } },
   syncReply: { type: 19, fields: { nonce, tag: long, zxid } },
+  // The leader steps down in favor of `to`.
   handOver: { type: 20, fields: { nonce }, added: { 2: { to: replica } } },
   refuse: { type: 21, fields: { nonce, reason } },
+  // Tells a voter that it has lost data that it once had on disk. It then stops voting until it is
+  // readmitted.
   regressed: {
     type: 22,
     fields: { acceptedEpoch: epoch, currentEpoch: epoch, zxid },
@@ -182,7 +201,9 @@ const FORMATS: { readonly [K in Kind]: Format<Extract<Message, { kind: K }>> } =
   },
   readmit: { type: 23, fields: { nonce } },
   readmitted: { type: 24, fields: { nonce } },
+  // Sends an observer to other replicas, which can serve it.
   redirect: { type: 25, fields: { nonce, leader: replica, to: replicas } },
+  // Replicas compare hashes of their trees, to detect one that has diverged.
   digest: { type: 26, fields: { nonce, zxid, digest } },
   diverged: { type: 27, fields: { nonce, zxid, digest } },
   quarantine: { type: 28, fields: { nonce } },
@@ -197,6 +218,7 @@ interface Part {
   readonly codec: Codec<object>
 }
 
+/** FORMATS compiled into codecs, indexed both by kind (to encode) and by type byte (to decode). */
 const PARTS = new Map<Kind | number, { readonly kind: Kind; readonly type: number; readonly parts: readonly Part[] }>()
 for (const [name, { type, since = BASE_LAYOUT, fields, added }] of Object.entries(FORMATS)) {
   const kind = name as Kind
@@ -208,7 +230,10 @@ for (const [name, { type, since = BASE_LAYOUT, fields, added }] of Object.entrie
   PARTS.set(kind, { kind, type, parts }).set(type, { kind, type, parts })
 }
 
-/** The size of the version, type and nonce at the start of each batch message. */
+/**
+ * The size of the version, type and nonce at the start of a batch, which is a message with a list
+ * of log entries or requests.
+ */
 const HEAD_BYTES = 2 + 8
 
 /**
@@ -238,6 +263,7 @@ function formatOf(message: Kind | number) {
 /** Encodes one message: version byte, type byte, jute fields. */
 export function encodeMessage(message: Message): Uint8Array<ArrayBuffer> {
   const { type, parts } = formatOf(message.kind)
+  // `last` is the newest version whose fields this message has.
   const last = parts.findLast(({ first }) => Reflect.get(message, first) !== undefined)?.version ?? BASE_LAYOUT
   const writer = new Writer(roomFor(message)).byte(last).byte(type)
   for (const { version, codec } of parts) if (version <= last) codec.write(writer, message)

@@ -15,9 +15,11 @@ import { decodeIntroduction, encodeIntroduction, type Introduction, isIntroducti
 import type { Hello, IntroducingLink } from './peer-link.ts'
 
 type OnMessages = (messages: readonly Message[]) => void
+/** `bad` is true if the peer broke the protocol. */
 type OnClose = (reason: string, bad: boolean) => void
 
 export interface Channels {
+  /** The main channel, for heartbeats and small messages. */
   readonly control: ByteChannel
   /** The channel for streams such as snapshots; null unless both sides have one. */
   readonly bulk: ByteChannel | null
@@ -29,18 +31,23 @@ export interface Channels {
 }
 
 /**
- * The link between two replicas after their handshake. It encodes messages, splits them into
- * frames, and sends them as the channels have space. Messages that arrive before `onmessages` is
- * set are buffered while the link is open, and a close is reported once `onclose` is set. Messages
- * of one frame are delivered together.
+ * The link between two replicas after their handshake. It encodes Zab's messages, splits them into
+ * frames (the size-limited units of a channel), and sends them as the channels have space. Messages
+ * that arrive before `onmessages` is set are buffered while the link is open, and a close is
+ * reported once `onclose` is set. Messages of one frame are delivered together.
+ *
+ * The link also carries *introductions*: WebRTC signaling messages that replicas relay for each
+ * other, to connect without a signaling server.
  */
 export class FramedPeerLink implements IntroducingLink {
   readonly id: LinkId
   readonly peer: ReplicaId
+  /** What the peer reported about itself in the handshake. */
   readonly about: PeerAbout
   readonly further: Further<ByteChannel>
   readonly #control: ByteChannel
   readonly #bulk: ByteChannel | null
+  /** Queues outgoing messages, and assigns them to `control` or `bulk`. */
   readonly #sender: ChannelSender
   onintroduction: ((introduction: Introduction) => void) | null = null
   #onmessages: OnMessages | null = null
@@ -53,8 +60,8 @@ export class FramedPeerLink implements IntroducingLink {
   #pumping = false
 
   /**
-   * `assembler` is the one that the handshake used. `first` has the messages that arrived in the
-   * same frame as the last handshake message.
+   * `assembler` joins the frames of `control` into messages; it is the one that the handshake used.
+   * `first` has the messages that arrived in the same frame as the last handshake message.
    */
   constructor(
     { control, bulk, further }: Channels,
@@ -75,6 +82,7 @@ export class FramedPeerLink implements IntroducingLink {
       link.onclose = (reason) => this.#finish(reason, false)
       link.ondrain = () => this.#pump()
     }
+    // With two channels, the receiver restores the order in which the messages were sent.
     const receiver = bulk === null ? null : new ChannelReceiver()
     const inOrder = (messages: readonly Uint8Array[]) => receiver?.take('control', messages) ?? messages
     control.onframe = (frame) => this.#take(() => inOrder(assembler.take(frame)))
@@ -127,6 +135,7 @@ export class FramedPeerLink implements IntroducingLink {
     if (this.#sender.bytes === 0) encoded.forEach(free)
   }
 
+  /** Sends a long sequence such as a snapshot, reading it only as the link has space. */
   sendStream(messages: Iterable<Message>): void {
     const source = messages[Symbol.iterator]()
     if (this.#end !== null) return void source.return?.()
@@ -160,6 +169,9 @@ export class FramedPeerLink implements IntroducingLink {
     return encodeMessage(message)
   }
 
+  /**
+   * Sends queued frames until the channels are full. Closes the link if too much remains queued.
+   */
   #pump(): void {
     if (this.#pumping) return
     this.#pumping = true
@@ -193,6 +205,10 @@ export class FramedPeerLink implements IntroducingLink {
     return hasSent
   }
 
+  /**
+   * Decodes and delivers incoming messages. They come from a callback, so that a malformed frame
+   * closes the link just like a malformed message.
+   */
   #take(messagesOf: () => readonly Uint8Array[]): void {
     if (this.#end !== null) return
     const messages: Message[] = []

@@ -20,6 +20,7 @@ interface Piece {
   readonly continues: boolean
 }
 
+/** Closes a queue entry if it is a stream, so that its iterator can clean up. */
 export const endStream = (one: Uint8Array | Iterator<Uint8Array> | undefined): void => {
   if (!(one instanceof Uint8Array)) one?.return?.()
 }
@@ -31,6 +32,7 @@ export const endStream = (one: Uint8Array | Iterator<Uint8Array> | undefined): v
 export class FrameQueue {
   readonly #frameBytesMax: number
   readonly #waiting: (Uint8Array | Iterator<Uint8Array>)[] = []
+  /** The index of the front of `#waiting`. The entries before it were already sent. */
   #first = 0
   /** How many bytes of the first message have already been put into frames. */
   #offset = 0
@@ -103,6 +105,7 @@ export class FrameQueue {
     }
   }
 
+  /** Removes the front entry. The array is compacted only now and then, to keep this cheap. */
   #drop(): void {
     this.#first++
     this.#offset = 0
@@ -130,6 +133,7 @@ function joined(pieces: readonly Piece[], length: number): Uint8Array<ArrayBuffe
  * from the start.
  */
 export class Assembler {
+  /** The buffer of the unfinished message, of which `#length` bytes have arrived. */
   #partial = new Uint8Array(0)
   #length = 0
   #messageBytesMax: number
@@ -195,6 +199,7 @@ export class Assembler {
     this.#length = length
   }
 
+  /** Returns the completed message, and switches to another buffer for the next one. */
   #finish(): Uint8Array {
     const message = this.#partial.subarray(0, this.#length)
     const used = this.#partial

@@ -8,8 +8,12 @@ import { PROOF_BYTES } from './link-proof.ts'
 import type { Hello } from './peer-link.ts'
 
 /**
- * The messages of the handshake between two replicas. Their layout is the same in every version of
- * the peer protocol. A hello ends with a buffer of extension flags, and unknown flags are ignored.
+ * The messages of the handshake between two replicas. If the ensemble has a secret, each side sends
+ * `challenge` and `proof` first. Then each sends `hello`, which describes the replica, and answers
+ * the other's with `accept` or `refuse`.
+ *
+ * The layout is the same in every version of the peer protocol. A hello ends with a buffer of
+ * extension flags, and unknown flags are ignored.
  */
 export type Greeting =
   /**
@@ -47,7 +51,16 @@ const CODES: readonly RefusalCode[] = [
   'WrongSecret',
 ]
 const NAME_LENGTH_MAX = 200
-/** The extension flags of a hello, one byte each, in this order. */
+/**
+ * The extension flags of a hello, one byte each, in this order.
+ *
+ * - `adopted`: the replica runs in another tab's worker, because its own tab is dead.
+ * - `lasting`: it is a gateway, which runs in Node rather than in a page.
+ * - `phone`: its page runs on a phone.
+ * - `flowControl`: it reports how many bytes it has received.
+ * - `bulk`, `files`, `talk`: it has a separate channel for snapshots, for files, and for messages
+ *   between pages.
+ */
 const ADDITIONS = ['adopted', 'bulk', 'lasting', 'phone', 'flowControl', 'files', 'talk'] as const
 
 export const isGreeting = (bytes: Uint8Array): boolean => bytes[0] === GREETING
@@ -109,8 +122,10 @@ function readHello(reader: Reader): Hello {
   const replica = reader.long()
   if (!isReplicaId(replica)) throw new DecodeError('no replica id')
   const incarnation = reader.long()
+  // The range of supported protocol versions, and the highest log format that the peer can read.
   const [versionMin, versionMax, format] = [reader.int(), reader.int(), reader.int()]
   if (versionMin < 1 || versionMax < versionMin || format < 1) throw new DecodeError('versions out of range')
+  // `browser` identifies the browser profile, and `build` names the library's version.
   const browser = shortText(reader, NAME_LENGTH_MAX)
   const build = shortText(reader, NAME_LENGTH_MAX)
   const added = reader.buffer()

@@ -29,6 +29,8 @@ export async function linkProof(
   binding: LinkBinding,
   nonces: { readonly mine: Uint8Array; readonly theirs: Uint8Array },
 ): Promise<Uint8Array> {
+  // Order the inputs with the dialer first, the side that began the connection, so that both sides
+  // compute the same text. `mine` and `theirs` are the fingerprints.
   const { dialed, mine, theirs } = binding
   const byDialer = (by === 'us') === dialed
   const [dialer, other] = dialed ? [mine, theirs] : [theirs, mine]

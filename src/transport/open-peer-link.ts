@@ -1,3 +1,12 @@
+// The handshake between two replicas. Both sides run the same steps, whose messages are called
+// greetings:
+//
+// 1. If the ensemble has a secret, send `challenge` with a nonce, and answer the peer's with
+//    `proof`, an HMAC under the secret.
+// 2. Send `hello`, which describes this replica: its id, ensemble, versions and channels.
+// 3. Answer the peer's hello with `accept` or `refuse`.
+//
+// Greetings travel on `control`, the link's main channel.
 import { equalBytes } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { LinkId } from '../base/ids.ts'
@@ -26,7 +35,10 @@ export interface PeerLinkOptions extends HelloChecks {
    * peer that has a secret is refused.
    */
   readonly secret?: LinkSecret
-  /** A second channel to the same peer, for streams. It is closed if the peer has none. */
+  /**
+   * A second channel to the same peer, for streams such as snapshots. It is closed if the peer has
+   * none.
+   */
   readonly bulk?: ByteChannel
   /** Channels for files and for messaging between pages. Each is closed if the peer lacks it. */
   readonly further?: Further<ByteChannel>
@@ -57,9 +69,11 @@ const refuseSecret = (reason: string): HandshakeRefusal => ({ kind: 'refuse', co
  */
 export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLinkOptions): Promise<IntroducingLink> {
   return new Promise((resolve, reject) => {
+    // Joins incoming frames into messages.
     const assembler = new Assembler(GREETING_BYTES_MAX)
     const { secret, bulk, further = {} } = options
     const others = [bulk, ...Object.values(further)].filter((channel) => channel !== undefined)
+    // Our hello, with a flag for each optional channel and feature that this side has.
     const own: Hello = {
       ...self,
       bulk: bulk !== undefined,
@@ -68,6 +82,8 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
     }
     let peer: Hello | null = null
     let hasPeerProved = secret === undefined
+    // The binding is both ends' DTLS fingerprints. A proof covers it, so that the proof is valid on
+    // this connection only.
     let binding: LinkBinding | null = null
     let peerNonce: Uint8Array | null = null
     let peerProof: Uint8Array | null = null
@@ -85,6 +101,7 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
       queue.push(encodeGreeting(greeting))
       for (let frame = queue.next(); frame !== null; frame = queue.next()) control.send(frame)
     }
+    // Ends the handshake with either result, by removing its handlers.
     const stop = (): void => {
       hasEnded = true
       for (const channel of [control, ...others]) {
@@ -128,6 +145,7 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
         (error: unknown) => refuse(refuseSecret(`the secret cannot be proved: ${String(error)}`)),
       )
     }
+    // Once the peer's proof and the expected one are both known, compares them and sends our hello.
     const checkProof = (): void => {
       if (peerProof === null || expectedProof === null) return
       if (!equalBytes(peerProof, expectedProof)) return refuse(refuseSecret('the secrets of the two sides differ'))
@@ -181,6 +199,8 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
           const greeting = decodeGreeting(message)
           if (!receive(greeting)) continue
           if (greeting.kind === 'accept' && peer !== null) {
+            // Success. Lift the size limit, keep the channels that both sides have, close the
+            // others, and hand the rest of this frame's messages to the link.
             assembler.allow(LIMITS.messageBytesMax)
             const theirs = peer
             const both = mapFurther((name) => (theirs[name] === true ? further[name] : undefined))

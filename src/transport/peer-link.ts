@@ -49,7 +49,9 @@ export interface Hello extends Further<boolean> {
 export interface PeerLink {
   readonly id: LinkId
   readonly peer: ReplicaId
+  /** What the peer reported about itself in its hello. */
   readonly about: PeerAbout
+  /** The bytes that are queued, or sent but not yet known to have arrived. */
   readonly bufferedBytes: number
   /** How many messages were sent, and how many received. */
   readonly sent: number

@@ -25,6 +25,7 @@ export const portByteChannel = (port: Port): ByteChannel => new PortByteChannel(
  */
 const FRAME_BYTES_MAX = 256 * 1024
 const REPORT_EVERY_BYTES = 64 * 1024
+/** `ondrain` is called when `bufferedBytes` falls below this. */
 const LOW_WATER = LIMITS.linkBufferedBytesMax / 4
 
 class PortByteChannel implements ByteChannel {
@@ -35,6 +36,7 @@ class PortByteChannel implements ByteChannel {
   ondrain: (() => void) | null = null
   readonly #port: Port
   #buffered = 0
+  /** The bytes that were received and not yet reported to the other side. */
   #taken = 0
   #isHeld = false
   #open = true
@@ -56,6 +58,7 @@ class PortByteChannel implements ByteChannel {
     return this.#buffered
   }
 
+  /** Backpressure: while held, no reports are sent, so the other side soon stops sending. */
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld
     this.#report()

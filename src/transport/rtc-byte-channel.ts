@@ -20,6 +20,10 @@ class RtcByteChannel implements ByteChannel {
   #unsent: Uint8Array<ArrayBuffer>[] = []
   #unsentBytes = 0
   #open = true
+  /**
+   * Counts the bytes in flight, which the browser's `bufferedAmount` does not. Each side sends the
+   * other *reports*: text frames with the number of bytes that it has received ("taken").
+   */
   readonly #flow = new FlowControl()
 
   constructor(channel: RTCDataChannel) {
@@ -49,6 +53,7 @@ class RtcByteChannel implements ByteChannel {
     return (this.#flow.begun ? this.#flow.bytesInFlight : this.#channel.bufferedAmount) + this.#unsentBytes
   }
 
+  /** Starts the reports. Called once the handshake has shown that the peer supports them. */
   beginFlowControl(): void {
     this.#report(this.#flow.begin())
   }
@@ -79,6 +84,7 @@ class RtcByteChannel implements ByteChannel {
     if (report !== null && this.#open) this.#put(report)
   }
 
+  /** Handles a text frame from the peer. Returns false if it is not a valid report. */
   #takeReport(text: string): boolean {
     const isReport = this.#flow.takeReport(text)
     if (isReport) this.ondrain?.()
