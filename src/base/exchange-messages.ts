@@ -11,7 +11,7 @@ export type ExchangeMessage =
   /**
    * Offers a link. The message transfers three ports, the receiver's ends of the link's channels:
    * for control, for streams, and for messages between pages. Older releases send and accept only
-   * the first two. The `answer` repeats the `token`.
+   * the first two. `replica` is the sender's id, and `incarnation` grows with each of its starts.
    */
   | {
       readonly kind: 'offer'
@@ -22,4 +22,5 @@ export type ExchangeMessage =
       readonly incarnation: number
       readonly attempt: number
     }
+  /** Answers the offer with the same `token`. `taken` is true if the receiver has accepted it. */
   | { readonly kind: 'answer'; readonly to: string; readonly token: string; readonly taken: boolean }

@@ -1,7 +1,8 @@
 /**
  * The wire protocol between a page and a *server log*: the encrypted copy of an ensemble's log that
- * a signaling server stores as numbered blocks. See docs/protocol.md, "A log at the signaling
- * server".
+ * a signaling server stores as numbered blocks. A *topic* is the name by which the server knows an
+ * ensemble, and is derived from the ensemble's secret. Only the page that holds the *write lease*
+ * may append. See docs/protocol.md, "A log at the signaling server".
  *
  * A request consists of one of the opcodes below, an eight-byte block number, and content. The
  * server sends a block as its eight-byte number and its content, and everything else as JSON.
@@ -96,7 +97,7 @@ export interface LogSummary {
   /** The ensemble's quota, and the largest snapshot for which the server has room now, in bytes. */
   readonly quota?: number
   readonly room?: number
-  /** The random name of the server's store. Older servers leave it out. */
+  /** The random id of the server's storage. Older servers leave it out. */
   readonly store?: string
 }
 

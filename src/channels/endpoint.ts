@@ -17,14 +17,18 @@ import { Sender } from './sender.ts'
 import { Timetable } from './timetable.ts'
 
 /**
- * One page's end of the channel protocol, with one *stream* for each open channel. The page is
- * linked to one replica, which forwards its messages. This class has no clock and does no I/O: the
- * host sets `time.now` before each call, calls `ticked` at `time.dueAt`, and then sends what is
- * queued in `router`.
+ * One page's end of the protocol for messages and presence between pages, with one *stream* for
+ * each open channel. The page is linked to one replica, which forwards its messages. Pages and
+ * replicas are the *nodes* of a routing graph, and each floods an *announcement* of its links and
+ * streams. A *shared value* is a page's presence state in a channel, such as its cursor.
+ *
+ * This class has no clock and does no I/O: the host sets `time.now` before each call, calls
+ * `ticked` at `time.dueAt`, and then sends what is queued in `router`.
  *
  * Messages are neither retransmitted nor stored. They have sequence numbers: a duplicate is
- * dropped, and a gap reveals a loss. This page then requests the sender's state, and reports that
- * the sender has left and rejoined. Routes may therefore change at any time.
+ * dropped, and a gap reveals a loss. This page then requests the sender's `state` message (its
+ * sequence numbers and shared value), and reports that the sender has left and rejoined. Routes may
+ * therefore change at any time.
  */
 export class Endpoint {
   readonly router: Router
@@ -32,6 +36,7 @@ export class Endpoint {
   readonly #replica: NodeId
   readonly #receiver: Receiver
   readonly #sender: Sender
+  /** This page's open streams, by id. */
   readonly #own = new Map<number, LocalStream>()
   /** Streams that have ended. Replicas need them to forward the last messages. */
   #ended: { readonly stream: Stream; readonly at: number }[] = []
@@ -39,7 +44,7 @@ export class Endpoint {
   #isHidden = false
 
   /**
-   * `life` is the connection's incarnation number, and must exceed that of this session's previous
+   * `life` numbers the connection, and must exceed the number of this session's previous
    * connection. `goneAfter` is how long to wait for the last messages of a departed page, in
    * milliseconds.
    */
@@ -54,14 +59,15 @@ export class Endpoint {
   }
 
   /**
-   * Opens a channel. `shared` is the page's initial shared value (its presence state), or empty.
-   * Call `list` as soon as the listener knows the stream.
+   * Opens a channel. `shared` is the page's initial shared value, or empty. Call `list` as soon as
+   * the listener knows the stream.
    */
   open(channel: string, listener: StreamListener, shared: Uint8Array): LocalStream {
     const own = new LocalStream(this.#nextId++, channel, listener, this.time.now + FIRST_LIST_MAX)
     own.shared = { version: 0, content: shared }
     this.#own.set(own.id, own)
     this.#announce()
+    // Greet the pages that are already known to have this channel open.
     for (const one of this.router.routes.announcements) if (one.node !== this.router.self) this.#receiver.look(own, one)
     return own
   }
@@ -116,6 +122,10 @@ export class Endpoint {
     this.#routed(decodeRouted(bytes))
   }
 
+  /**
+   * Delivers a direct message to its target stream, and a broadcast (`to` is 0) to every stream of
+   * its channel.
+   */
   #routed(message: Routed): void {
     const { from, to, stream, target, kind } = message
     if (to !== 0) {
@@ -139,6 +149,10 @@ export class Endpoint {
     }
   }
 
+  /**
+   * Runs what is due: timeouts of other pages, rate-limited shared values, and `check` messages,
+   * which repeat the last sequence numbers. Each step registers its next deadline in `time`.
+   */
   ticked(): void {
     const { time } = this
     time.dueAt = Number.POSITIVE_INFINITY
@@ -186,6 +200,7 @@ export class Endpoint {
     )
   }
 
+  /** Announces this page's open and recently ended streams. */
   #announce(): void {
     this.#ended = this.#ended.filter(({ at }) => this.time.now - at < IN_FLIGHT_MS).slice(-ENDED_MAX)
     const open = [...this.#own.values()].map(({ id, channel }) => ({ id, channel, ended: false }))

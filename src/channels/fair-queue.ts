@@ -8,6 +8,7 @@ import { type NodeId, streamShown } from './messages.ts'
  */
 const SHOWN_MAX = 64
 
+/** One sender's messages. `first` is the index of the next one, and `bytes` the queued total. */
 interface Queue {
   messages: Uint8Array[]
   first: number
@@ -15,13 +16,14 @@ interface Queue {
 }
 
 /**
- * The outgoing queue of one link. It has three priorities:
+ * The outgoing queue of one link, on which messages between pages are forwarded. A *node* is a page
+ * or a replica, and a *stream* is one channel that a page has open. There are three priorities:
  *
  * 1. Routing announcements ("news"). Only the newest of each node is kept.
  * 2. Messages, round-robin between senders, so that a flood delays and drops only its own sender's
  *    messages.
- * 3. Shared values ("shown"), such as cursors. Only the newest of each stream is kept. A later
- *    message of the same sender never overtakes them.
+ * 3. Shared values ("shown"): a page's presence state, such as its cursor. Only the newest of each
+ *    stream is kept. A later message of the same sender never overtakes them.
  */
 export class FairQueue {
   readonly #announcements = new Map<NodeId, Uint8Array>()
@@ -39,9 +41,11 @@ export class FairQueue {
 
   /** Queues a message. Returns false, and drops the message, if the sender's queue is full. */
   push(sender: NodeId, message: Uint8Array): boolean {
+    // The stream's id if the message is a shared value, otherwise null.
     const stream = streamShown(message)
     const shown = this.#shown.get(sender)
     if (stream === null) {
+      // Move the sender's shared values into its queue first, so that this message follows them.
       this.#forgetShown(sender)
       for (const value of shown?.values() ?? []) this.#push(sender, value)
     } else if (shown === undefined) {

@@ -15,8 +15,8 @@ export interface StreamListener {
   /** The first list of other pages is complete. */
   listed(): void
   /**
-   * The replica has denied this page, a thin client, access to the channel. The listener must close
-   * the stream.
+   * The replica has denied access to the channel, which happens only to a page without a replica of
+   * its own. The listener must close the stream.
    */
   refused(): void
 }
@@ -31,8 +31,8 @@ interface Outgoing {
 }
 
 /**
- * The protocol state of a channel that this page has open: its outbox, its sequence number, and its
- * shared value (presence state, such as a cursor). `Sender` and `Receiver` update it.
+ * A *stream*: the protocol state of a channel that this page has open. It has an outbox, a sequence
+ * number, and a shared value (presence state, such as a cursor). `Sender` and `Receiver` update it.
  */
 export class LocalStream {
   readonly id: number
@@ -46,6 +46,7 @@ export class LocalStream {
   shared: Shared = { version: 0, content: EMPTY }
   /** A newer shared value that the rate limit is holding back. */
   nextShared: Uint8Array | null = null
+  /** When the last shared value was sent. */
   sharedAt = Number.NEGATIVE_INFINITY
   /** A moving average of how late held-back shared values were sent, in milliseconds. */
   late = 0

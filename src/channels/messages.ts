@@ -122,6 +122,7 @@ export function decodeAnnouncement(bytes: Uint8Array): Announcement {
   return { node, life, version, session, links, streams, hidden: reader.bool() }
 }
 
+/** Reads a list that is prefixed with its length. Throws DecodeError if it is implausibly long. */
 function list<T>(reader: Reader, read: () => T): T[] {
   const length = reader.int()
   if (length < 0 || length > STREAMS_MAX * 2 + ENDED_MAX) throw new DecodeError(`a list of ${length}`)

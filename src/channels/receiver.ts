@@ -16,8 +16,16 @@ const LOST_MAX = 2000
 
 /**
  * The receiving half of a page's channel protocol. It delivers the messages of other pages, detects
- * losses from gaps in sequence numbers, and tracks which pages are present. In all methods, `own`
- * is this page's stream in a channel, and `other` is another page's.
+ * losses from gaps in sequence numbers, and tracks which pages are present.
+ *
+ * A *stream* is one channel that one page has open. In all methods, `own` is this page's stream,
+ * and `other` is another page's in the same channel. Pages *greet* each other with a `state`
+ * message, which has their last sequence numbers and their *shared value* (presence state, such as
+ * a cursor).
+ *
+ * `other.state` is `awaited` until that message arrives, and then `here`. It is `lost` after a gap,
+ * and `ended` once the page has closed the channel. A page that is `here` or `lost` is *listed*:
+ * the listener has been told that it joined.
  */
 export class Receiver {
   readonly #router: Router
@@ -33,8 +41,8 @@ export class Receiver {
   }
 
   /**
-   * Adds the streams that a node has announced in this channel, and sends this page's state to each
-   * new one.
+   * Adds the streams that a node (another page) has announced in this channel, and greets each new
+   * one.
    */
   look(own: LocalStream, { node, session, streams }: Announcement): void {
     for (const { id, channel, ended } of streams) {
@@ -46,6 +54,10 @@ export class Receiver {
     }
   }
 
+  /**
+   * Starts the timeout of each page that has become unreachable, and greets those that are
+   * reachable again after they timed out.
+   */
   routesChanged(own: LocalStream): void {
     for (const other of own.others.values()) {
       if (!this.#isPresent(other)) {
@@ -62,6 +74,7 @@ export class Receiver {
     }
   }
 
+  /** Times out pages that are gone, and repeats the requests for missing states. */
   ticked(own: LocalStream): void {
     const { now } = this.#time
     for (const other of own.others.values()) {
@@ -76,6 +89,10 @@ export class Receiver {
     return ![...own.others.values()].some((other) => other.state === 'awaited' && this.#isPresent(other))
   }
 
+  /**
+   * Handles a message from another page. `to` is 0 for a broadcast. `number` is a sequence number,
+   * except in `share` (the shared value's version) and in `taken` (an acknowledged byte count).
+   */
   received(own: LocalStream, { kind, from, to, stream, number, part, content }: Routed): void {
     const other = own.others.get(keyOf(from, stream))
     if (other === undefined || other.state === 'ended') return
@@ -88,7 +105,11 @@ export class Receiver {
     }
     if (other.state !== 'here') return
     if (kind === 'share') return this.#show(own, other, { version: number, content })
+    // Broadcasts and direct messages have separate sequences.
     const incoming = to === 0 ? other.toAll : other.toThis
+    // A `check` repeats the sender's last sequence number, to reveal a lost final message. A
+    // broadcast `check` also has the version of the shared value, which is requested if it is
+    // newer.
     if (kind === 'check') {
       if (incoming.lacks(number)) this.#lose(own, other)
       // Acknowledge again, because the last acknowledgement may have been lost.
@@ -105,6 +126,10 @@ export class Receiver {
     if (turn === 'next') this.#take(own, other, incoming, kind, incoming.take(part, content))
   }
 
+  /**
+   * Delivers an `end` or a `post` that arrived in order. `content` is null while parts of the
+   * message are missing.
+   */
   #take(own: LocalStream, other: RemoteStream, incoming: Incoming, kind: string, content: Uint8Array | null): void {
     if (kind === 'end') {
       own.listener.left(other.session)
@@ -113,6 +138,7 @@ export class Receiver {
     if (incoming === other.toThis) this.#report(own, other, false)
   }
 
+  /** Delivers a shared value, unless the same or a newer version is known. */
   #show(own: LocalStream, other: RemoteStream, { version, content }: Shared): void {
     if (!other.isNews(version)) return
     other.isStale = false
@@ -120,6 +146,10 @@ export class Receiver {
     own.listener.shared(other.session, other.shared.content)
   }
 
+  /**
+   * Acknowledges direct messages, for flow control: once enough bytes have arrived, or immediately
+   * if `isUrgent`.
+   */
   #report(own: LocalStream, other: RemoteStream, isUrgent: boolean): void {
     const number = other.toThis.report(isUrgent)
     if (number !== null) this.#sender.toOne(own, other, { kind: 'taken', number })
@@ -131,6 +161,10 @@ export class Receiver {
     return routes.streamOf(node, id)?.ended === false && routes.reaches(node)
   }
 
+  /**
+   * Reports that a page has left. Its record stays while its stream is still announced as open,
+   * because a route to it may return.
+   */
   #gone(own: LocalStream, other: RemoteStream): void {
     if (other.isListed) own.listener.left(other.session)
     other.goneAt = null
@@ -140,6 +174,12 @@ export class Receiver {
       own.others.delete(keyOf(other.node, other.id))
   }
 
+  /**
+   * Handles a page's `state` message. `last` numbers its last broadcast, and `number` its last
+   * direct message to this page. If the page is present and nothing is missing, only its shared
+   * value is updated. Otherwise both sequences restart, and the page joins, after leaving if it was
+   * listed.
+   */
   #stateArrived(own: LocalStream, other: RemoteStream, last: number, content: Uint8Array): void {
     const { shared, number, bytes } = decodeState(content)
     other.unanswered = 0
@@ -172,6 +212,7 @@ export class Receiver {
     this.#ask(own, other)
   }
 
+  /** Requests a page's state if that is due, with exponential backoff. */
   #ask(own: LocalStream, other: RemoteStream): void {
     if (other.askAt <= this.#time.now) {
       other.askAt = this.#time.now + backoff(ASK_AGAIN_AFTER, other.unanswered++, ASK_AGAIN_MAX)

@@ -83,8 +83,12 @@ export class Incoming {
  */
 type State = 'awaited' | 'here' | 'lost' | 'ended'
 
-/** This page's record of another page that has the same channel open. */
+/**
+ * This page's record of another page that has the same channel open. That page's `state` message
+ * has its last sequence numbers and its *shared value* (presence state, such as a cursor).
+ */
 export class RemoteStream {
+  /** The other page's id in the routing graph. */
   readonly node: NodeId
   /** The other page's id for its stream. */
   readonly id: number
@@ -102,6 +106,7 @@ export class RemoteStream {
   shared: Shared = { version: 0, content: EMPTY }
   /** True if the page has a newer shared value, which was lost in transit. */
   isStale = false
+  /** The incoming broadcasts of the other page, and its direct messages to this one. */
   readonly toAll = new Incoming(TO_ALL_BYTES_MAX)
   readonly toThis = new Incoming(TO_ONE_BYTES_MAX)
   /**
@@ -124,6 +129,7 @@ export class RemoteStream {
     return distance(this.shared.version, version) > 0
   }
 
+  /** True if the page is in the list of other pages that the application sees. */
   get isListed(): boolean {
     return this.state === 'here' || this.state === 'lost'
   }

@@ -14,15 +14,19 @@ import {
 import { Routes } from './routes.ts'
 
 /**
- * The link-state router of one node, which is a page or a replica. It floods announcements, and
- * queues messages for the next hop. It has no clock and does no I/O: its host sends what is queued
- * for the neighbours in `ready`.
+ * The link-state router of one node, which is a page or a replica. It floods *announcements* (each
+ * node's links and open channels), and queues messages for the next hop, which is called a `way`.
+ * It has no clock and does no I/O: its host sends what is queued for the neighbours in `ready`.
+ *
+ * A *shared value* is a page's presence state, such as its cursor. Queued ones are sent less often
+ * unless their link is *watched*, which means that they are for a visible page.
  */
 export class Router {
   readonly self: NodeId
   readonly routes: Routes
   /** The neighbours that may have queued output. The host empties this set. */
   readonly ready = new Set<NodeId>()
+  /** Increases with each restart of this node, so that its announcements supersede earlier ones. */
   readonly #life: number
   readonly #session: SessionId
   readonly #links = new Map<NodeId, FairQueue>()
@@ -37,6 +41,7 @@ export class Router {
     this.routes = new Routes(self)
   }
 
+  /** Adds a neighbour, and sends it all known announcements. */
   linkOpened(peer: NodeId): void {
     const link = new FairQueue()
     this.#links.set(peer, link)
@@ -126,6 +131,7 @@ export class Router {
     }
   }
 
+  /** Floods the announcement of `node` to all neighbours except `from`. */
   #tell(node: NodeId, bytes: Uint8Array, from: NodeId): void {
     for (const [peer, link] of this.#links) {
       if (peer === from) continue
@@ -142,10 +148,13 @@ export class Router {
   relay(peer: NodeId, { kind, from, to, stream }: Routed, bytes: Uint8Array): boolean {
     if (hopsOf(bytes) >= HOPS_MAX) return true
     const channel = this.routes.streamOf(from, stream)?.channel ?? ''
+    // For a broadcast (`to` is 0), `onward` maps each next hop to whether a visible page is behind
+    // it.
     const onward = to === 0 ? this.routes.toAll(from, channel) : null
     const all = onward === null ? [this.routes.toOne(from, to as NodeId)] : [...onward.keys()]
     const routes = all.filter((way) => way !== null && way !== peer) as NodeId[]
     if (routes.length === 0) return true
+    // Increment the hop count.
     const own = passedOn(bytes)
     for (const way of routes) {
       this.push(way, from, own)

@@ -1,6 +1,7 @@
 import { FORGET_AFTER, NODES_MAX } from './limits.ts'
 import type { Announcement, NodeId, Stream } from './messages.ts'
 
+/** A node's latest announcement, and its *streams* (the channels that it has open) by id. */
 interface Known {
   readonly announcement: Announcement
   readonly streams: ReadonlyMap<number, Stream>
@@ -26,6 +27,7 @@ export class Routes {
   readonly #known = new Map<NodeId, Known>()
   /** The cached shortest-path tree of each sender, as a map from each node to its predecessor. */
   readonly #trees = new Map<NodeId, ReadonlyMap<NodeId, NodeId>>()
+  /** The cached results of `toAll`, by sender and channel. */
   readonly #toAll = new Map<string, Onward>()
 
   constructor(self: NodeId) {
@@ -34,7 +36,8 @@ export class Routes {
 
   /**
    * Stores an announcement. Returns false if it is not newer than the stored one, or if there are
-   * too many nodes.
+   * too many nodes. Announcements are ordered by `life`, which increases when the node restarts,
+   * and then by `version`.
    */
   learn(announcement: Announcement): boolean {
     const { node, life, version, streams, links } = announcement
@@ -91,6 +94,7 @@ export class Routes {
    */
   toOne(from: NodeId, to: NodeId): NodeId | null {
     const tree = this.#treeOf(from)
+    // Walk from the receiver back towards the sender, until this node is the predecessor.
     for (let at: NodeId | undefined = to; at !== undefined && at !== this.#self; ) {
       const before = tree.get(at)
       if (before === this.#self) return at
@@ -126,6 +130,7 @@ export class Routes {
    * of its ends have announced it.
    */
   #grow(from: NodeId): ReadonlyMap<NodeId, NodeId> {
+    // `before` maps each node to its predecessor. `reached` is the current level of the search.
     const before = new Map<NodeId, NodeId>()
     let reached: NodeId[] = [from]
     while (reached.length > 0) {

@@ -20,6 +20,10 @@ type ToOne = Pick<Routed, 'kind' | 'number'> & Partial<Pick<Routed, 'part' | 'co
 /**
  * The sending half of a page's channel protocol. It splits messages into numbered parts, applies
  * backpressure, and rate-limits shared values (presence state, such as a cursor).
+ *
+ * A *stream* is one channel that one page has open: `own` is this page's, and `other` or `to`
+ * another page's. Broadcasts have one sequence (`own.last`), and the direct messages to each page
+ * have their own (`to.sent`).
  */
 export class Sender {
   readonly #router: Router
@@ -37,6 +41,7 @@ export class Sender {
   share(own: LocalStream, content: Uint8Array): void {
     const at = this.#shareAt(own)
     const late = this.#time.now - at
+    // Track a moving average of how late held-back values are sent, as a sign of a busy machine.
     if (late >= 0 && own.nextShared !== null) own.late += (Math.min(late, LATE_MAX) - own.late) / 8
     own.nextShared = content
     if (late < 0) this.#time.due(at)
@@ -52,6 +57,7 @@ export class Sender {
     return sharedAt + Math.max(SHARE_EVERY, busy, others.size)
   }
 
+  /** Broadcasts a shared value now, as its next version. */
   #show(own: LocalStream, content: Uint8Array): void {
     own.nextShared = null
     own.sharedAt = this.#time.now
@@ -111,6 +117,7 @@ export class Sender {
     this.#time.due(own.checkAt)
   }
 
+  /** Broadcasts a message part, or the end of the stream, with the next sequence number. */
   toAll(own: LocalStream, kind: 'post' | 'end', content: Uint8Array = EMPTY, part: Part = 'whole'): void {
     own.last = (own.last + 1) >>> 0
     this.#wasSent(own)
@@ -122,6 +129,7 @@ export class Sender {
     this.#router.push(this.#replica, this.#router.self, bytes)
   }
 
+  /** Queues a broadcast as it is, unless no other page is in the channel. */
   #toAll(own: LocalStream, message: Pick<Routed, 'kind' | 'number' | 'part' | 'content'>): void {
     if (own.others.size === 0) return
     const bytes = this.#encode({ ...message, to: 0, stream: own.id, target: 0 })
@@ -132,6 +140,10 @@ export class Sender {
     return encodeRouted({ ...message, from: this.#router.self })
   }
 
+  /**
+   * True if the link has room and, for a direct message, the flow control window is open.
+   * `to.taken` counts the bytes that the receiver has acknowledged.
+   */
   #maySend(to: RemoteStream | null): boolean {
     // A message for a page that is gone must not block the messages behind it.
     const isTaken = to === null || !to.isListed || (to.sent.bytes - to.taken) >>> 0 < WINDOW_BYTES

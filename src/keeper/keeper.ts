@@ -232,6 +232,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     return (await backgroundChunk()).forget(options, (terms) => Keeper.#open(terms))
   }
 
+  /** Opens a keeper, and starts its background work (`attend`), such as listening for `forget`. */
   static async #open(options: CheckedOptions): Promise<Keeper> {
     const keeper = await openKeeper(options, (parts) => new Keeper(parts))
     const end = (reason: string): void => {
@@ -813,6 +814,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   async recover(options: { readonly force: true }): Promise<Keeper> {
     const { demandForce } = await backgroundChunk()
     demandForce(options)
+    // `fork` is this ensemble's id. Opening with it creates a new ensemble from that one's data.
     const fork = await this.#parts.backend.ensembleToFork()
     // `close` or another `recover` was called meanwhile. Two recovered ensembles would never merge.
     if (this.#closing !== null) throw new KeeperError('Closed')

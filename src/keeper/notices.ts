@@ -26,6 +26,7 @@ export class Notices {
   readonly told: TimedNotice[] = []
   readonly #ensemble: string
   readonly #tell: (notice: Notice) => void
+  /** The codes of the reported waits that have not ended yet. */
   readonly #waits = new Set<Notice['code']>()
   /** Resolves when all earlier notices have been delivered. Null if no name lookup is pending. */
   #naming: Promise<void> | null = null
@@ -39,6 +40,10 @@ export class Notices {
     }
   }
 
+  /**
+   * Emits a notice, after looking up device names if it mentions replicas, and after all earlier
+   * notices.
+   */
   readonly say = (notice: Notice): void => {
     if (WAITS.includes(notice.code)) this.#waits.add(notice.code)
     const client = NAMES_REPLICA.test(notice.message) ? this.client : null

@@ -47,6 +47,10 @@ interface OpenedKeeper extends EventTarget {
 /**
  * Starts the backend, constructs the keeper with `make`, and resolves with it once it has a
  * session. Rejects as `Keeper.open` does.
+ *
+ * It also calls `onCopy` with read-only *copies* of this browser's data: the stored tree if the
+ * session is slow to come, and any old tree that was *set aside* because the ensemble continued
+ * without it, as after a restore from a backup.
  */
 export async function openKeeper<K extends OpenedKeeper>(
   options: CheckedOptions,
@@ -76,6 +80,8 @@ export async function openKeeper<K extends OpenedKeeper>(
     dispatch('progress', detail)
     if (onProgress !== undefined) attempt(() => onProgress(detail))
   }
+  // Close this page's earlier keepers of this ensemble that have lost a session, which would
+  // otherwise stay active beside the new one.
   const othersEnded = endRenewed(options)
   const listener: TabListener = { ensemble: (detail) => dispatch('ensemble', detail), notice, progress }
   const backend = await startBackend({ ...options, signal }, listener).catch((error: unknown) => {
@@ -83,6 +89,7 @@ export async function openKeeper<K extends OpenedKeeper>(
   })
   let client: (() => ZnodeClient) | null = null
   let isLate = false
+  // Offers the stored tree, if there is one and `open` still has no session after `LATE_MS`.
   const offerOwn = (): void => {
     if (!isLate || opened || client === null || backend.holdsData !== true || onCopy === undefined) return
     const copy = copyOf(client())
@@ -118,8 +125,10 @@ export async function openKeeper<K extends OpenedKeeper>(
     keeper = make(parts)
     await sessions.connected({ signal })
     const { sessionId, sessionTimeout } = sessions.client
+    // Hold the session's Web Lock, by which other tabs detect a crash of this page.
     await Promise.all([othersEnded, backend.holdSession(sessionToHex(sessionId), sessionTimeout)])
     retired.signal.throwIfAborted()
+    // Do the same for each later session, and report slow reconnections.
     attendSessions(sessions, backend, options, notices.late)
     backend.whenPageCloses?.(() => void sessions.close('The page was closed.'))
     opened = true
@@ -145,6 +154,7 @@ const copyOf = (client: ZnodeClient): OwnCopy => ({
   getChildren: (path) => client.getChildren(path),
 })
 
+/** Creates the sessions on top of the backend, and the context that recipes and queues use. */
 function partsOf(
   options: CheckedOptions,
   backend: Backend,
@@ -204,7 +214,10 @@ async function startTab(
   const { ensemble, voters, keepVote = false, handoverAfterHidden, worker } = options
   const signaling = await setUpSignaling(options, (code, message) => listener.notice({ code, message }))
   const { key, acrossBrowsers } = signaling
+  // `linkKey` is the key by which the two ends of a link prove that they know the secret.
   const secret = key === null && !acrossBrowsers ? {} : { linkKey: key?.link ?? null }
+  // Starts one worker. `how` says whether its replica creates or joins an ensemble. `left` aborts
+  // if the page enters the back/forward cache in a browser that would suspend the worker.
   const startUnless = (left: AbortSignal, ...[how]: Parameters<Start>): ReturnType<Start> => {
     const phone = isPhone(navigator)
     const terms = { ensemble, voters, keepVote, handoverAfterHidden, phone, known, ...secret, ...how }
@@ -219,15 +232,19 @@ async function startTab(
       left.addEventListener('abort', () => entered[0].terminate())
       return entered
     }
+    // If WebKit has lost its database process, retry from a new iframe, which can open databases.
     const startIn = (make: () => Worker) =>
       startOnce(make).catch(async (error: unknown) => {
         if (!SERVER_LOST.test(String(error))) throw error
         const { inNewDocument } = await loadChunk('storage', import('./tab/closed-storage.ts'))
         return startOnce(() => inNewDocument(make))
       })
+    // `withOwnWorker` uses the library's worker file, and falls back to an inline copy of it.
     return worker === undefined ? withOwnWorker(startIn) : startIn(worker)
   }
   try {
+    // `joinEnsemble` may start several workers until it has the right ensemble. `whileShown` runs
+    // it again when the page returns from the back/forward cache.
     const [host, started] = await whileShown((left) =>
       joinEnsemble(signaling, options, (how) => startUnless(left, how), listener.notice),
     )

@@ -31,7 +31,8 @@ export async function endRenewed(options: CheckedOptions): Promise<void> {
 
 /**
  * Tracks the sessions that a keeper gets after its first one. It acquires each session's Web Lock,
- * emits a notice if connecting takes long, and records lost sessions for `endRenewed`.
+ * by which other tabs detect a crash of this page, emits a notice if connecting takes long, and
+ * records lost sessions for `endRenewed`.
  */
 export function attendSessions(
   sessions: Sessions,

@@ -16,6 +16,7 @@ import { recordOfLease } from '../tasks/queue-paths.ts'
 import { returnTasks } from '../tasks/worker/return-tasks.ts'
 import { ownerKind, ttlOf } from '../tree/owner.ts'
 
+/** A queued input of the server. Running it returns the commands to carry out. */
 type Fact = () => readonly ServerOrder[]
 
 /**
@@ -40,7 +41,9 @@ const pause = setTimeout
 export class MemoryServer {
   readonly #clock: Clock
   readonly #server = new Server({
+    // A page that closes gracefully returns its running tasks to their queues.
     lastRequests: (ephemerals, read) => returnTasks(ephemerals, read).map(multiPacket),
+    // The watch event that assigns a task to a worker includes the task's record.
     nodeToBringWith: recordOfLease,
   })
   readonly #pipes = new Map<ConnectionId, FramePipe>()
@@ -76,7 +79,8 @@ export class MemoryServer {
 
   /**
    * Registers the task dispatcher's listener for the changes below a path, replacing the previous
-   * listener.
+   * listener, which is called with null. It gets each change once it is *prepared*: validated and
+   * given a zxid, but not yet applied.
    */
   followPrepared(below: string, listener: PreparedListener): void {
     this.#listener?.(null)
@@ -147,12 +151,14 @@ export class MemoryServer {
           this.#inbox.push(() => this.#server.synced(order.tag))
           break
         case 'checkKey':
+          // Verify the signature with which a client proves that it has a private key.
           void provenKey(order.proof).then((key) => this.#enqueue(() => this.#server.keyChecked(order.connection, key)))
           break
       }
     }
   }
 
+  /** Turns a write request into a transaction with the next zxid, and queues it to be applied. */
   #prepare(request: Uint8Array): void {
     const zxid = nextZxid(this.#zxid)
     this.#zxid = zxid

@@ -95,6 +95,7 @@ export function keepName(name: string, keeper: Keeper): void {
   const look = async (): Promise<void> => {
     const { ensemble, ensembleId, replica, links } = await keeper.inspect()
     if (replica === named) return
+    // `here` are the replicas that this browser stores. Any other peer is in another browser.
     const here = await storedReplicas(ensemble, ensembleId as EnsembleId)
     if (!links.some(({ peer, state }) => state === 'open' && !here.includes(peer))) return
     await writeName(name, replica, keeper)

@@ -24,22 +24,27 @@ const SEARCH_MAX = 10_000
 const GIVE_MAX = 10_000
 /** How long to wait for the other pages of this browser to close their keepers, in milliseconds. */
 const END_MAX = 5000
+/** The interval between attempts, in milliseconds. */
 const RETRY = 250
+/** The maximum number of heirs that get a vote. */
 const VOTERS_MAX = 5
 
 type Open = (options: CheckedOptions) => Promise<Keeper>
 
 /**
  * Transfers the votes, closes all keepers and deletes the data. `open` opens a temporary keeper for
- * the transfer.
+ * the transfer, which `force` skips. Rejects with `BadArguments`, before deleting anything, if no
+ * heir takes over.
  */
 export async function forget(given: KeeperOpenOptions & { readonly force?: boolean }, open: Open): Promise<void> {
   const { ensemble: name, signal } = given
+  // Reuse the options with which this page opened the ensemble, such as its secret.
   const { signal: _, onNotice: __, fork: ___, ...before } = openedWith(name) ?? checkOpenOptions({ ensemble: name })
   const options = { ...before, ...given }
   if (options.server !== undefined || options.role === 'client')
     throw new KeeperError('Unsupported', 'A page without a replica holds nothing of its ensemble.')
   checkPlatform('member', false)
+  // Without a stored log, only the record of `Keeper.openGroup` in localStorage may be left.
   if ((await ensemblesHere(name)).size === 0) return forgetGroup(name)
   const keeper = given.force === true ? null : await openHere(options, open)
   try {
@@ -76,8 +81,9 @@ async function openHere(options: CheckedOptions, open: Open): Promise<Keeper> {
 }
 
 /**
- * True if only a signaling server votes. It then has every committed write, so other devices can
- * continue from its log. During a change of voters it may still lack some, so the result is false.
+ * True if only a signaling server votes (such a voter is called a *witness*). It then has every
+ * committed write, so other devices can continue from its log. During a change of voters (`joint`)
+ * it may still lack some, so the result is false.
  */
 export async function votesAtServer(keeper: Keeper): Promise<boolean> {
   const { ensembleId, voters, joint } = await keeper.inspect()
@@ -95,6 +101,7 @@ async function heirsOf(keeper: Keeper): Promise<{ readonly linked: ReplicaId[]; 
   return { linked, voting: voters.filter((id) => !here.includes(id)) }
 }
 
+/** Waits up to `SEARCH_MAX` for links to heirs. Resolves with those heirs, or with none. */
 async function untilHeirs(keeper: Keeper, signal: AbortSignal | undefined): Promise<readonly ReplicaId[]> {
   for (const until = performance.now() + SEARCH_MAX; ; await wait(RETRY)) {
     const { linked } = await heirsOf(keeper)
@@ -103,6 +110,7 @@ async function untilHeirs(keeper: Keeper, signal: AbortSignal | undefined): Prom
   }
 }
 
+/** Builds the error for when there is no heir. It names the devices that could not continue. */
 async function theEnd(keeper: Keeper): Promise<KeeperError> {
   const devices = await devicesElsewhere(keeper)
   const whose =
@@ -127,6 +135,7 @@ async function endOthers(name: string, keeper: Keeper | null): Promise<void> {
   const until = performance.now() + END_MAX
   for (const ensemble of await ensemblesHere(name)) {
     const own = replica === null ? '' : replicaLock({ ensemble, replica })
+    // Not a busy loop: `runsElsewhere` waits for the Web Locks of the other pages' replicas.
     while ((await runsElsewhere(ensemble, own)) && performance.now() < until);
   }
 }
@@ -142,6 +151,7 @@ async function giveVotes(keeper: Keeper, signal: AbortSignal | undefined): Promi
     const { linked, voting } = await heirsOf(keeper)
     const { role, leader } = await keeper.inspect()
     if (leader !== null && (voting.includes(leader) || linked.includes(leader))) return
+    // Prefer heirs that are voters already.
     const present = voting.filter((id) => linked.includes(id))
     const heirs = (present.length > 0 ? present : linked).slice(0, VOTERS_MAX)
     try {

@@ -7,8 +7,9 @@ import type { HeldFiles, Started } from '../../replica/service/service-api.ts'
 import type { Inspection } from '../api.ts'
 
 /**
- * Builds the result of `Keeper.inspect` from the worker's state and the page's connections. `vote`
- * supplies the name of a voting signaling server, which is listed like a device.
+ * Builds the result of `Keeper.inspect` from the replica's identity (`started`), the worker's state
+ * and the page's connections. The type `Inspection` documents each field. `vote` supplies the name
+ * of a voting signaling server, which is listed like a device.
  */
 export function inspection(
   name: string,

@@ -40,9 +40,12 @@ export async function heldEnsembleToFork(options: CheckedOptions, start: typeof 
     progress: () => undefined,
     notice: (notice) => attempt(() => onNotice(notice)),
   }
+  // `heldHere` uses only the stored data: the page neither creates an ensemble nor searches for
+  // one.
   const tab = await start({ ...options, heldHere: true }, listener)
   try {
     await tab.join()
+    // This rejects if a quorum forms, or if other pages of this browser have the ensemble open.
     return await tab.ensembleToFork()
   } finally {
     await tab.close()

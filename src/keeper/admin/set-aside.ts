@@ -34,6 +34,7 @@ export async function offerCopies(
  * copy.
  */
 function readsOf(id: string, held: SetAsideCopies): Omit<OwnCopy, 'setAside'> {
+  // Runs one read. `send` encodes it and decodes its reply, as for a connected client.
   const read = <T>(path: string, send: (requests: Requests) => Promise<T>): Promise<T> =>
     new Promise((resolve, reject) => {
       checkPath(path)
@@ -52,6 +53,8 @@ function readsOf(id: string, held: SetAsideCopies): Omit<OwnCopy, 'setAside'> {
         const answered = (): void => {
           if (!call.done) reject(why)
         }
+        // `OfflineReads` passes a call to `answer` instead of a server. If it finishes without
+        // settling the call, `answer` has failed, and `why` is its error.
         new OfflineReads(
           answer,
           () => true,

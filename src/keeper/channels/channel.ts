@@ -129,6 +129,7 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
   onleave: ((event: ChannelPresence<Shared>) => void) | null = null
   /** The handler of the `change` event. */
   onchange: ((event: Event) => void) | null = null
+  /** The subscription, or null until the lazy chunk has loaded. */
   #line: Subscription | null = null
   /** Calls that were made before the lazy chunk loaded. They are replayed in order. */
   #early: { readonly isMessage?: boolean; readonly call: (line: Subscription) => void }[] = []
@@ -268,6 +269,10 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
     else this.#line.leave(this.#user)
   }
 
+  /**
+   * Runs `act` on the subscription or, before the lazy chunk has loaded, queues it with a copy of
+   * `value`. `argument` names the value in errors, and `limit` is its maximum size in bytes.
+   */
   #call(argument: string, value: unknown, limit: number, act: (line: Subscription, value: unknown) => void): void {
     if (this.#state === 'closed') throw new KeeperError('Closed', `The channel ${this.name} was closed.`)
     if (this.#line !== null) return act(this.#line, value)
@@ -284,6 +289,7 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
     this.#early.push({ isMessage: argument === 'data', call: (line) => act(line, copy) })
   }
 
+  /** Calls the event's `on…` property, such as `onmessage`. */
   #callHandler(event: Event): void {
     try {
       this[`on${event.type}` as 'onchange']?.(event)

@@ -45,9 +45,12 @@ export class RelayConnection {
   readonly #lines = new Map<string, SharedSubscription>()
   /** The protocol state of the current link. Null while there is no link. */
   #endpoint: Endpoint | null = null
+  /** Pulls the endpoint's output onto the link, with backpressure, and packs it into frames. */
   #links = new PulledLinks<NodeId>(LINK_BYTES)
   #link: ByteChannel | null = null
+  /** Counts the links so far, so that a new endpoint's routing announcements supersede the old. */
   #connections = 0
+  /** True once the keeper is closed. */
   #isOver = false
   #isHidden = false
   readonly #over = new AbortController()
@@ -55,6 +58,7 @@ export class RelayConnection {
   /** The number of message bytes that are queued in this page. */
   #unsent = 0
   #sendsSoon = false
+  /** The deadline of the pending timer, which `#stopWaiting` cancels. */
   #wakeAt = Number.POSITIVE_INFINITY
   #stopWaiting = (): void => undefined
 
@@ -140,6 +144,7 @@ export class RelayConnection {
     })
   }
 
+  /** Sends as much as the link accepts, and sets a timer for the endpoint's next deadline. */
   #send(endpoint: Endpoint): void {
     const { ready } = endpoint.router
     do {
@@ -160,6 +165,7 @@ export class RelayConnection {
   #heard(act: (endpoint: Endpoint) => void): void {
     this.turn((endpoint) => {
       act(endpoint)
+      // With a `goneAfter` of 0, departures are due immediately, so report them without a timer.
       if (this.#parts.goneAfter === 0 && endpoint.time.dueAt <= endpoint.time.now) endpoint.ticked()
     })
     for (const line of [...this.#lines.values()]) line.flush()
@@ -173,6 +179,7 @@ export class RelayConnection {
     this.#heard((endpoint) => endpoint.ticked())
   }
 
+  /** Waits for a session and opens a link for it, retrying until the keeper closes. */
   async #connect(): Promise<void> {
     const { sessions, clock, connect } = this.#parts
     for (;;) {
@@ -204,6 +211,7 @@ export class RelayConnection {
     link.send(HELLO)
   }
 
+  /** Completes the handshake: creates a new endpoint, and reopens all subscriptions on it. */
   #connected(link: ByteChannel, session: SessionId, replica: NodeId): void {
     this.#session = session
     this.#links = new PulledLinks(LINK_BYTES)

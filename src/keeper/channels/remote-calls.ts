@@ -35,10 +35,15 @@ type Remote = (...args: unknown[]) => Promise<unknown>
  * RPC between pages, for `keeper.services`: calls functions of other pages, and runs the functions
  * that this page offers. Names are looked up in the Map that was passed to `offer`, so a caller can
  * reach nothing else in the page.
+ *
+ * Pages are identified by their session ids. Messages may be lost. After a possible loss, the
+ * called page sends `recheck`, the caller lists the calls that it is `waiting` for, and those that
+ * are not running fail with ConnectionLoss. Calls are never resent.
  */
 export class RemoteCalls implements Calls, ChannelUser {
   /** Null for a client of ZooKeeper servers, which do not forward calls. */
   readonly #connection: RelayConnection | null
+  /** This page's subscription to the RPC channel. Its `others` are the pages that can be called. */
   readonly #line: SharedSubscription | null
   readonly #offers = new Map<string, Functions>()
   /** This page's outgoing calls that await a response, by call number. */
@@ -63,6 +68,9 @@ export class RemoteCalls implements Calls, ChannelUser {
     this.#line?.enter(this)
   }
 
+  /**
+   * Makes `functions` callable under a service instance's id. Returns a function that undoes it.
+   */
   offer(id: string, functions: Functions): () => void {
     this.#offers.set(id, functions)
     this.#hasOffered = true
@@ -71,6 +79,10 @@ export class RemoteCalls implements Calls, ChannelUser {
     }
   }
 
+  /**
+   * Waits for a usable instance of a service, picks one at random, and resolves with its client
+   * object. `watch` yields the registered instances whenever they change.
+   */
   async get(
     service: string,
     watch: (signal: AbortSignal) => AsyncIterable<readonly ServiceInstance[]>,
@@ -105,6 +117,7 @@ export class RemoteCalls implements Calls, ChannelUser {
     }
   }
 
+  /** Handles an event of the RPC channel. */
   tell(event: Parameters<ChannelUser['tell']>[0], about: object): void {
     const { data, from, page } = about as { data: CallMessage; from: SessionId; page: SessionId }
     if (event === 'message') return this.#received(data, from)
@@ -131,6 +144,7 @@ export class RemoteCalls implements Calls, ChannelUser {
     return page === this.#line?.session || this.#line?.others.some((other) => other.page === page) === true
   }
 
+  /** Returns an instance's client object: its plain data, plus a stub for each function. */
   #objectOf(service: string, { id, session, payload, functions }: ServiceInstance): unknown {
     if (functions === undefined) return payload
     const remote = (name: string): Remote => {
@@ -139,6 +153,10 @@ export class RemoteCalls implements Calls, ChannelUser {
     return { ...(payload as object), ...Object.fromEntries(functions.map((name) => [name, remote(name)])) }
   }
 
+  /**
+   * Calls a function of another page, and settles with its response. AbortSignals cannot be sent,
+   * so the call lists their positions, and an `abort` message follows if one aborts.
+   */
   async #call(page: SessionId, id: string, name: string, args: readonly unknown[]): Promise<unknown> {
     const connection = this.#connection
     if (connection === null) throw new KeeperError('Unsupported', NO_CALLS)
@@ -157,6 +175,8 @@ export class RemoteCalls implements Calls, ChannelUser {
           const abort = (): void => {
             const message = { kind: 'abort', call, signal: at, reason: signal.reason } as const
             this.#post(page, message).catch(() => this.#notify(page, { ...message, reason: textOnly(signal.reason) }))
+            // Reject after a grace period. `after` returns the function that cancels this timer,
+            // which runs when the call is over.
             over.signal.addEventListener(
               'abort',
               connection.clock.after(ABORT_GRACE, () => reject(signal.reason)),
@@ -230,6 +250,10 @@ export class RemoteCalls implements Calls, ChannelUser {
     return called
   }
 
+  /**
+   * Runs an incoming call, and responds with its result or error. An error that cannot be encoded
+   * is reduced to its name and message.
+   */
   async #run({ call, id, name, args, signals }: Call, from: SessionId): Promise<void> {
     const controllers = new Map(signals.map((at) => [at, new AbortController()]))
     const given = args.map((arg, at) => controllers.get(at)?.signal ?? arg)

@@ -26,7 +26,11 @@ interface Waiting {
 /**
  * This page's subscription to one channel name. All Channel objects of that name share it, and are
  * called its *users*. It encodes and queues their messages, and turns the events of the protocol's
- * stream into channel events. It survives reconnections to the replica.
+ * stream (`joined`, `left`, `said` …) into channel events. It survives reconnections to the
+ * replica.
+ *
+ * A *shared value* is a page's presence state, such as its cursor. `connection.turn` runs a
+ * function on the protocol's endpoint, and does nothing while there is no link to the replica.
  */
 export class SharedSubscription implements Subscription, StreamListener {
   readonly name: string
@@ -34,11 +38,14 @@ export class SharedSubscription implements Subscription, StreamListener {
   readonly #connection: RelayConnection
   /** The protocol's stream for this channel. Null while there is no link to the replica. */
   #stream: LocalStream | null = null
+  /** The other pages in the channel, each with its shared value. */
   readonly #pages = new Map<SessionId, OtherPage<unknown>>()
   readonly #waiting: Waiting[] = []
   /** The cached value of `others`. Null if the list has changed since the last `change` event. */
   #others: readonly OtherPage<unknown>[] | null = []
+  /** True once the first list of other pages has arrived on the current link. */
   #isListed = false
+  /** The encoded shared value that other pages see, or empty. */
   #shared: Uint8Array = new Uint8Array(0)
   /**
    * The value that each user shares, most recent last. `content` is null until the user's first
@@ -62,6 +69,7 @@ export class SharedSubscription implements Subscription, StreamListener {
     return this.#others ?? [...this.#pages.values()]
   }
 
+  /** Adds a user, opens the stream if necessary, and replays the current state to the user. */
   enter(user: ChannelUser): void {
     this.#users.add(user)
     // Clear any shared value that the previous user left behind while its messages were still
@@ -102,6 +110,7 @@ export class SharedSubscription implements Subscription, StreamListener {
   share(by: ChannelUser, value: unknown): void {
     if (this.#refusal !== null) throw this.#refusal
     const content = encodeValue('value', value, SHARED_BYTES_MAX)
+    // Reinsert the user's entry, so that it becomes the most recent one.
     const share = { content: this.#shares.get(by)?.content ?? null }
     this.#shares.delete(by)
     this.#shares.set(by, share)
@@ -121,6 +130,7 @@ export class SharedSubscription implements Subscription, StreamListener {
     this.#post()
   }
 
+  /** Publishes the value that was shared most recently by any user. */
   #showShared(): void {
     const latest = [...this.#shares.values()].findLast(({ content }) => content !== null)?.content ?? new Uint8Array(0)
     // Skip an unchanged value, because UI components may call `share` on every render.
@@ -197,6 +207,7 @@ export class SharedSubscription implements Subscription, StreamListener {
     this.#tell('state', () => ({}))
   }
 
+  /** Handles the replica's denial of access: the channel fails, and queued messages are dropped. */
   refused(): void {
     const path = `/tk/channels${this.name}`
     this.#refusal = new KeeperError('NoAuth', `${path}: this page needs the permissions read and write there.`, {
@@ -246,6 +257,10 @@ export class SharedSubscription implements Subscription, StreamListener {
     }
   }
 
+  /**
+   * Hands queued messages to the endpoint in order, up to the first whose Blobs are still being
+   * read. Ends the subscription if neither users nor messages are left.
+   */
   #post(): void {
     this.#tellHere()
     // Wait for the first list of other pages, unless this page is being unloaded or frozen. It may

@@ -31,6 +31,7 @@ interface PartHead {
  */
 export function encodeValue(argument: string, value: unknown, limit: number): Uint8Array | Promise<Uint8Array> {
   const parts: Binary[] = []
+  // `toText` calls this for each binary part, and writes the numbered placeholder in its place.
   const take = (content: Binary): SentFile => new SentFile(parts.push(content))
   const { text, isJson } = toText(argument, value, 'whole', take)
   const last = textBytes(isJson ? JSON_TEXT : OTHER_TEXT, text)

@@ -20,6 +20,7 @@ export interface BlobChannelEvents {
   readonly closed: () => void
 }
 
+/** Describes a Blob of a message, in place of its content. */
 interface BlobNote {
   /** The id by which the receiver requests the Blob's bytes. */
   readonly id: number
@@ -74,12 +75,15 @@ export class BlobChannel {
   readonly #events: BlobChannelEvents
   /** Blobs that the other side may read, by id. */
   readonly #offered = new Map<number, Blob>()
+  /** The id of the last offered Blob. */
   #count = 0
   /** The queue of incoming messages whose Blobs are being fetched, one after the other. */
   #reading: Promise<void> = Promise.resolve()
   /** The tags of the messages in that queue, except for cancelled calls. */
   readonly #wanted = new Set<number>()
+  /** The piece that was requested last, which collects the incoming binary frames. */
   #piece: Piece | null = null
+  /** The queue of pieces that the other side has requested. */
   #sending: Promise<void> = Promise.resolve()
   #drained = (): void => undefined
 
@@ -93,6 +97,10 @@ export class BlobChannel {
     channel.onclose = () => this.close()
   }
 
+  /**
+   * Sends a message as JSON with placeholders for its Blobs, which stay here until the receiver has
+   * fetched them.
+   */
   post(message: FileMessage): void {
     const blobs: BlobNote[] = []
     const text = JSON.stringify(message, (_, part: unknown) => {
@@ -152,6 +160,10 @@ export class BlobChannel {
     }
   }
 
+  /**
+   * Sends the piece at offset `at` of an offered Blob in frames, pausing while the channel's buffer
+   * is full.
+   */
   async #send(id: number, at: number): Promise<void> {
     const content = this.#offered.get(id)
     if (content === undefined || !(at >= 0 && at < content.size)) return this.close()
@@ -171,7 +183,9 @@ export class BlobChannel {
     }
   }
 
+  /** Delivers an incoming message, after fetching its Blobs if it has any. */
   #take(text: string, blobs: readonly BlobNote[]): void {
+    // A first parse, for the tag. The Blobs' descriptions stand in for them until they are fetched.
     const message = parse(text, blobs)
     if (blobs.length === 0) return this.#events.received(message)
     const total = blobs.reduce((sum, { size }) => sum + size, 0)

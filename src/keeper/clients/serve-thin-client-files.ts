@@ -31,9 +31,11 @@ export function serveThinClientFiles(
   connect: (port: MessagePort) => Promise<unknown>,
 ): () => void {
   const { port1: files, port2 } = new MessageChannel()
+  /** The kind of each pending call, by tag. `keep` uploads a file, and `open` downloads one. */
   const calls = new Map<number, string>()
   /** The ids of files that this page's worker has reserved for a client of the previous release. */
   const kept: string[] = []
+  /** The highest tag so far, so that this relay's own calls can use fresh ones. */
   let tag = 0
   const channelOfBlobs = new BlobChannel(channel, {
     received: (message) => {
@@ -47,6 +49,7 @@ export function serveThinClientFiles(
       tell({ kind: 'progress', tag: message.tag, progress: { done, total: 2 * total } }),
     lost: (message) => tell(unreadable(message.tag)),
     closed: () => {
+      // Cancel the pending calls, and release the reserved files after a delay.
       for (const one of calls.keys()) files.postMessage({ tag: one, call: null })
       setTimeout(() => {
         for (const id of kept) files.postMessage({ tag: ++tag, call: { kind: 'drop', id } })
@@ -67,6 +70,7 @@ export function serveThinClientFiles(
     if (file?.ops !== undefined) kept.push(file.ref.id)
     tell(data)
   }
+  // Tag 0 answers the client's greeting: the file store is ready.
   connect(port2).then(
     () => tell({ kind: 'done', tag: 0 }),
     () => channelOfBlobs.close(),

@@ -21,6 +21,7 @@ export class ThinClientFiles implements FileKeeper {
    * Resolves with the file store of the connected member or, while there is none, of the next one.
    */
   #present: Promise<FileKeeper>
+  /** Resolves the pending `#present`. */
   #connected: (files: Promise<FileKeeper>) => void = () => undefined
   /** The channel to the member that was connected last. */
   #blobs: BlobChannel | null = null
@@ -80,14 +81,15 @@ export class ThinClientFiles implements FileKeeper {
 
   /**
    * Called for each new connection to a member. `channel` is the connection's data channel for
-   * files.
+   * files. Each message has a `tag`, the number of its call. Tag 0 is a greeting, and calls wait
+   * until the member has answered it.
    */
   connected(channel: RTCDataChannel): void {
     // Close the previous channel explicitly: it may fire no event if this page closed the
     // connection itself.
     this.#blobs?.close()
-    // `filesBehind` expects a MessagePort to a worker. It gets a stand-in that sends the messages
-    // over the data channel.
+    // `filesBehind` returns a proxy for a file store behind a MessagePort. It gets a stand-in port
+    // that sends the messages over the data channel.
     const port = {
       onmessage: null,
       postMessage: (_: unknown) => undefined,
@@ -116,6 +118,7 @@ export class ThinClientFiles implements FileKeeper {
       })
       this.#blobs = blobs
       port.postMessage = (message: { readonly tag: number; readonly call: unknown }) => {
+        // A null `call` cancels the call with this tag.
         if (message.call === null) blobs.forget(message.tag)
         blobs.post(message)
       }

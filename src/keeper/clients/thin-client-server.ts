@@ -25,6 +25,7 @@ export class ThinClientServer {
   ) {
     const { ensemble, replica: self, incarnation } = started
     this.#started = started
+    // Serves a client's data channel for the files of tasks. Returns a function that stops that.
     const files = (channel: RTCDataChannel): (() => void) => {
       let end = (): void => channel.close()
       // Load the file code on the client's first message. The client waits for a response before it
@@ -41,6 +42,8 @@ export class ThinClientServer {
       return () => end()
     }
     const about = { ensemble, self, incarnation, now: () => performance.now(), files }
+    // For each accepted client, `client` carries its ZooKeeper packets, and `talk` is its data
+    // channel for messages between pages. Both are bridged to the worker through MessagePorts.
     this.#acceptor = new ThinClientAcceptor({ ...parts, ...about }, (client, talk) => {
       const { port1, port2 } = new MessageChannel()
       const pipe = portPipe(port1)
@@ -63,6 +66,7 @@ export class ThinClientServer {
     this.#acceptor.ticked()
   }
 
+  /** Updates the role that is advertised to clients. A replica that is not serving accepts none. */
   changed(state: State): void {
     this.#acceptor.roleChanged(state.serving ? statusOf(this.#started.replica, state).stands : null)
   }

@@ -24,6 +24,7 @@ export class ThinClient extends ClientBackend {
   readonly #connector: ThinClientConnector
   /** The newest connection's port for channel messages and RPC, until `connectRelay` takes it. */
   #talk: MessagePort | null = null
+  /** The `connectRelay` calls that wait for the next connection. */
   readonly #waiting: (() => void)[] = []
 
   constructor(
@@ -47,6 +48,8 @@ export class ThinClient extends ClientBackend {
       openConnection: options.iceTransportPolicy === 'relay' ? openRelayedConnection : openRtcConnection,
       after: (ms, then) => clock.after(ms, then),
       random: () => Math.random(),
+      // Each new connection has two more data channels: `files` for the files of tasks, and `talk`
+      // for channel messages and RPC, which `relayed` wraps in a MessagePort.
       files: (channel) => files.connected(channel),
       talk: (channel) => {
         this.#talk = relayed(channel)

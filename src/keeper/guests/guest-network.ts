@@ -43,8 +43,12 @@ export async function guestNetwork(
   const failed = (message: string): void => notice({ code: 'LinkFailed', message })
   demandWebRtc()
   const { guestMedia, routeForGuests } = await networkChunk()
+  // `route` is a hash of the ensemble's name, by which signaling servers partition connections.
   const route = await routeForGuests(options)
+  // The open signaling connections (`media`), each with the number of invitation links on it.
   const connections = new Set<{ readonly media: Promise<GuestMedia>; links: number }>()
+  // Accepts the guests of one invitation link until `signal` aborts. Their signaling topic is
+  // derived from the link's `id` and `key`.
   const listen = async (...[{ id, key }, accept, signal]: Parameters<GuestNetwork['listen']>): Promise<void> => {
     const free = [...connections].find(({ links }) => links < LINKS_PER_CONNECTION)
     const connection = free ?? { media: guestMedia(options, route, failed), links: 0 }
@@ -58,6 +62,8 @@ export async function guestNetwork(
         ...{ ensemble: id as EnsembleId, self: randomReplica(crypto), incarnation: 1, now: () => performance.now() },
         ...{ iceServers, openConnection: connectionsBy(options) },
       },
+      // `pipe` carries the guest's messages. `talk` is another data channel of the connection,
+      // which is used only to detect its end.
       (pipe, talk) => {
         pipes.add(pipe)
         talk.addEventListener('close', () => pipes.delete(pipe))
@@ -74,6 +80,7 @@ export async function guestNetwork(
     signal.addEventListener('abort', close)
     // Close the connections explicitly, so that guests notice immediately and not after a timeout.
     addEventListener('pagehide', () => pipes.forEach((pipe) => void pipe.close()), { signal })
+    // The acceptor answers only once it has a role. This one is nominal: guests use no replica.
     acceptor.roleChanged('leads')
     await acceptor.join()
   }

@@ -54,6 +54,8 @@ const NO_PATH: Notice = {
  */
 export async function startGuest(link: string | URL, given: unknown, options: WorkForOptions = {}): Promise<Guest> {
   const { slots = 1, onNotice = ({ message }: Notice) => warn(message), ...own } = checkOptions(options, WORK_FOR)
+  // The link has its own `id` and key (`secret`), from which the signaling topic is derived.
+  // `route` identifies the ensemble to signaling servers, and `until` is the link's expiry.
   const { role, id, secret, signaling, route = '', until = Number.POSITIVE_INFINITY } = readInvitation(link)
   if (role !== 'worker' || secret === null) throw refuse('link', `is that of a ${role}: open it with Keeper.join`)
   if (signaling.length === 0 && own.signaling === undefined)
@@ -62,14 +64,18 @@ export async function startGuest(link: string | URL, given: unknown, options: Wo
   if (typeof onNotice !== 'function') throw refuse('onNotice', 'must be a function')
   const { signal, device } = own
   const known = Object.fromEntries(Object.entries(own).filter(([name]) => name in WORK_FOR))
+  // Validate the network options as `Keeper.open` would.
   const network = checkOpenOptions({ ...known, signaling: own.signaling ?? signaling, ensemble: id, secret })
   if (until <= Date.now()) throw new KeeperError('NoAuth', 'This link has expired: ask for a new one.')
   demandWebRtc()
 
   const told = new Set<string>()
+  // Emits each distinct notice only once.
   const tell = (notice: Notice): void => {
     if (told.size < NOTICES_MAX && told.size < told.add(notice.message).size) attempt(() => onNotice(notice))
   }
+  // `media` are the signaling and ICE servers. A guest connects through them as a page without a
+  // replica (a *thin client*) does.
   const media = await (await networkChunk()).guestMedia(network, route, (message) =>
     tell({ code: 'LinkFailed', message }),
   )
@@ -79,11 +85,13 @@ export async function startGuest(link: string | URL, given: unknown, options: Wo
       ...{ ensemble: id, self: randomReplica(crypto), random: Math.random, after: pageClock.after },
       ...{ iceServers: media.iceServers, openConnection: connectionsBy(network) },
     })
+    // A module of handlers runs in a pool of Web Workers, and plain functions run in this page.
     const isModule = given instanceof URL || typeof given === 'function'
     const pool = isModule ? await WorkerPool.open(given as HandlerModule, pageClock, signal) : null
     const handlers = pool === null ? handlersOf(given) : new Map(pool.names.map((name) => [name, pool.handler(name)]))
     const guest = new GuestPage(connector, { handlers, pool, slots, device }, { until, signal, tell, told })
     void guest.ended.then(media.end)
+    // The result is undefined if a member accepts the guest before it ends.
     const reason = await Promise.race([guest.ended, guest.served])
     if (reason === 'closed') throw abortedBySignal(signal)
     if (reason !== undefined) throw new KeeperError('NoAuth', `This link is ${reason}: ask for a new one.`)
@@ -135,6 +143,7 @@ class GuestPage implements Guest {
         told.clear()
         served(undefined)
       },
+      // `outcome` is the number of results sent, or the message of a handler's error.
       ran: (outcome) => {
         if (typeof outcome === 'number') this.done += outcome
         else
@@ -160,6 +169,10 @@ class GuestPage implements Guest {
     return this.close()
   }
 
+  /**
+   * Connects, runs tasks until the connection ends, and repeats. Resolves with the reason when the
+   * guest is closed, or its link is revoked or expires.
+   */
   async #work(
     connector: ThinClientConnector,
     runs: GuestRunnerParts,
@@ -175,6 +188,7 @@ class GuestPage implements Guest {
       })
       if (pipe !== undefined && !signal?.aborted) {
         const began = pageClock.now()
+        // Let the pool start Web Workers again if earlier ones failed to load.
         runs.pool?.tryAgain()
         const { reason, ends } = await new GuestRunner(pipe, runs).ended
         const wasStable = this.connected && pageClock.now() - began > STABLE_MS

@@ -52,6 +52,7 @@ export function failedStep(servers: SignalServers | null, { connecting, transfer
       : 'cannot be reached: it is down, or a filter blocks WebSockets'
     return `the signaling server ${withoutQuery(first.url)} ${why}.`
   }
+  // The keys of `transferred` are the linked peers, so this page has no link yet.
   return transferred.size === 0 && connecting.length > 0
     ? 'a member has answered, but no connection to it has opened yet: a firewall may block UDP.'
     : null

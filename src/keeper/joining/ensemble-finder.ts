@@ -54,6 +54,7 @@ interface Status {
   readonly refused: string | null
 }
 
+/** Describes why the signaling server has given no answer. */
 function silenceOf(server: Status | undefined): string {
   if (server === undefined) return 'the function `signaling` has returned no address yet'
   const name = `the server ${withoutQuery(server.url)}`
@@ -63,10 +64,12 @@ function silenceOf(server: Status | undefined): string {
 
 /**
  * Finds or creates ("founds") the ensemble of a page that may have members in other browsers.
+ * Members find each other on a *topic* of the signaling servers, derived from the ensemble's name
+ * and secret.
  *
  * Two pages must not create the same ensemble concurrently, so the first signaling server
  * arbitrates: it grants one page a lease, and that page confirms the new ensemble's id before the
- * lease expires.
+ * lease expires. The server sees only a hash of that id, called its *mark*.
  */
 export class EnsembleFinder {
   readonly #setup: SignalingSetup
@@ -102,6 +105,7 @@ export class EnsembleFinder {
   async enter(): Promise<Entered> {
     const here = await this.#startHere()
     if (here === null) return this.#joinOrFound()
+    // `unused` means that nothing was ever written to the stored ensemble, so it may be discarded.
     const [, { ensemble: own, unused }] = here
     const chosen = unused ? await this.#ownOrOther(here) : own
     if (chosen === own) return here
@@ -135,6 +139,8 @@ export class EnsembleFinder {
   }
 
   async #joinOrFound(): Promise<Entered> {
+    // `enough` cuts the first search for members short. `findOrCreate` alternates between searching
+    // and `#tryToFound`, and resolves with the id that members report, or with the started replica.
     const enough = this.#setup.servers?.firstOpen.then(() => wait(ANSWER_WAIT))
     const found = await findOrCreate(this.#setup, () => this.#tryToFound(), { signal: this.#options.signal, enough })
     return typeof found === 'string' ? this.#join(found) : found
@@ -147,6 +153,7 @@ export class EnsembleFinder {
    */
   async #tryToFound(): Promise<Entered | number> {
     const { servers, topic } = this.#setup
+    // `kept` is the id of the stored ensemble, or false if the server could not be read.
     const kept = await this.#setup.storedEnsemble?.().catch(() => false as const)
     if (kept) return this.#join(kept)
     // A new ensemble would hide the data that this server may have.
@@ -159,8 +166,8 @@ export class EnsembleFinder {
       this.#reportWaiting(DENIED.get(answer.reason) ?? 'the signaling server lets no page create it now')
       return Math.max(RETRY_MIN, Math.min(answer.retryAfter, TIMES.foundWait))
     }
-    // Suggest creating the ensemble only if the server is reachable and stores no logs, so that it
-    // cannot have the data.
+    // Suggest creating the ensemble only if the server is reachable and stores no logs (`keepers`
+    // are the servers that do), so that it cannot have the data.
     const advice = servers.status[0]?.open === true && servers.keepers.length === 0 ? CREATE_ADVICE : ''
     if (answer.kind !== 'granted') return this.#reportWaiting(silenceOf(servers.status[0]), advice)
     const grantedUntil = performance.now() + answer.lease
@@ -190,6 +197,7 @@ export class EnsembleFinder {
       throw error
     })
     if (found !== null && found !== 'otherSecret') return found
+    // Confirm the own ensemble without a lease. `founded` means that the server knows another one.
     const answer = await servers?.confirm(topic, null, await bootstrapMark(topic, own))
     return answer?.kind === 'refused' && answer.founded ? null : own
   }

@@ -42,6 +42,7 @@ interface Group {
   readonly id?: string
 }
 
+/** The valid options, each with names that users may write by mistake. */
 const GROUP = { ...OPEN, ensemble: '', name: 'group app', onInvitation: 'onInvite confirm' }
 const SET_BY_GROUP = ['ensemble', 'role', 'secret', 'create', 'server']
 const KEY = 'tabkeeper:groups:'
@@ -96,6 +97,7 @@ export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper
     throw new KeeperError('StorageFailed', 'This page cannot remember a group: it may not use localStorage.', { cause })
   }
 
+  // Choose the current group: apply an invitation in the URL, and then any change of the secret.
   await followAddress(key, onInvitation)
   await followChange(key)
   const group: Group = groupsAt(key)[0] ?? { ensemble: `${name}-${crypto.randomUUID()}`, secret: crypto.randomUUID() }
@@ -124,6 +126,7 @@ export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper
   } catch (error) {
     over.abort()
     // Drop an invitation that has never worked, so that it does not replace a working group.
+    // These errors mean that the remembered secret or invitation cannot work.
     const isDeadEnd = error instanceof KeeperError && ['NoNode', 'WrongSecret', 'BadArguments'].includes(error.code)
     const others = groupsAt(key).filter((one) => !isThis(one))
     if (isDeadEnd && invitation !== undefined && group.id === undefined) store(key, others)
@@ -133,7 +136,10 @@ export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper
   }
 }
 
-/** Replaces the current group if this browser has changed its secret. */
+/**
+ * Replaces the current group if this browser has changed its secret. Such a change creates a new
+ * ensemble, and records the invitation to it, with the ids of the ensembles that it `replaces`.
+ */
 async function followChange(key: string): Promise<void> {
   const [current] = groupsAt(key)
   if (current === undefined) return
@@ -168,6 +174,10 @@ async function followAddress(key: string, ask: GroupOptions['onInvitation']): Pr
   return changes
 }
 
+/**
+ * True if the invitation adds nothing to this group: it leads to the same ensemble, and does not
+ * promote a client to a member.
+ */
 function isSame({ ensemble, invitation, id: opened }: Group, invited: Invitation): boolean {
   if (invitation === undefined) return ensemble === invited.ensemble && (opened ?? invited.id) === invited.id
   const { id, role } = readInvitation(invitation)

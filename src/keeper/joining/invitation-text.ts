@@ -8,8 +8,9 @@ import { DEVICE_LENGTH_MAX } from '../options.ts'
 import { urlOf } from '../page/url.ts'
 
 /**
- * The data that a page needs to become a member, a client or a guest (role `worker`). It includes
- * the secret or a key, so anyone who has it can join.
+ * The data that a page needs to become a member (which runs a replica), a client (which has only a
+ * session) or a guest (role `worker`, which only runs tasks). It includes the secret or a key, so
+ * anyone who has it can join.
  */
 export interface Invitation {
   /** The ensemble's name and id. For a guest: the queue's name, and the id of the link. */
@@ -88,6 +89,8 @@ export function findInvitation(given: string | URL): Invitation | null {
   const text = given instanceof URL ? given.href : given
   if (typeof text !== 'string' || !/tk1|tabkeeper/.test(text)) return null
   if (text.length > LENGTH_MAX) throw refuse('invitation', `is in a text of more than ${LENGTH_MAX} characters`)
+  // Undo percent-encoding, even if repeated. Then remove invisible characters, and line breaks with
+  // their quote marks.
   const plain = text
     .replace(/%(?:25)*([0-7][\da-f])/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
     .replace(/[\u00ad\u200b-\u200d]|=?[ \t]?\r?\n[> \t]*/g, '')
@@ -124,6 +127,10 @@ export const withoutInvitation = (address: string): string =>
     after ? before : '',
   )
 
+/**
+ * Validates an invitation's JSON, whose one-letter fields `writeInvitation` defines. Returns null
+ * if it is invalid.
+ */
 function parse(bytes: Uint8Array): Invitation | null {
   let value: unknown
   try {

@@ -38,6 +38,7 @@ export interface InvitationOptions extends Partial<GuestTerms> {
   readonly server?: string
 }
 
+/** These two tables list each valid option with names that users may write by mistake. */
 const GUEST: WrongNames<GuestTerms> = {
   queue: '',
   tasks: 'task names',
@@ -59,6 +60,7 @@ export function invitationOf(
   id: EnsembleId,
   role: 'member' | 'client',
 ): Invitation {
+  // A member gets the root key of the secret. A client gets a key that does not allow membership.
   const secret = (role === 'client' ? key?.client : key?.root) ?? null
   return { ensemble: name, id, role, secret, signaling: urls }
 }
@@ -84,6 +86,10 @@ export async function invite(parts: KeeperParts, options: InvitationOptions): Pr
   return linkTo(writeInvitation({ ...invitation, ...to }))
 }
 
+/**
+ * Stores a new guest link in the tree, and returns its invitation. For a guest, `ensemble` is the
+ * queue's name, and `id` and `secret` belong to the link.
+ */
 async function inviteGuests({ options, context, backend }: KeeperParts, terms: GuestTerms): Promise<Invitation> {
   const route = await (await networkChunk()).routeForGuests(options)
   const { id, key, until } = await createLink(context, terms, (await backend.inspect(context.client)).ensembleId)

@@ -16,6 +16,8 @@ export async function joinEnsemble(
   start: Start,
   notice: (notice: KeeperEvents['notice']) => void,
 ): Promise<Entered> {
+  // `join` is the ensemble that an invitation names. `fork` is the one from whose data
+  // `Keeper.recover` creates a new ensemble. `heldHere` allows only this browser's stored data.
   const { create, join, fork, heldHere } = options
   const changed =
     (await setup.hasChanges?.()) && (await (await backgroundChunk()).finishChange(setup, options, start, notice))

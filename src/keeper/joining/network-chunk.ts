@@ -16,8 +16,12 @@ import type { PageSignaling } from './page-signaling.ts'
 export { expectOthers, expectsOthers } from '../../member/server-log/expected-devices.ts'
 
 // The lazy chunk for signaling across browsers. A page loads it only if its ensemble has a secret
-// or may have members in other browsers, or if the option `iceServers` is a function. A *medium* is
-// a transport for signals: the signaling servers, or a BroadcastChannel.
+// or may have members in other browsers, or if the option `iceServers` is a function.
+//
+// A *medium* is a transport for signals: the signaling servers, or a BroadcastChannel. A *topic* is
+// a publish/subscribe name on it, derived from a key if there is one. A *route* is a public hash of
+// the ensemble's name, by which servers partition connections. A *guest* is a page that only runs
+// tasks, and has an invitation link instead of the secret.
 
 type SignalingOptions = Pick<CheckedOptions, 'ensemble' | 'secret' | 'signaling'>
 
@@ -55,6 +59,7 @@ export async function setUpPageSignaling(
   return {
     ...{ ...setup, end, clients },
     failedStep: (links: LinkStatus) => failedStep(setup.servers, links),
+    // True if this browser has ever begun to change the ensemble's secret.
     hasChanges: async () => setup.servers !== null && hasChanges(name),
   }
 }
@@ -86,6 +91,7 @@ export async function setUpNetworkClient(
     media.end()
   }
   const clients = await clientTopic(key, name, new SeveralSignalings(media.openMedia()))
+  // Emit the notice `SecretChanged` if a server reports that this topic is no longer in use.
   if (media.servers !== null) reportRetirement(media.servers, clients.topic, name, notice)
   return { clients, end }
 }
@@ -111,6 +117,7 @@ export async function routeForGuests({
   })
 }
 
+/** Connects to the signaling servers, for a guest or for a page that serves guests. */
 export async function guestMedia(
   { signaling, iceServers = [] }: Pick<CheckedOptions, 'signaling' | 'iceServers'>,
   route: string,

@@ -75,6 +75,10 @@ export async function setUpClientSignaling(
  */
 const isLocal = (options: SignalingOptions): boolean => !options.secret && !mayHaveMembersElsewhere(options)
 
+/**
+ * Sets up unencrypted signaling over BroadcastChannel. Members announce themselves on `topic`.
+ * Pages of the same name with different secrets detect each other on `mismatchTopic`.
+ */
 async function setUpLocalSignaling(name: string): Promise<Omit<PageSignaling, 'exchange' | 'iceServers'>> {
   const openMedium = (): BroadcastChannelSignaling => new BroadcastChannelSignaling()
   return {

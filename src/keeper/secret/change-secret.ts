@@ -63,7 +63,9 @@ export async function changeSecret(
 
   const parent = (await keeper.inspect()).ensembleId as EnsembleId
   const stored = await storedChanges(name)
+  // `begun` is an earlier, unfinished attempt at the same change, which this call resumes.
   const begun = stored.find((one) => one.parent === parent && isSame(one.secrets?.next, secret))
+  // The child's id keeps the first half of the parent's, and has a random second half.
   const child = (familyOf(parent) + toHex(crypto.getRandomValues(new Uint8Array(8)))) as EnsembleId
   let change: SecretChange = begun ?? { parent, child, secrets: { old, next: secret } }
   // Record the change first. The application has stored the new secret already, so from now on
@@ -78,6 +80,8 @@ export async function changeSecret(
     )
     try {
       await handover.demandServers()
+      // If `Keeper.openGroup` remembers this ensemble, record the invitation that replaces it
+      // there.
       if (isRemembered(name)) {
         const replaces = [parent, ...stored.flatMap(({ group }) => group?.replaces ?? [])]
         const invitation = writeInvitation(invitationOf(setup, change.child, 'member'))
@@ -86,8 +90,8 @@ export async function changeSecret(
       }
       await handover.reserve()
     } catch (error) {
-      // Roll back only a first attempt, because an earlier one may already have retired the old
-      // topic.
+      // Roll back only a first attempt, because an earlier one may already have closed the old
+      // ensemble's log at the signaling servers.
       if (begun === undefined && !hasCode(error, 'Aborted')) await updateChanges(name, [change])
       throw error
     }
@@ -100,9 +104,10 @@ export async function changeSecret(
   const changed = await open({ ...options, secret: setup.key?.root ?? secret, join: change.child })
   const until = performance.now() + UPLOAD_WAIT
   const waits = (): boolean => performance.now() < until && changed.state !== 'closed' && signal?.aborted !== true
+  // `isKept` is true once the signaling servers have replaced the old log with the child's.
   const isKept = await untilReplaced(change.child, waits)
-  // Wait until the signaling server has the vote, because only then can another device write on its
-  // own.
+  // If other devices are expected, wait until the signaling server has the vote, because only then
+  // can another device write on its own.
   if (isKept && options.keepVote !== true && network.expectsOthers(change.child))
     while (waits() && !(await votesAtServer(changed).catch(() => true))) await wait(POLL_EVERY)
   return changed

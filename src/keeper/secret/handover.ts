@@ -71,6 +71,7 @@ export async function finishChange(
   const { keysOf } = await networkChunk()
   const stored = await storedChanges(name)
   for (const change of stored) {
+    // Skip finished changes, and changes to a different secret than this page's.
     if (change.secrets === null || (await keysOf(change.secrets.next, name)).key.topic !== topic) continue
     const handover = await Handover.prepare(setup, change, options, notice)
     try {
@@ -86,7 +87,8 @@ export async function finishChange(
       await updateChanges(name, [change])
       throw new KeeperError('WrongSecret', `Another device has changed the secret of "${name}" first.`)
     }
-    // The next `open` repeats the steps if this fails.
+    // Delete all records of changes, except for the invitation that `Keeper.openGroup` needs. The
+    // next `open` repeats the steps if this fails.
     await updateChanges(name, stored, change.group && { ...change, secrets: null }).catch(() => undefined)
     uploads.set(change.child, handover.cleanUp())
     return entered
@@ -98,6 +100,9 @@ interface HandoverParts {
   /** The signaling under the new secret. */
   readonly setup: SignalingSetup
   readonly change: SecretChange
+  /**
+   * The keys of the old secret, and the old topic on which pages without a replica find members.
+   */
   readonly old: SecretKeys
   readonly oldClientTopic: string
   /** The fingerprint of the child, by which servers know it. */
@@ -106,7 +111,10 @@ interface HandoverParts {
   readonly notice: Notify
 }
 
-/** Performs the steps of one change of the secret at the signaling servers. */
+/**
+ * Performs the steps of one change of the secret at the signaling servers. Of those servers,
+ * `keepers` store logs, and `retirers` can retire topics.
+ */
 export class Handover {
   readonly #parts: HandoverParts
   readonly #servers: SignalServers
@@ -160,8 +168,9 @@ export class Handover {
   }
 
   /**
-   * Retires the old topic, and starts the child's replica. Resolves with null if another device
-   * changed the secret first.
+   * Retires the old topic, reads its log at each server, and starts the child's replica from the
+   * most advanced of those logs and this browser's own. Resolves with null if another device
+   * changed the secret first, which the first server decides (`taken`).
    */
   async fork(start: Start): Promise<Entered | null> {
     const { change, old, oldClientTopic } = this.#parts
@@ -178,6 +187,7 @@ export class Handover {
       if (outcome === 'retired') logs.push(await this.#repeat(() => this.#read(url)))
     }
     const network = await networkChunk()
+    // Carry over the flag that members in other browsers are expected.
     if (network.expectsOthers(change.parent)) network.expectOthers(change.child)
     const forkWith = (ignoresRunning: boolean) => () =>
       start({ create: 'never', join: change.child, move: { parent: change.parent, logs, ignoresRunning } })

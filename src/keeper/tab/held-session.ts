@@ -36,6 +36,7 @@ export class HeldSession {
     markSession(this.#lock, 'open')
   }
 
+  /** Records that the page is being left in an orderly way, and has not crashed. */
   saidGoodbye(): void {
     markSession(this.#lock, 'left')
   }

@@ -32,12 +32,14 @@ const NOTICED_MS = 1000
 export class ReopeningTab implements Backend {
   readonly keptByHost = true
   readonly clock: Clock
+  /** Called each time a new replica has started. */
   onrenewed: (() => void) | null = null
   readonly #open: (signal: AbortSignal, known: boolean) => Promise<Tab>
   readonly #notice: TabListener['notice']
   /** Aborts when the keeper closes. */
   readonly #over = new AbortController()
   #tab: Tab
+  /** The id of the page's session, whose Web Lock each new Tab must acquire again. */
   #session: string | null = null
   /** The session timeout, in milliseconds. */
   #sessionTimeout = Number.POSITIVE_INFINITY
@@ -87,6 +89,10 @@ export class ReopeningTab implements Backend {
     return this.#tab.join()
   }
 
+  /**
+   * Connects the page's client, once a replica is running. Throws SessionEndedError, once, if the
+   * session has ended since the page was left.
+   */
   readonly connect = async (): Promise<FramePipe> => {
     const ended = this.#sessionEnded?.then(() => true)
     if (ended !== undefined && (await Promise.race([ended, this.#back().then(() => false)]))) {
@@ -101,6 +107,7 @@ export class ReopeningTab implements Backend {
 
   readonly connectRelay = (...given: Parameters<Tab['connectRelay']>): Promise<RelayPort> =>
     this.#now((tab) => tab.connectRelay(...given))
+  /** Answers reads from the replica's own tree while the client has no connection. */
   readonly askOffline: AskOffline = async (packets) => {
     for (;;) {
       const tab = this.#tab
@@ -110,6 +117,7 @@ export class ReopeningTab implements Backend {
       await this.#back()
     }
   }
+  /** The copies of old trees that the replica has saved before it replaced its data. */
   readonly copies: SetAsideCopies = {
     copies: () => this.#now((tab) => tab.copies.copies()),
     answerFromCopy: (...read) => this.#now((tab) => tab.copies.answerFromCopy(...read)),
@@ -160,6 +168,7 @@ export class ReopeningTab implements Backend {
     return this.#now((tab) => tab.close())
   }
 
+  /** Runs `act` once, as soon as a replica is running. */
   async #now<T>(act: (tab: Tab) => Promise<T>): Promise<T> {
     await this.#back()
     return act(this.#tab)
@@ -195,6 +204,10 @@ export class ReopeningTab implements Backend {
     tab.onrestart = this.#interrupted
   }
 
+  /**
+   * Handles the page's entry into the back/forward cache, and starts a new replica when it is shown
+   * again. `endsSession` is true if another open page will end the session meanwhile.
+   */
   readonly #left = (endsSession: boolean): void => {
     const leftAt = Date.now()
     let end = (): void => {}
@@ -219,6 +232,7 @@ export class ReopeningTab implements Backend {
     )
   }
 
+  /** Restarts a replica whose database was closed or whose log was replaced. */
   readonly #interrupted = (why: KeeperError): void => {
     const former = this.#tab
     const starting = loadChunk('storage', import('./closed-storage.ts'))
@@ -245,6 +259,9 @@ export class ReopeningTab implements Backend {
     this.#away = away
   }
 
+  /**
+   * Replaces the Tab, once the old worker has released its replica. `known` is passed to `open`.
+   */
   async #start(known: boolean): Promise<void> {
     await this.#tab.left
     if (this.#over.signal.aborted) return

@@ -38,11 +38,14 @@ const RETRY_MS = 1000
 
 /**
  * The backend of a page that runs its own replica. It ties together the replica's worker
- * (`WorkerHost`), the links to other members (`Member`), and the Web Lock of the page's session. It
- * also serves thin clients, which are pages without a replica.
+ * (`WorkerHost`), the links to other members (`Member`, whose `mesh` holds the connections), and
+ * the Web Lock of the page's session. It also serves thin clients, which are pages without a
+ * replica.
  *
  * A Tab lasts as long as one worker. `ReopeningTab` replaces it when the replica has to restart. On
- * an orderly exit the replica sends a *goodbye*, so that the others need not wait for a timeout.
+ * an orderly exit the replica sends a *goodbye*, which ends its session and gives up its vote, so
+ * that the others need not wait for a timeout. A *server log* is the copy of the ensemble's log
+ * that a signaling server may store.
  */
 export class Tab implements Backend {
   readonly id: string
@@ -64,11 +67,16 @@ export class Tab implements Backend {
    */
   left: Promise<void> | null = null
   readonly #host: WorkerHost
+  /** The replica's identity, and what the worker found in storage when it started. */
   readonly started: Started
   readonly #options: CheckedOptions
   readonly #signaling: PageSignaling
   readonly #listener: TabListener
   readonly #member: Member
+  /**
+   * Uses the vote of a signaling server that stores the log, and explains waits for it. Its
+   * `expectOthers` records that other devices are expected, so that this server may get the vote.
+   */
   readonly #vote: PageVote | undefined
   /** Aborts when the tab has ended. */
   readonly #over = new AbortController()
@@ -81,6 +89,7 @@ export class Tab implements Backend {
   /** The reason why the tab has ended, or null while it runs. */
   #why: KeeperError | null = null
   #closing = false
+  /** True if the replica is linked to another page of this browser. */
   #hasSibling = false
   #session: HeldSession | null = null
   /**
@@ -104,6 +113,7 @@ export class Tab implements Backend {
     this.id = String(started.replica)
     const { exchange, iceServers } = signaling
     this.#vote = signaling.vote?.(started, options, host.replica, listener.notice)
+    // The worker's methods through which `Member` writes the server log, and reads it back.
     const { nextRecord, setRecordsAside, lacksRecords, findKnownRecord, takeRecords } = host.replica
     const { snapshotBytes, beginSnapshot, nextSnapshotPiece } = host.replica
     this.#member = new Member({
@@ -189,6 +199,7 @@ export class Tab implements Backend {
     }
   }
 
+  /** Opens the port for channel messages and RPC between this page and its replica. */
   readonly connectRelay = async (session: SessionId, ticked: () => void): Promise<RelayPort> => {
     const { port1: port, port2 } = new MessageChannel()
     await this.#host.replica.connectRelay(port2, sessionToHex(session))
@@ -196,10 +207,12 @@ export class Tab implements Backend {
     return { port: port as unknown as RelayPort['port'], signal: this.#over.signal }
   }
 
+  /** Answers reads from the replica's own tree while the client has no connection. */
   get askOffline(): AskOffline {
     return this.#host.replica.answerOffline
   }
 
+  /** The copies of old trees that the replica has saved before it replaced its data. */
   get copies(): SetAsideCopies {
     return this.#host.replica
   }
@@ -221,8 +234,11 @@ export class Tab implements Backend {
       before.replaced()
       void this.#host.replica.sessionEnded(before.id)
     }
+    // Encrypt the `sessionEnded` signal in advance, because `pagehide` must send it synchronously.
     await Promise.all([session.held, this.#member.mesh.prepare({ kind: 'sessionEnded', session: id })])
     if (this.#why !== null) return session.release()
+    // Record the session in localStorage, so that the next page can end it after a crash, and
+    // delete the records of the sessions that this replica has ended in that way.
     session.note()
     forgetSessions(this.started.endedSessions)
     this.#member.mesh.tell({ kind: 'sessionOpened', session: id })
@@ -240,6 +256,10 @@ export class Tab implements Backend {
     await this.#host.replica.reconfig(voters)
   }
 
+  /**
+   * Resolves with the ensemble's id if `Keeper.recover` may create a new ensemble from its data: it
+   * has no quorum, and no other page of this browser has it open.
+   */
   async ensembleToFork(): Promise<EnsembleId> {
     const { noQuorum } = await backgroundChunk()
     await noQuorum(this.#options.ensemble, this.started, this.#state, () => this.#why)
@@ -373,11 +393,13 @@ export class Tab implements Backend {
     this.#state.end(why)
   }
 
+  /** Handles an event of the worker. */
   #on(event: WorkerEvent): void {
     this.#member.handle(event)
     switch (event.kind) {
       case 'tick':
         this.#hasSibling = event.hasSibling === true
+        // `hasOther` is true if the replica is linked to a page in another browser.
         if (event.hasOther) this.#vote?.vote.expectOthers()
         this.#thinClients?.ticked()
         this.#ticked()

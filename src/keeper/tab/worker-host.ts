@@ -53,6 +53,7 @@ export class WorkerHost {
       },
   })
   readonly #events = new MessageChannel()
+  /** Ends when the worker is gone, and then rejects all pending calls. */
   readonly #life = new Lifetime()
   #files: ReturnType<typeof filesBehind> | null = null
   /** Why the worker died. Null while it is alive, and after `leave` or `terminate` has ended it. */
@@ -100,6 +101,8 @@ export class WorkerHost {
     const stopReporting = reportWait(options.ensemble, () => waits, late)
     let timer: ReturnType<typeof setTimeout> | undefined
     let read = 0
+    // Handles the worker's reports during its start: bytes read, or whether it waits for another
+    // tab. Any other message shows that its script is running, and starts the timeout for `hello`.
     const receive = ({ data }: MessageEvent<WaitNotice | null>): void => {
       const said = data?.waitsForTab
       if (data?.bytesRead !== undefined) {
@@ -114,11 +117,13 @@ export class WorkerHost {
     // The signal may have aborted already, for example while keys were being derived.
     if (signal?.aborted) abort()
     try {
+      // `hello` checks that the page and the worker are the same version of the code.
       await host.#settle(host.#service.hello(BUILD))
       clearTimeout(timer)
       waits = 'storage'
       const { port2 } = host.#events
-      // No timeout is needed here, because the storage has its own.
+      // `start` needs no timeout, because the storage has its own. The replica ends those
+      // `formerSessions` of this browser whose pages are gone.
       const terms = { ...options, formerSessions: sessionsOfOthers() }
       const started = await host.#settle(host.#service.start(terms, Comlink.transfer(port2, [port2])))
       if (read > 0) reading(read, true)
@@ -221,12 +226,14 @@ export class WorkerHost {
     this.#abandon(error)
   }
 
+  /** Stops listening to the worker and rejects all calls, without terminating it. */
   #abandon(error: KeeperError): void {
     this.#events.port1.close()
     this.#life.end(error)
     this.#files?.end(error)
   }
 
+  /** Unwraps a reply into its value or its KeeperError. Rejects if the worker ends first. */
   async #settle<T>(call: Promise<Reply<T>>): Promise<T> {
     const reply = await this.#life.within(call)
     if (reply.ok) return reply.value
