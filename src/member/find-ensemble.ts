@@ -1,3 +1,6 @@
+// Finds an ensemble's id from its name, before this process has a replica. Processes exchange
+// signals, which are small messages on a publish/subscribe topic, for example at a signaling
+// server. Members answer the signal `seek`, and each answer carries the id of their ensemble.
 import { abortedBySignal, KeeperError } from '../base/errors.ts'
 import type { EnsembleId } from '../base/ids.ts'
 import { TIMES } from '../base/limits.ts'
@@ -36,7 +39,9 @@ export async function findEnsemble(setup: SignalingSetup, { ms, signal, own, eno
   const self = randomReplica(crypto)
   const question: Signal = { kind: 'seek', ensemble: NO_ENSEMBLE, from: self, incarnation: 0 }
   const ask = (): void => signaling.send(question)
+  /** The result if the search ends without an answer from the wanted ensemble. */
   let otherwise: Found = null
+  // Processes with another secret use another topic, so they are detected on a shared one.
   const detector = detectMismatch(setup, self, () => {
     otherwise ??= 'otherSecret'
   })
@@ -53,8 +58,10 @@ export async function findEnsemble(setup: SignalingSetup, { ms, signal, own, eno
         signal?.removeEventListener('abort', aborted)
       }
       signal?.addEventListener('abort', aborted)
+      // Ask again whenever the transport may reach new processes, as after a reconnection.
       signaling.onreach = ask
       const receive = ({ ensemble }: Signal): void => {
+        // A signal without an ensemble comes from another process that is searching.
         if (ensemble === NO_ENSEMBLE) return
         if (own === undefined || ensemble === own) resolve(ensemble)
         else if (otherwise === null || otherwise === 'otherSecret') otherwise = ensemble

@@ -18,6 +18,7 @@ export type { IceServers } from '../mesh/ice-source.ts'
 
 export interface InProcessMemberOptions {
   readonly setup: SignalingSetup
+  /** The ids from the replica's log. The incarnation is a number that grows with each restart. */
   readonly recovered: Pick<Recovered, 'ensemble' | 'replica' | 'incarnation'>
   /**
    * The failure domain: replicas with the same value may fail together. For pages it identifies the
@@ -30,6 +31,7 @@ export interface InProcessMemberOptions {
   readonly openConnection: OpenConnection | null
   readonly iceServers: IceServers
   readonly notice: (message: string) => void
+  /** Access to the replica's log, to copy it to signaling servers (the "server log"). */
   readonly serverLog: Pick<ServerLogSync, 'api'>
   /**
    * Marks a session whose page closed gracefully, so that its tasks are requeued without counting
@@ -53,9 +55,12 @@ const TICK_MS = 250
 const REPEAT_MS = 1000
 
 /**
- * A member whose replica runs in the same thread, as in a Node gateway. It provides what a page's
- * worker provides for a page's replica: the handshake on new links, the forwarding of signals and
- * channel messages over links, and the closing of dead sessions.
+ * A member whose replica runs in the same thread, as in a gateway (an always-on member in Node). It
+ * provides what a page's worker provides for a page's replica:
+ * - LinkAcceptor runs the handshake on new links, the connections to other replicas.
+ * - Introducer forwards signals, the messages that set up connections, over existing links.
+ * - ChannelRelay forwards channel messages, the unstored messaging between pages.
+ * - DeadSessionCloser closes the sessions of pages that are gone, without waiting for a timeout.
  */
 export class InProcessMember {
   readonly #member: Member
@@ -73,8 +78,11 @@ export class InProcessMember {
       () => performance.now(),
       (text) => handle({ kind: 'introduced', text }),
     )
+    // The null means that this relay serves no thin clients (pages without a replica).
     const relay = new ChannelRelay(recovered.replica, recovered.incarnation, TIME, null)
     const links = new LinkAcceptor(
+      // The handshake's greeting. `lasting`: this is a gateway. `talk`: it carries channel
+      // messages.
       { ...ownHello(recovered, browser), lasting: true, files: files !== null, talk: true },
       TIME,
       (link) => {
@@ -131,6 +139,7 @@ export class InProcessMember {
   /** Must be called whenever the replica's state changes. */
   changed(state: Parameters<ReplicaListener['changed']>[0]): void {
     this.#sessions.serving(state.serving)
+    // The electorate is all replicas that may be needed to elect a leader.
     this.#introducer.voters = state.electorate
     this.#member.handle({ kind: 'changed', state })
   }

@@ -7,9 +7,11 @@ import type { ReplicaId } from '../base/ids.ts'
 const REPORT_AFTER_MS = 2000
 
 /**
- * Tracks the members that the handshake has refused because of their release. If one of them votes
- * and this replica finds no leader, the remedy is to reload that member. The general `NoQuorum`
- * notice would call it absent, and advise `recover`, which would fork the ensemble.
+ * Tracks the members that the handshake has refused because they run an incompatible release. If
+ * one of them votes and this replica finds no leader, the remedy is to reload that member, and this
+ * class words the notice (an event for the application). The general `NoQuorum` notice would call
+ * the member absent, and advise `recover`, which needlessly starts a new ensemble from a copy of
+ * the data.
  */
 export class IncompatibleVoters {
   /** Returns whether a member votes according to its announcements, or null if it is gone. */

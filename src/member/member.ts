@@ -13,7 +13,10 @@ import { bootstrapMark, detectMismatch, type SignalingSetup } from './signaling-
 
 /** What a Member needs from its replica. In a page, these are RPC calls to the worker. */
 export interface MemberReplica extends LinkedReplica {
-  /** Sends a signal over the existing links, to one replica or, if `to` is null, to all. */
+  /**
+   * Sends a signal (a message that sets up connections) over the existing links, to one replica or,
+   * if `to` is null, to all.
+   */
   introduce(to: ReplicaId | null, text: string): unknown
   /** Reports that the page or gateway of `peer` has announced its shutdown. */
   saidGoodbye(peer: ReplicaId): unknown
@@ -29,9 +32,13 @@ export interface MemberOptions extends Pick<MeshOptions, 'iceServers' | 'exchang
   /** Opens WebRTC connections. Null if the platform has no WebRTC. */
   readonly openConnection: OpenConnection | null
   readonly setup: SignalingSetup
+  /** The incarnation identifies this run of the replica. It grows with each restart. */
   readonly identity: { readonly ensemble: EnsembleId; readonly replica: ReplicaId; readonly incarnation: number }
   readonly replica: MemberReplica
-  /** The replica's side of the server log. Omitted if it neither writes nor reads that log. */
+  /**
+   * The replica's side of the server log, the copy of its log at a signaling server. Omitted if the
+   * replica neither writes nor reads that log.
+   */
   readonly log?: RecordedReplica
   /** Emits a notice. `Over` reports that a problem has ended, and `ends` names its code. */
   readonly notice: (code: Notice | 'Over', message: string, peer?: ReplicaId, ends?: Notice) => void
@@ -44,9 +51,10 @@ export interface MemberOptions extends Pick<MeshOptions, 'iceServers' | 'exchang
 const GIVE_UP_MS = 2000
 
 /**
- * The networking around one replica, in a page or a gateway. It discovers the other members,
- * maintains the links to them, and replicates the log to signaling servers. It also emits notices
- * about members that it cannot link to: those with another secret, ensemble or release.
+ * The networking around one replica, in a page or a gateway (an always-on member in Node). It
+ * discovers the other members, maintains the links (connections) to them, and replicates the log to
+ * signaling servers. It also emits notices, which are events for the application, about members
+ * that it cannot link to: those with another secret, ensemble or release.
  */
 export class Member {
   /** The connections to the other members. */
@@ -66,6 +74,7 @@ export class Member {
   /** The members that were reported as unreachable, with the code of that notice. */
   readonly #unreached = new Map<ReplicaId, 'LinkFailed' | 'NoPath'>()
   readonly #incompatible = new IncompatibleVoters((peer) => this.mesh.votes(peer), performance.now())
+  /** True once any link has opened, which proves that this member's secret is accepted. */
   #wasLinked = false
   #left = false
 
@@ -74,6 +83,7 @@ export class Member {
     const { ensemble, replica: self, incarnation } = identity
     this.#options = options
     this.#detector = detectMismatch(setup, self, () => this.#mismatch('Others'))
+    // `introductions` is the signaling transport that sends over the replica's open links.
     if (setup.introductions !== null) setup.introductions.say = (to, text) => replica.introduce(to, text)
     this.#connections = setup.connections?.(openConnection) ?? null
     this.#replicator = (log && setup.replicator?.(ensemble, log)) ?? null
@@ -97,6 +107,7 @@ export class Member {
         signalled: (signal) => {
           if (signal.kind === 'bye') replica.saidGoodbye(signal.from)
           else if (signal.kind === 'stepDown') replica.stepDown('asked by another member')
+          // The remaining kinds are `sessionOpened` and `sessionEnded`.
           else replica[signal.kind]?.(signal.session)
         },
         otherEnsemble: (other) => {
@@ -120,6 +131,7 @@ export class Member {
     // If `leave` was called meanwhile, do not join: nothing would clean up afterwards.
     if (this.#left) return
     await Promise.all([this.mesh.join(), this.#detector.enter()])
+    // Tell the signaling servers that this ensemble exists, by a hash of its id.
     setup.servers?.report(setup.topic, await bootstrapMark(setup.topic, identity.ensemble))
   }
 
@@ -129,6 +141,7 @@ export class Member {
     switch (event.kind) {
       case 'tick': {
         this.#connections?.ticked()
+        // The callback returns whether this replica is alone: it has no link, and is opening none.
         this.#replicator?.ticked(() => this.#links.size === 0 && this.mesh.status().connecting.length === 0)
         this.mesh.ticked()
         if (this.#unreached.size > 0) this.#endNotices()
@@ -146,14 +159,17 @@ export class Member {
         this.#connections?.opened(event.peer)
         this.mesh.linkOpened(event.peer, event.attempt)
         this.#links.add(`${event.peer} ${event.attempt}`)
+        // With the first link, signals can reach other members without a signaling server.
         if (this.#links.size === 1) setup.introductions?.reached()
         return
       case 'linkClosed':
         this.#links.delete(`${event.peer} ${event.attempt}`)
         return this.mesh.linkClosed(event.peer, event.attempt, event.refused)
       case 'lockFreed':
+        // That replica ran in this browser, and the Web Lock that its worker held is free.
         return this.mesh.gone(event.peer, event.incarnation, 'its worker is gone')
       case 'introduced':
+        // Another member's signal has arrived over a link.
         return setup.introductions?.received(event.text)
       case 'linksNeeded':
         return this.mesh.needAlso(event.peers)

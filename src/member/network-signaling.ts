@@ -1,3 +1,7 @@
+// Signaling is how members find each other and negotiate connections: they exchange small messages
+// (signals) on a publish/subscribe topic, which is derived from the secret, or is the ensemble's
+// name if there is none. The route is a public hash of the name. It goes into the URL, so that a
+// signaling server can authorize and partition connections.
 import { type AddressSource, FreshAddresses, withoutQuery } from '../signaling/fresh-addresses.ts'
 import { Introductions } from '../signaling/introductions.ts'
 import { PlainSignaling } from '../signaling/plain-signaling.ts'
@@ -48,12 +52,15 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
 export async function setUpNetworkSignaling(options: NetworkSignalingOptions): Promise<SignalingSetup> {
   const { name, secret, urls, own, notice } = options
   const key = secret === null ? null : await deriveSecretKeys(secret, name, crypto.subtle)
+  // On this topic, which depends only on the name, members with different secrets detect each
+  // other.
   const topicOfMismatches = await mismatchTopic(name)
   const { servers, openMedia, end } = connectMedia(options, await routeOf(name), (message) =>
     notice('LinkFailed', message),
   )
   if (servers !== null) reportRetirement(servers, key?.topic, name, notice)
   let isProven = false
+  /** One more transport: members forward signals for each other over their open links. */
   const introductions = new Introductions()
   const medium = new SeveralSignalings([...openMedia(), ...(own === undefined ? [] : [own]), introductions])
   let warned = false
@@ -74,6 +81,9 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
     mismatchTopic: topicOfMismatches,
     openMedium: () => new SeveralSignalings(openMedia()),
     ...(servers === null ? {} : { connections: (webRtc) => new MemberConnections(servers, webRtc, now) }),
+    // A signaling server stores the ensemble's log only in encrypted form, so these need a secret.
+    // `replicator` writes that log, `vote` lets it count as a voter, and `storedEnsemble` reads the
+    // ensemble's id from it.
     ...(servers === null || key === null
       ? {}
       : {
@@ -120,6 +130,9 @@ const now = (): number => performance.now()
 const ANSWER_WITHIN = 5000
 const ANSWER_ROUND_TRIPS = 8
 
+/**
+ * A store is the folder or database in which a signaling server saves logs. Each has a random id.
+ */
 const TWO_STORES =
   'has answered with two different stores. Unless it was restored or replaced, several servers with folders of their own share this address, and two pages can hold one lock. Run one process, or use PostgreSQL.'
 
@@ -143,6 +156,7 @@ export function connectMedia(
   const routed = (url: string): string => `${url}${url.includes('?') ? '&' : '?'}route=${encodeURIComponent(route)}`
   const parts: ConnectionParts = { connect: (url) => connect(routed(url)), after, random: () => Math.random() }
   const tell = (url: string, reason: string | null): void => {
+    // A null reason means that the id of the server's store has changed.
     const what = reason === null ? TWO_STORES : `refuses this page, and is asked again: ${reason}.`
     failed(`The signaling server ${withoutQuery(url)} ${what}`)
   }

@@ -15,8 +15,9 @@ type Rest<All extends readonly unknown[]> = All extends readonly [unknown, ...in
 export type SignalingNotice = 'BadPeer' | 'LinkFailed' | 'SecretChanged'
 
 /**
- * Everything that a member needs to find the other members of its ensemble. For an ensemble with a
- * secret or with signaling servers, network-signaling.ts builds it.
+ * Everything that a member needs to find the other members of its ensemble and to exchange signals
+ * with them, the small messages that set up connections. For an ensemble with a secret or with
+ * signaling servers, network-signaling.ts builds it.
  */
 export interface SignalingSetup {
   /** The ensemble's name. */
@@ -52,7 +53,10 @@ export interface SignalingSetup {
    * a secret or without signaling servers.
    */
   readonly replicator?: (ensemble: EnsembleId, replica: RecordedReplica) => LogReplicator
-  /** Creates what a page needs to use a signaling server's vote. Omitted when `replicator` is. */
+  /**
+   * Creates what a page needs so that the log at a signaling server can count as a voter. Omitted
+   * when `replicator` is.
+   */
   readonly vote?: (...of: Rest<ConstructorParameters<typeof PageVote>>) => PageVote
   /**
    * Returns the id of the ensemble with this name and secret whose log a signaling server stores,

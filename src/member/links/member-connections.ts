@@ -36,6 +36,7 @@ interface Attempt {
   answered: boolean
   /** True once the link's handshake has succeeded. */
   open: boolean
+  /** True once the attempt has failed, or its connection has closed. */
   over: boolean
   /** The relayed link. Null for WebRTC, and until the code for relayed links has loaded. */
   link: ServerLink | null
@@ -45,10 +46,17 @@ interface Attempt {
 
 /**
  * Opens a member's connections to other members. It tries WebRTC first, and falls back to relaying
- * through a signaling server if WebRTC finds no path or one side lacks it. The dialing side chooses
- * the route, and the other side follows. It has no timers: `ticked` drives it.
+ * through a signaling server if WebRTC finds no path or one side lacks it. The dialing side
+ * (`initiator`) chooses the route, and the other side follows. It has no timers: `ticked` drives
+ * it.
+ *
+ * The caller is the mesh, which decides whom to connect to and retries failed attempts. It reports
+ * a failure to the application in a notice, unless the last argument of `onclose` or `refuse`,
+ * called `again`, is true. The two sides negotiate by exchanging descriptions: SDP offers and
+ * answers for WebRTC, or steps of type `socket` for a relayed link.
  */
 export class MemberConnections {
+  /** The signaling servers. Their `links` is true while a connected one offers to relay links. */
   readonly #servers: LinkServers
   /** Null if this process has no WebRTC. */
   readonly #webRtc: OpenConnection | null
@@ -70,6 +78,7 @@ export class MemberConnections {
     this.#now = now
   }
 
+  /** Starts one connection attempt, on the route that earlier failures with `peer` suggest. */
   readonly open: OpenMemberConnection = (initiator, iceServers, events, peer) => {
     if (!initiator) return this.#accept(iceServers, events, peer)
     const needsServer = this.#failed.get(peer) === 'server'
@@ -115,6 +124,7 @@ export class MemberConnections {
     }
   }
 
+  /** Connects over WebRTC, and records a failure so that the next attempt can be relayed. */
   #byWebRtc(
     webRtc: OpenConnection,
     initiator: boolean,
@@ -124,6 +134,7 @@ export class MemberConnections {
   ): Connection {
     const ended = (reason: string): void => {
       if (!this.#end(attempt)) return
+      // Only an attempt that was answered, but never opened, shows that WebRTC finds no path.
       events.onclose(reason, !attempt.open && attempt.answered && this.#turnsToServer(peer))
     }
     const giveUp = (): void => {
@@ -140,6 +151,7 @@ export class MemberConnections {
       signal: (step) => {
         if (step.type === 'answer') attempt.answered = true
         if (step.type !== 'socket') return connection.signal(step)
+        // The other side has no WebRTC, and asks for a relayed link (see `#accept`).
         connection.close()
         if (!this.#end(attempt)) return
         const why = 'it has no WebRTC, and no signaling server here carries links between members'
@@ -160,6 +172,10 @@ export class MemberConnections {
     return true
   }
 
+  /**
+   * Connects through a signaling server. The replica gets its ports immediately, while the code
+   * that relays them is loaded on demand.
+   */
   #byServer(initiator: boolean, events: Events, peer: ReplicaId): Connection {
     if (!this.#servers.links)
       return refuse('no signaling server here carries links between members', events, this.#serverFailed(peer))
@@ -185,6 +201,7 @@ export class MemberConnections {
       close('not connected in time')
       ended('it gave no answer through the signaling server')
     })
+    // TRY_WITHIN applies to a relayed attempt even if the other side never answers.
     attempt.answered = true
     import('./server-link.ts').then(
       ({ ServerLink }) => {
@@ -244,7 +261,8 @@ export class MemberConnections {
 
 /**
  * Creates one MessageChannel per channel of a link. `ends` go to the replica, and `ports` are their
- * counterparts, in the order control, bulk, files, talk.
+ * counterparts, in the order `control` (protocol messages), `bulk` (snapshots), `files` (task
+ * files) and `talk` (messaging between pages).
  */
 function portsOfLink(): { readonly ends: WorkerEnds; readonly ports: readonly MessagePort[] } {
   const channels = [new MessageChannel(), new MessageChannel(), new MessageChannel(), new MessageChannel()] as const

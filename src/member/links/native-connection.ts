@@ -71,8 +71,10 @@ export const nativeConnectionsBy =
       // An empty candidate marks the end of the candidates.
       if (candidate !== '') connection.addRemoteCandidate(candidate, sdpMid ?? '0')
     }
+    /** Applies one negotiation step of the other side: an offer, an answer or an ICE candidate. */
     const take = (step: Negotiation): void => {
       if (step.type === 'candidate') return void (early === null ? add(step.candidate) : early.push(step.candidate))
+      // Steps of type `socket` negotiate a link that a signaling server relays.
       if (step.type === 'socket') throw new Error('no step of WebRTC')
       connection.setRemoteDescription(step.sdp, step.type)
       if (step.type === 'offer') connection.setLocalDescription('answer')

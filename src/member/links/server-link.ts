@@ -9,9 +9,14 @@ import { agreeOnKeys, newPair, readDescription, type Sealer, writeDescription } 
 export interface ServerLinkParts {
   /** A new WebSocket to each signaling server that relays links. */
   readonly sockets: readonly ServerSocket[]
-  /** One port per channel of the link, each connected to the replica. The first is `control`. */
+  /**
+   * One port per channel of the link, each connected to the replica. The first is `control`, which
+   * carries protocol messages and heartbeats. On a port, an ArrayBuffer is a frame, a number
+   * acknowledges that many consumed bytes, and a string is a close reason.
+   */
   readonly ports: readonly MessagePort[]
   readonly initiator: boolean
+  /** Sends this end's description (its public key and the link's id) through signaling. */
   readonly onsignal: (step: Negotiation) => void
   /** Called once when the link ends, but not after `close`. */
   readonly onclose: (reason: string) => void
@@ -45,11 +50,13 @@ const FRAME_BYTES_MAX = 1024 * 1024
 export class ServerLink {
   readonly #parts: ServerLinkParts
   readonly #pair = newPair()
+  /** The random id, chosen by the initiator, by which a server pairs the two ends' sockets. */
   #id: string | null = null
   /** The link's cipher. Null until the other end's description, with its public key, arrives. */
   #sealer: Promise<Sealer> | null = null
   /** The socket in use. The initiator picks the first server that has paired the two ends. */
   #socket: ServerSocket | null = null
+  /** The sockets that have closed. */
   readonly #lost = new Set<ServerSocket>()
   /** The queue of unsent messages, by port. */
   readonly #waiting: readonly Uint8Array<ArrayBuffer>[][]
@@ -59,10 +66,15 @@ export class ServerLink {
   readonly #untaken: number[]
   /** The port that sent last in the round robin of the ports that share the window. */
   #turn = 0
+  /**
+   * Byte totals for WINDOW: sent, acknowledged by the other end (`#arrivedThere`), received
+   * (`#arrivedHere`), and acknowledged by this end (`#reported`).
+   */
   #sent = 0
   #arrivedThere = 0
   #arrivedHere = 0
   #reported = 0
+  /** Promise chains that keep messages in order, because encryption is asynchronous. */
   #outgoing: Promise<void> = Promise.resolve()
   #incoming: Promise<void> = Promise.resolve()
   #open = true
@@ -129,6 +141,7 @@ export class ServerLink {
     this.#parts.onclose(reason)
   }
 
+  /** Sends this end's description, and asks each server to pair its socket under this id. */
   #begin(id: string): void {
     this.#id = id
     const { sockets } = this.#parts
@@ -184,6 +197,7 @@ export class ServerLink {
       .catch(() => this.#end('a message that is not from the other end'))
   }
 
+  /** Queues what the replica has posted on port `i`: a frame, a byte count or a close reason. */
   #fromReplica(i: number, data: unknown): void {
     if (data instanceof ArrayBuffer) {
       for (let at = 0; at < data.byteLength; at += PART_BYTES) {
@@ -224,6 +238,7 @@ export class ServerLink {
       .catch((error: unknown) => this.#end(`it cannot send: ${String(error)}`))
   }
 
+  /** Handles a decrypted message. A frame is passed to the replica once it is complete. */
   #fromPeer(message: Uint8Array<ArrayBuffer>): void {
     const [i = 0, kind] = message
     const body = message.subarray(2)
@@ -249,6 +264,7 @@ export class ServerLink {
     port.postMessage(buffer, [buffer])
   }
 
+  /** Counts received bytes, and acknowledges them after each quarter of the window. */
   #count(bytes: number): void {
     this.#arrivedHere += bytes
     if (this.#arrivedHere - this.#reported < WINDOW / 4) return

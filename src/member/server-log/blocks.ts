@@ -101,6 +101,11 @@ export class BlockSealer {
     this.#name = `tabkeeper log 1\n${topic}\n${ensemble}\n`
   }
 
+  /**
+   * Encrypts a part as the block with this number. `after` is the previous block's tag. The block
+   * is `after`, a nonce, and the ciphertext of: flags, the two-byte length of `end`, `end`,
+   * content.
+   */
   async seal(number: number, after: Uint8Array, { begins, ends, snapshot, end, content }: Part): Promise<Uint8Array> {
     const flags = (begins ? BEGINS : 0) | (ends ? ENDS : 0) | (snapshot ? SNAPSHOT : 0)
     const text = utf8(end)

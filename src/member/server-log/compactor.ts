@@ -5,7 +5,10 @@ import type { SealedLog, SnapshotMark } from './sealed-log.ts'
 
 // This file belongs to the lazy chunk that is loaded if a signaling server stores logs.
 
-/** Holds a snapshot until it is uploaded. It outlives a connection, so the next one can resume. */
+/**
+ * Holds a snapshot until it is uploaded. It outlives a connection, so the next one can resume.
+ * `mark` is the place in the log up to which the snapshot replaces it.
+ */
 export interface UploadSlot {
   pending: { readonly mark: SnapshotMark; readonly snapshot: Promise<ServerLogRecord> } | null
 }
@@ -31,6 +34,10 @@ const REFUSED_PAUSE_MS = 15_000
  * Compacts the server log (an ensemble's encrypted log at a signaling server): it replaces a long
  * or damaged log with a snapshot. The snapshot is normally uploaded in the background while writes
  * continue. If that is impossible, the log's writer must append it, and writes wait meanwhile.
+ *
+ * `log.summary` is what the server reported on connecting; it has no `version` if the server is too
+ * old for uploads. `log.status` is from its latest answer, where `full` means that the quota of
+ * this ensemble (`one`) or of the whole server (`all`) is almost reached.
  */
 export class Compactor {
   readonly #log: SealedLog
@@ -49,8 +56,9 @@ export class Compactor {
   }
 
   /**
-   * True if the server is so full that the ensemble's vote must move away from it. A running
-   * compaction may still free space, so it defers this until the quota itself is reached.
+   * True if the server is so full that its log must stop being a voter, and a page must take the
+   * vote. A running compaction may still free space, so it defers this until the quota itself is
+   * reached.
    */
   get isFull(): boolean {
     const { status, bytes, summary } = this.#log
@@ -68,14 +76,15 @@ export class Compactor {
 
   /**
    * Starts a compaction if one is due, and resolves with the new end of the log. The caller must
-   * not append until then. `end` is the end position of the last record passed to the log.
-   * `mayExtend` allows appending committed entries first; it must be false while the witness (the
-   * voter whose log this is) writes the log.
+   * not append until then. `end` is the end position (JSON with the epoch and zxid) of the last
+   * record passed to the log. `mayExtend` allows appending committed entries first; it must be
+   * false while the log is a voter, because only that voter may then add entries.
    */
   async check(end: string, mayExtend: boolean): Promise<string> {
     const log = this.#log
     const { snapshots, slot, now } = this.#parts
     if (this.#state !== 'idle' || (now() < this.#due.at && log.bytes < this.#due.bytes)) return end
+    // If even an empty snapshot would not pay, skip the call that estimates the real size.
     if (!this.#isWorth(0)) return end
     this.#due = { at: now() + CHECK_EVERY_MS, bytes: log.bytes + Math.min(this.#gainBytes, this.#quota / 32) }
     if (!this.#isWorth(await snapshots.snapshotBytes())) return end
@@ -88,6 +97,9 @@ export class Compactor {
     const snapshot = this.#collect(begun.id, begun.follower.end)
     // The promise rejects if the worker has ended, and by then nobody may be awaiting it.
     snapshot.catch(() => undefined)
+    // Append the records that bring the log up to the snapshot's position (`before`). Then mark
+    // that position, and append an empty record (`follower`), which will be the first after the
+    // snapshot.
     const appended = begun.before.map((record) => log.append(record))
     this.#run(
       Promise.all([log.markSnapshot(begun.follower), ...appended]).then(([mark]) => {
@@ -145,9 +157,11 @@ export class Compactor {
       if (slot.pending === pending) slot.pending = null
     }
     pending.snapshot.catch(forget)
+    // `within` rejects if the connection closes first.
     const snapshot = await log.life.within(pending.snapshot)
     // Check again with the actual size, because the first check used an estimate.
     const isWorth = this.#isWorth(sizeOf(snapshot))
+    // The snapshot's blocks need the numbers just before the mark, and there may be too few.
     const fits = log.fitsBefore(pending.mark, snapshot)
     if (isWorth && fits && !(await log.upload(pending.mark, snapshot))) this.#pause(REFUSED_PAUSE_MS)
     forget()

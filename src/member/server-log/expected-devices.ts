@@ -2,8 +2,9 @@ import type { EnsembleId } from '../../base/ids.ts'
 
 /*
  * Returns the localStorage key of a flag which records that an ensemble may have members in other
- * browsers. Once it is set, the ensemble's vote is more useful at a signaling server than in this
- * browser. It is in localStorage so that all pages of this browser share it.
+ * browsers. Once it is set, a signaling server that stores the log may become the ensemble's only
+ * voter, so that any device can write while the others are off. The flag is in localStorage so that
+ * all pages of this browser share it.
  */
 
 const noteOf = (ensemble: EnsembleId): string => `tabkeeper:${ensemble}:expects-others`

@@ -29,6 +29,11 @@ export interface LogActivity {
   download: { bytes: number; readonly total: number } | null
 }
 
+/**
+ * The `type` of the server's answer to each request: opening the log (`kept`), reading blocks
+ * (`read`), appending a block (`stored`), taking the write lease (`holds`), and uploading a
+ * snapshot (`upload`). A block is one numbered, encrypted piece of the log.
+ */
 type AnswerType = 'kept' | 'read' | 'stored' | 'holds' | 'upload'
 
 export interface Answer {
@@ -78,7 +83,11 @@ export class LogChannel {
     over.addEventListener('abort', () => this.close(), { once: true })
   }
 
-  /** Selects the log to use, and resolves with the server's first answer. Rejects with NotKept. */
+  /**
+   * Selects the log to use, and resolves with the server's first answer. Rejects with NotKept.
+   * `topic` is derived from the secret, and `ensemble` is a hash of the ensemble's id, or null for
+   * the topic's latest log. After a change of the secret, `next` is the id of the successor log.
+   */
   async open<Fields>(topic: string, ensemble: string | null, next?: string): Promise<Answer & Fields> {
     this.#activity.waitsSince = this.#now()
     if (this.#socket.readyState !== OPEN)
@@ -92,7 +101,10 @@ export class LogChannel {
     return this.#answer('kept')
   }
 
-  /** Sends a request, and resolves with its answer. Rejects with NotKept. */
+  /**
+   * Sends a request, and resolves with its answer. Rejects with NotKept. `type` is the expected
+   * answer, `kind` the request's opcode, and `number` the block that it refers to.
+   */
   ask<Fields = unknown>(type: AnswerType, kind: number, number: number, content: Uint8Array): Promise<Answer & Fields> {
     this.send(kind, number, content)
     return this.#answer(type)
@@ -145,6 +157,7 @@ export class LogChannel {
   #answered(text: string): void {
     const message = parse(text)
     const waiting = this.#waiting.get(message.type)?.shift()
+    // No request awaits this type, so the message is a refusal or is invalid.
     if (waiting === undefined)
       return this.close(
         typeof message.reason === 'string' ? message.reason.slice(0, 20) : 'an answer that does not fit',

@@ -20,9 +20,14 @@ export type FindKnown = (ends: readonly string[]) => Promise<number>
 /**
  * Downloads and decrypts a server log (an ensemble's log at a signaling server) as it was when the
  * connection opened. It reads backwards from the end and caches the blocks, so that a device
- * downloads only what it lacks, and only once. All methods reject with NotKept.
+ * downloads only what it lacks, and only once. All methods reject with NotKept; its reason `moved`
+ * means that the log has changed meanwhile.
  *
- * Blocks from `first` up to `boundary` are an uploaded snapshot; the later ones were appended.
+ * A record is a snapshot or a batch of entries, with the log's position after it (`end`). It is
+ * stored as one or more encrypted blocks, the last of which has `ends` set. The blocks form a
+ * chain: `after` is the authentication `tag` of the previous one. They are numbered from `first` to
+ * just before `next`. Those before `boundary` are an uploaded snapshot; the later ones were
+ * appended.
  */
 export class LogReader {
   readonly #channel: LogChannel
@@ -68,9 +73,11 @@ export class LogReader {
    * read back that far.
    */
   async missing(findKnown: FindKnown): Promise<ServerLogRecord[] | null> {
+    // `oldest` is the first block that the server can return in a backward read.
     const { next, oldest = next } = this.#log
     for (let seen = 0; next - seen > oldest; seen = this.#tail.length) {
       if (seen === this.#tail.length) await this.#stepBack()
+      // The last blocks of the records that this step has added, oldest first.
       const ends = this.#tail
         .slice(seen)
         .filter(({ ends }) => ends)
@@ -87,6 +94,7 @@ export class LogReader {
   async all(): Promise<ServerLogRecord[]> {
     const { first, next } = this.#log
     const boundary = this.#boundary
+    // Download only the appended blocks that are not cached yet.
     const known = this.#tail.slice(0, next - boundary).reverse()
     const snapshot = await this.#range(first, boundary)
     const appended = [...(await this.#range(boundary, next - known.length)), ...known]
@@ -142,6 +150,7 @@ export class LogReader {
 
   /** Decrypts consecutive blocks, and reports damage to the server. A damaged block yields null. */
   async #open(from: number, messages: readonly Uint8Array[]): Promise<(OpenedBlock | null)[]> {
+    // Each message starts with the block's eight-byte number.
     const opened = await Promise.all(messages.map((message, at) => this.#sealer.open(from + at, message.subarray(8))))
     const damaged = opened.lastIndexOf(null)
     if (damaged >= 0 && this.#log.version !== undefined) this.#channel.send(DAMAGED, from + damaged, EMPTY)

@@ -8,6 +8,9 @@ import type { VotingReplica } from './server-vote.ts'
 
 const LOST =
   'has lost its log, and with it the only vote: nothing can be written. Call `recover` on the device that has the newest data.'
+/**
+ * A store is the folder or database in which a signaling server saves logs. Each has a random id.
+ */
 const ELSEWHERE =
   'has answered with another store, which lacks the vote. Writes continue when this page reaches the first store again. If that is lost permanently, reload the page.'
 const DAMAGED = 'has a damaged log. Open a device that has the newest data, which repairs it.'
@@ -46,11 +49,13 @@ type Notice =
 const megabytes = (bytes: number): string => (bytes / 1e6).toFixed(1)
 
 /**
- * Tracks a page's attempts to use the vote of a signaling server, and turns them into notices that
- * explain why the page is waiting. A signaling server that stores the ensemble's log can count as a
- * voter, called the witness; often it is the only voter.
+ * Tracks a page's attempts to use the vote of a signaling server, and turns them into notices
+ * (events for the application) that explain why the page is waiting. A signaling server that stores
+ * the ensemble's log can count as a voter, called the witness; often it is the only voter. The
+ * server only stores that log: the page that leads runs the voter's logic.
  */
 export class PageVote {
+  /** `keepers` has the URLs of the connected servers that store logs. */
   readonly #servers: Pick<SignalServers, 'status' | 'keepers'>
   readonly #ensemble: EnsembleId
   readonly #notice: (notice: Notice) => void
@@ -58,7 +63,10 @@ export class PageVote {
   readonly vote: PageVoter
   #refused: keyof typeof REFUSED | null = null
   #isLost = false
-  /** Null if the replica has a leader, or has not contacted the signaling servers yet. */
+  /**
+   * How far the page has got with the signaling servers. Null if the replica has a leader, or has
+   * not contacted them yet.
+   */
   #step: Step | null = null
   /** The witness that the replica needs, if any. */
   #voter: ReplicaId | null = null
@@ -82,11 +90,13 @@ export class PageVote {
     this.#notice = notice
     this.vote = {
       browser,
+      // The vote moves from this browser to a server only if a second device is expected.
       mayMove: () => keepVote !== true && expectsOthers(ensemble),
       expectOthers: () => expectOthers(ensemble),
       lost: () => {
-        // LOST advises `recover`. If two stores answer at one address, the vote probably still
-        // exists in the other store, and `recover` would fork the ensemble.
+        // LOST advises `recover`, which starts a new ensemble from a copy of the data. If two
+        // stores answer at one address, the vote probably still exists in the other store, and
+        // `recover` would split the ensemble.
         const what = servers.status.some(({ hasTwoStores }) => hasTwoStores) ? ELSEWHERE : LOST
         if (!this.#isLost) notice({ code: 'NoQuorum', message: `${this.#name} ${what}` })
         this.#isLost = true
@@ -121,7 +131,10 @@ export class PageVote {
     this.#tell(this.#wait)
   }
 
-  /** Returns why the page has no session yet. `general` is the reason if no server is involved. */
+  /**
+   * Called when opening takes long. Returns why the page has no session yet. `general` is the
+   * reason if no server is involved.
+   */
   late(general: Wait): Wait {
     this.#noQuorum ??= general
     const wait = this.#wait ?? general
@@ -135,6 +148,10 @@ export class PageVote {
     return Object.fromEntries(voters.filter((id) => isWitness(this.#ensemble, id)).map((id) => [id, name]))
   }
 
+  /**
+   * Records a step. A download or damage is always reported. Other steps are reported only once the
+   * page has complained that it waits (`#noQuorum`).
+   */
   #reached(step: Step | null, now: number): void {
     this.#step = step
     if (step?.name === 'downloading') {
@@ -149,6 +166,7 @@ export class PageVote {
     } else if (this.#noQuorum !== null || step.name === 'downloading' || step.name === 'damaged') this.#tell(this.#wait)
   }
 
+  /** The best explanation of the current wait, or null if there is none or `lost` has given it. */
   get #wait(): Wait | null {
     const step = this.#step ?? { name: this.#servers.keepers.length > 0 ? 'connecting' : 'unreachable' }
     const name = this.#name

@@ -9,14 +9,16 @@ import type { UploadSlot } from './compactor.ts'
 import type { LogActivity } from './log-channel.ts'
 import type { VotingReplica } from './server-vote.ts'
 
-/** The replica's side of the server log. */
+/** The replica's side of the server log, the copy of its log at a signaling server. */
 export interface RecordedReplica extends ServerLogReplica {
   /** Omitted if the replica never uses a signaling server's vote, as in a gateway. */
   readonly vote?: PageVoter | undefined
 }
 
 /**
- * How far a replica without a leader has got with the signaling servers. It is used for notices.
+ * How far a replica without a leader has got with the signaling servers. It is used for notices,
+ * which tell the application why it waits. `held` means that another page has the log's write
+ * lease, `full` that a quota is reached, and `failed` that the server cannot write.
  */
 export type Step =
   | { readonly name: 'unreachable' | 'connecting' | 'electing' | 'held' | 'full' | 'failed' | 'damaged' }
@@ -47,6 +49,10 @@ export interface PageVoter extends VotingReplica {
 }
 
 export interface LogReplicatorParts {
+  /**
+   * The signaling servers. `keepers` has the URLs of the connected ones that store logs. `greeting`
+   * is true while one has yet to list its features. Setting `hurry` speeds up reconnection.
+   */
   readonly servers: Pick<SignalServers, 'keepers' | 'socket' | 'hurry' | 'status' | 'greeting' | 'roundTrip'> &
     Partial<Pick<SignalServers, 'metStore'>>
   readonly key: SecretKeys
@@ -74,7 +80,11 @@ const PAUSES = [1000, 120_000] as const
 const VOTE_PAUSES = [250, 4000] as const
 /** The backoff is reset once a connection has lasted this long. */
 const STABLE_MS = 60_000
-/** Fixed pauses after outcomes that an immediate retry would only repeat, sometimes expensively. */
+/**
+ * Fixed pauses after outcomes that an immediate retry would only repeat, sometimes expensively.
+ * `too large` means that a snapshot was not sent for lack of space, and `sent in vain` that it was
+ * sent and refused.
+ */
 const OBSTACLE_PAUSES: ReadonlyMap<string, number> = new Map([
   ['too large', 15_000],
   ['damaged', 15_000],
@@ -113,9 +123,9 @@ interface Server {
   /** The number of consecutive connections that ended early. It determines the backoff. */
   failures: number
   /**
-   * Why the last connection ended: a reason of NotKept, `done`, `taken` if the replica has caught
-   * up from the log, or `lost` if the server lacks the vote that the ensemble needs. Initially
-   * null.
+   * Why the last connection ended: `done`, `taken` if the replica has caught up from the log,
+   * `lost` if the server lacks the vote that the ensemble needs, or the reason of a failure, such
+   * as `moved` if the log did not end where expected. Initially null.
    */
   outcome: string | null
 }
@@ -137,7 +147,9 @@ export class LogReplicator {
    * goes back to `looking`.
    */
   readonly #slots = new Map<string, UploadSlot>()
+  /** The replica writes the logs while it leads, and reads them while it has no leader. */
   #does: 'writes' | 'reads' | 'nothing' = 'nothing'
+  /** When `#does` last changed. */
   #since: number
   /** The id of the witness, if one is a voter according to this replica. */
   #voter: ReplicaId | null = null
@@ -159,6 +171,7 @@ export class LogReplicator {
   changed({ role, serving, electorate }: Pick<StateChange, 'role' | 'serving' | 'electorate'>): void {
     const { ensemble, replica, servers, now } = this.#parts
     const does = role === 'leading' && serving ? 'writes' : role === 'looking' ? 'reads' : 'nothing'
+    // The electorate is all replicas that may be needed to elect a leader.
     this.#voter = (replica.vote && electorate.find((id) => isWitness(ensemble, id))) ?? null
     servers.hurry = this.#voter !== null && does === 'reads'
     if (role === 'following') this.#slots.clear()
@@ -270,6 +283,7 @@ export class LogReplicator {
     } catch (error) {
       outcome = (error as { readonly reason?: string }).reason ?? 'closed'
     }
+    // A connection that got as far as voting, or lasted long, resets the backoff.
     if (server.state.name === 'voting' || now() - began > STABLE_MS) server.failures = 0
     if (outcome === 'failed') replica.vote?.refused('failed')
     else if (NO_ROOM.includes(outcome)) replica.vote?.refused('full')
@@ -280,12 +294,15 @@ export class LogReplicator {
   }
 
   /**
-   * Wraps the replica for one connection, so that the callbacks observe the connection's progress.
+   * Wraps the replica for one connection, so that the callbacks observe the connection's progress:
+   * `enter` is called when the witness starts, and `concluded` when the outcome is known. The
+   * wrapper also enforces `#hasWitness`, and reports each stored write with `refused(null)`.
    */
   #watched(enter: (name: 'voting') => void, concluded: (outcome: 'lost' | 'taken') => void): RecordedReplica {
     const { replica, servers } = this.#parts
     const { vote } = replica
     if (vote === undefined) return replica
+    /** True if the last `nextRecord` returned a record. */
     let given = false
     const watched: PageVoter = {
       ...vote,

@@ -27,7 +27,7 @@ export interface SealedLogParts {
   readonly socket: ServerSocket
   /** The log's encryption key (`SecretKeys.log`). The simulator passes a deterministic cipher. */
   readonly key: CryptoKey | Cipher
-  /** The ensemble's topic at the server. */
+  /** The name under which the server knows the ensemble. It is derived from the secret. */
   readonly topic: string
   /**
    * The hash of the ensemble's id (`bootstrapMark`). Null selects the topic's most recently written
@@ -45,6 +45,7 @@ export interface SealedLogParts {
   readonly over: AbortSignal
   /** Monotonic milliseconds. Default: `performance.now`. */
   readonly now?: () => number
+  /** Receives the connection's progress, so that its owner can detect a silent server. */
   readonly activity?: LogActivity
   /** How many bytes of a record one block holds. Default: 16 KiB. */
   readonly partBytes?: number
@@ -60,7 +61,8 @@ export interface SnapshotMark {
 }
 
 /**
- * Each block has two tags, a nonce and a three-byte header. END_BYTES allows for a record's `end`.
+ * Each block has two tags, a nonce and a three-byte header. END_BYTES allows for a record's `end`,
+ * the JSON that describes the log's position after it.
  */
 const BLOCK_OVERHEAD = 2 * TAG_BYTES + NONCE_BYTES + 3
 const END_BYTES = 512
@@ -170,6 +172,7 @@ export class SealedLog {
    * be repeated at least every two seconds, unless something is written.
    */
   async hold(): Promise<void> {
+    // The answer is wrapped in an object, so that later sends need not wait for it.
     const { answer } = await this.#inTurn(async () => ({
       answer: this.#channel.ask('holds', HOLD, this.#next, this.#tag),
     }))
@@ -177,9 +180,13 @@ export class SealedLog {
   }
 
   /**
-   * Appends a record, and resolves when it is on the server's disk. Calls may be pipelined. For a
-   * record of several blocks, `heard` is called for each stored block, so that the witness (the
-   * server's voter) can keep answering heartbeats; see ReplicaService.witnessHeard.
+   * Appends a record, and resolves when it is on the server's disk. Calls may be pipelined.
+   *
+   * If the log is a voter, that voter may answer a heartbeat only once the server has confirmed
+   * that this page is still the writer. These confirmations are numbered, and must not wait for a
+   * long record. So `heard` is called before a record of several blocks, and for each stored block.
+   * It returns the number of the latest requested confirmation, and receives the number that it had
+   * returned before that block was sent.
    */
   async append(record: ServerLogRecord, heard: ((asked: number) => Promise<number>) | null = null): Promise<void> {
     const report = countParts(record, this.#partBytes) > 1 ? heard : null
@@ -236,6 +243,7 @@ export class SealedLog {
    * space for it or has received another snapshot meanwhile.
    */
   async upload({ id, at, after }: SnapshotMark, snapshot: ServerLogRecord): Promise<boolean> {
+    // Ask how far this upload has got. The blocks before `progress.next` are skipped below.
     const progress = await this.#channel.ask<UploadProgress>('upload', UPLOAD, at, concat([NO_TAG, id]))
     const window = new SendWindow(this.#channel)
     let isRefused = progress.refused !== undefined
@@ -275,6 +283,7 @@ export class SealedLog {
   }
 }
 
+/** Returns the opcode that appends this part. Its flags show the server where records end. */
 const kindOf = ({ snapshot, begins, ends }: Part): number =>
   APPEND |
   (snapshot ? FLAGS.snapshot | (begins ? FLAGS.begins : 0) | (ends ? FLAGS.ends : 0) : ends ? 0 : FLAGS.continues)

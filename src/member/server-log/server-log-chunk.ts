@@ -10,7 +10,9 @@ import { voterOf, voteWith } from './server-vote.ts'
 
 // The entry of the lazy chunk that is loaded if a signaling server stores logs. LogReplicator calls
 // it for each connection: a leader runs `writeLog`, and a replica without a leader runs `readLog`.
-// Either may go on to use the server's vote, that is, run the witness: the voter whose log this is.
+// Either may then use the server's vote, that is, run the witness: a voter whose log is this server
+// log, and whose logic runs in the page. The log consists of records, each a snapshot or a batch of
+// entries, plus the log's position after it (`end`).
 
 /** How long a leader that has lost its followers may keep leading, in milliseconds. */
 const CUT_OFF_MS = 10_000
@@ -41,6 +43,7 @@ export interface WriteTerms {
   readonly fromSnapshot: boolean
   /** Whether the replica may use the server's vote. `ifRoom` means unless the server is full. */
   readonly offersVote: boolean | 'ifRoom'
+  /** Holds a snapshot whose upload a later connection can resume. */
   readonly slot: UploadSlot
 }
 
@@ -60,19 +63,24 @@ export async function openLog(
   activity: LogActivity,
 ): Promise<SealedLog> {
   const { log, topic } = key
+  // The server sees only hashes of the ensemble's id and of the browser's id.
   const mark = await bootstrapMark(topic, ensemble)
   const browser = replica.vote && (await browserMark(topic, replica.vote.browser))
   if (over.aborted) throw new NotKept('closed')
   const socket = servers.socket(url)
   const opened = await SealedLog.open({ socket, key: log, topic, ensemble: mark, browser, over, now, activity })
+  // Record the id of the server's storage, to detect two different ones behind one address.
   servers.metStore?.(url, opened.summary.store)
   return opened
 }
 
 /**
- * Streams the leader's committed entries to a server log, until the replica stops leading or the
- * log is closed. Rejects with NotKept. The reason `too large` means that a snapshot was needed but
- * not sent, because the server has no space for it; `sent in vain` means it was sent and refused.
+ * Streams the leader's committed entries to a server log, and compacts it, until the replica stops
+ * leading or the log is closed. With `offersVote`, it also tries regularly to start the witness,
+ * which then writes the log instead.
+ *
+ * Rejects with NotKept. The reason `too large` means that a snapshot was needed but not sent,
+ * because the server has no space for it; `sent in vain` means it was sent and refused.
  */
 export async function writeLog(
   log: SealedLog,
@@ -83,8 +91,10 @@ export async function writeLog(
   const vote = offersVote === false ? undefined : replica.vote
   const { room = Number.POSITIVE_INFINITY } = log.summary
   let needsSnapshot = fromSnapshot
+  /** True between the wait and the backup that precede an overwriting record (see below). */
   let waited = false
   let offerAt = 0
+  /** The pending request for a record. It stays pending while the vote is offered again. */
   let next: Promise<ServerLogRecord | null> | null = null
   try {
     let end = await log.wholeEnd()
@@ -95,21 +105,27 @@ export async function writeLog(
     if (needsSnapshot && log.sealedSize(await replica.snapshotBytes()) > room) throw new NotKept('too large')
     const compactor = new Compactor(log, { snapshots: replica, slot, now, gainBytes })
     for (;;) {
+      // Another browser has used this log, so the vote may move to the server.
       if (log.status.others) replica.vote?.expectOthers()
       if (vote !== undefined && end !== null && !needsSnapshot && now() >= offerAt) {
         if (offersVote === 'ifRoom' && log.status.full !== undefined) await log.refresh()
         if (offersVote === true || log.status.full === undefined) {
+          // Take the write lease. `voteWith` returns false if the replica declines the vote, and
+          // true once the witness has run and ended.
           await log.hold()
           if (await voteWith(log, end, vote, compactor)) return
         }
         offerAt = now() + OFFER_EVERY_MS
       }
       if (next === null) {
+        // The `true` lets a compaction append missing committed entries first.
         if (end !== null && !needsSnapshot) end = await compactor.check(end, true)
         next = replica.nextRecord(end, needsSnapshot || compactor.takeAppendRequest())
       }
       // Stop waiting if the connection closes: the server may come back with an older log.
       const record = await log.life.within(vote === undefined ? next : Promise.race([next, wait(OFFER_EVERY_MS)]))
+      // Undefined means that it is time to offer the vote, and null that the replica no longer
+      // leads.
       if (record === undefined) continue
       next = null
       if (record === null) return
@@ -153,6 +169,7 @@ export async function readLog(
     const end = await log.wholeEnd()
     const voter = end === null ? undefined : voterOf(end)
     if (voter === undefined && needed === null && !mayTake) return
+    // `hold` takes the write lease, and rejects if another page has it.
     if (voter !== undefined && needed !== null) await log.hold()
     if (end !== null && (await replica.lacksRecords(end))) await takeLog(log, replica)
     // The server was wiped, or restored from a backup made before it had this vote.
@@ -186,8 +203,8 @@ export async function storedEnsemble(parts: SealedLogParts): Promise<EnsembleId 
 }
 
 /**
- * Downloads all records of a log that a change of the secret has retired. Rejects with NotKept,
- * also if the server stops answering.
+ * Downloads all records of a log that a change of the secret has retired, that is, closed to
+ * further writes. Rejects with NotKept, also if the server stops answering.
  */
 export async function readRetired(
   parts: Omit<SealedLogParts, 'over'>,

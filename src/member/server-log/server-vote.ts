@@ -9,11 +9,20 @@ import type { SealedLog } from './sealed-log.ts'
 
 /**
  * The calls by which a page drives the witness: the voter that runs in the page's worker, but whose
- * log is stored at a signaling server. ReplicaService documents each method.
+ * log is stored at a signaling server.
  */
 export interface VotingReplica {
+  /** Starts the witness from the log's end position. Returns false if it is of no use now. */
   runWitness(end: string | null, roundTrip: number): Promise<boolean>
+  /**
+   * Waits for the witness's next write, or returns null once it has ended. `room` asks for a
+   * snapshot (`long`), or to give the vote to a page (`full`).
+   */
   nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null>
+  /**
+   * Reports that the writes up to the number `stored` are complete, and that the witness's lease
+   * checks up to the number `asked` have succeeded. Returns the number of the latest check.
+   */
   witnessHeard(asked: number, stored?: number): Promise<number>
   endWitness(reason: string): Promise<unknown>
 }
@@ -44,13 +53,18 @@ export async function voteWith(
   const inFlight: Promise<unknown>[] = []
   try {
     for (;;) {
+      // The `false` forbids the compactor to append entries: only the witness may do that now.
       end = await compactor.check(end, false)
       const room = compactor.takeAppendRequest() ? 'long' : compactor.isFull ? 'full' : undefined
+      // The wait rejects if an earlier write fails or the connection closes. The 0 acknowledges no
+      // write, because `witnessHeard` does that below.
       const write = await voting.within(log.life.within(replica.nextWrite(0, room)))
       if (write === null) return true
       const { number, record } = write
       end = record?.end ?? end
+      // A write without a record only checks that this page still has the lease.
       const stored = record === null ? log.hold() : log.append(record, (asked) => replica.witnessHeard(asked))
+      // Acknowledge the writes in order.
       const done = Promise.all([stored, inFlight.at(-1)]).then(() => replica.witnessHeard(0, number))
       done.catch((error: unknown) => voting.end(error))
       inFlight.push(done)
