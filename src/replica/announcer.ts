@@ -42,11 +42,16 @@ export class Announcer {
     this.#listener = listener
   }
 
+  /**
+   * Reports the state if it has changed. `serving` is true if the replica can handle client
+   * requests, and `leads` if it does so as the leader.
+   */
   announce(peer: Peer, role: State['role'], leader: State['leader'], serving: boolean, leads: boolean): void {
     const config = configOf(peer.history)
     const { acceptedEpoch: accepted, currentEpoch: current } = peer
     const announced = this.#announced
     const above = upstreamOf(peer)
+    /** The replica in another browser that gets the only vote when this page closes, or null. */
     const heir = heirElsewhere(peer)
     if (
       announced !== null &&
@@ -63,6 +68,9 @@ export class Announcer {
       announced.leads === leads
     )
       return
+    // `present` omits a change of voters that is only prepared, and has no effect yet. So `voters`
+    // are those that vote now, and `electorate` all that may be needed to elect a leader. `joint`
+    // is true during a reconfiguration, when a quorum of the old voters is needed too.
     const present = presentConfig(peer)
     this.#announced = {
       state: { role, leader, ...above, serving, heirElsewhere: heir },

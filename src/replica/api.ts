@@ -60,12 +60,13 @@ export interface ReplicaState {
   readonly joint: boolean
   /**
    * True if the log on disk was older than the one that this replica once had, so that it may have
-   * forgotten its promises. It follows, but neither votes nor counts until a leader readmits it.
+   * forgotten its promises. It follows, but neither votes nor counts in a quorum until a leader
+   * restores that right.
    */
   readonly demoted: boolean
   /**
-   * The format version of the log. It is raised once every voter and every learner of the leader
-   * supports a newer one, and the ensemble has its full set of voters.
+   * The format version of the log. It is raised once every voter and every learner (follower or
+   * observer) of the leader supports a newer one, and the ensemble has its full set of voters.
    */
   readonly format: number
   readonly links: readonly {
@@ -75,6 +76,7 @@ export interface ReplicaState {
     readonly sent: number
     readonly received: number
   }[]
+  /** The status of the state machine: the tree and its sessions. */
   readonly server: ServerStatus
   /** How often each rare branch and refusal has happened, by its name. */
   readonly marks: Readonly<Record<string, number>>
@@ -100,9 +102,9 @@ export interface StateChange
 export interface ReplicaListener {
   changed(state: StateChange): void
   /**
-   * Called when this replica leads an established epoch, so that the host starts the task
-   * dispatcher. `notLeading` is called when that ends. If the replica ends while it leads, `ended`
-   * may be the only call.
+   * Called when this replica leads an established epoch, so that the host starts the dispatcher,
+   * which assigns tasks to workers. `notLeading` is called when that ends. If the replica ends
+   * while it leads, `ended` may be the only call.
    */
   leading(): void
   notLeading(): void
@@ -158,8 +160,9 @@ export interface RunningReplica {
   endSession(session: SessionId): void
   /**
    * While this replica leads, `listener` receives the changes below this path as they are prepared,
-   * before they are proposed. It replaces an earlier listener, which receives null. If this replica
-   * does not lead, `listener` receives null immediately.
+   * that is, validated and turned into transactions, but not yet proposed or committed. It replaces
+   * an earlier listener, which receives null. If this replica does not lead, `listener` receives
+   * null immediately.
    */
   followPrepared(below: string, listener: PreparedListener): void
   /** Returns a node of the applied tree, for reading only, or null if it does not exist. */

@@ -12,6 +12,7 @@ import { after } from './service/worker-platform.ts'
  */
 export function isNeeded(peer: Readonly<Peer>): boolean {
   const { role, options } = peer
+  // `broadcast` is Zab's phase of normal operation, after election and synchronization.
   if (role.kind === 'looking' || role.phase !== 'broadcast') return false
   if (role.kind === 'leading') return true
   // The leader removes an adopted replica (a dead tab's, run by another tab) anyway.
@@ -28,6 +29,7 @@ export function untilNotNeeded(platform: Platform, peer: Readonly<Peer>, ended: 
   const isStillNeeded = (): boolean => {
     const { history, committed, options } = peer
     const config = configOf(history)
+    /** True during a reconfiguration, which gets a longer timeout. */
     const voteMoves = configZxid(history) > committed || config?.oldVoters != null
     if (platform.now() > began + (voteMoves ? SHUTDOWN_DURING_CHANGE_MS : SHUTDOWN_MS)) return false
     // The replica may have become the only voter while closing, because the leader closed too and

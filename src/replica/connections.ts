@@ -36,6 +36,7 @@ export class Connections {
 
   add(pipe: ClientPipe, info: ConnectionInfo): void {
     const connection = this.#next++
+    // Only the clients in this replica's own page and worker have no limit.
     const own = info.from === 'page' || info.from === 'worker'
     const bytesMax = own ? Number.POSITIVE_INFINITY : LIMITS.linkQueueBytesMax
     this.#open.set(connection, { pipe, bytesMax, waiting: [], bytes: 0 })
@@ -50,6 +51,11 @@ export class Connections {
     return this.#open.has(connection)
   }
 
+  /**
+   * Executes a command of the state machine: sends a reply, closes a connection, or verifies a
+   * client's signature, by which it proves that it owns a key named in ACLs. The last is
+   * asynchronous, so its result returns as the event `keyChecked`.
+   */
   carryOut(order: Exclude<ServerOrder, { kind: 'requested' | 'sync' | 'olderClientRefused' }>): void {
     const { connection } = order
     if (order.kind === 'reply') this.#reply(connection, order.frame)

@@ -17,6 +17,7 @@ export function deliverEntries(
   const last = entries.at(-1)
   for (const entry of entries) {
     const { zxid, kind, bytes } = entry
+    // For all but the last entry, the state machine may defer its commands, to batch replies.
     const more =
       kind === 'txn' ? server.apply(zxid, bytes, entry !== last) : server.applyConfig(zxid, configText(entry))
     if (more.length > 0) for (const order of more) orders.push(order)

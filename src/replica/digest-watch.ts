@@ -6,8 +6,9 @@ import type { Fact } from '../zab/facts.ts'
 type Digested = Extract<Fact, { kind: 'digested' }>
 
 /**
- * Supplies the tree's digest, a hash by which replicas detect divergence, to the Zab core. A leader
- * reports it once per heartbeat; any other replica reports it for a zxid that the core requests.
+ * Supplies the tree's digest, a hash by which replicas detect divergence, to the Zab core (the
+ * protocol logic without I/O, whose input events are called facts). A leader reports it once per
+ * heartbeat; any other replica reports it for a zxid that the core requests.
  */
 export class DigestWatch {
   readonly #server: ReplicaServer

@@ -30,18 +30,20 @@ const SILENT_TICKS = 1200
 
 /**
  * After this many ticks without a write, the committed zxid is written to the log. This is slightly
- * before the journal is checkpointed into the database, so that both share one write.
+ * before the log's journal (a write-ahead file) is checkpointed into its database, so that both
+ * share one write.
  */
 const IDLE_TICKS = 16
 
 /**
- * Passes the Zab core's writes to the log. All writes of one turn (one iteration of the replica's
- * loop) become one transaction.
+ * Passes the writes of the Zab core (the protocol logic without I/O) to the log, and takes
+ * snapshots. The core emits commands (`Order`) and receives events (`Fact`). All writes of one turn
+ * (one iteration of the replica's loop) become one transaction.
  *
  * The core receives the event `stored` only when a write is on disk. Only then does it send the
  * messages that promise durability, such as votes, epoch promises and acks (see docs/protocol.md,
- * "What must be durable before what"). For a relaxed write, `stored` may come earlier. Only
- * observers make relaxed writes, and they promise nothing.
+ * "What must be durable before what"). For a relaxed write, which skips the fsync, `stored` may
+ * come earlier. Only observers make relaxed writes, and they promise nothing.
  */
 export class Disk {
   readonly #log: TxnLog
@@ -50,7 +52,10 @@ export class Disk {
   /** The core's sequence number of the last write in `#changes`, or 0 if there is none. */
   #last = 0
   #relaxed = true
-  /** How many entries were delivered since the last snapshot began, and their size. */
+  /**
+   * How many entries were delivered (applied to the tree) since the last snapshot began, and their
+   * size.
+   */
   #delivered = 0
   #deliveredBytes = 0
   #snapshotting = false
@@ -83,7 +88,8 @@ export class Disk {
   }
 
   write(order: Extract<Order, { kind: 'write' }>, server: ReplicaServer): void {
-    // `setAside` empties the log, so the tree's data would be lost without a copy.
+    // `setAside` empties the log, because it conflicts with the ensemble's history. The tree's data
+    // would be lost without a copy.
     if (order.changes.some(({ kind }) => kind === 'setAside'))
       this.#copy = { zxid: server.status().applied, chunks: server.snapshot() }
     this.#changes.push(...order.changes)
@@ -106,6 +112,7 @@ export class Disk {
     this.#relaxed = true
     this.#committed = committed
     this.#idleTicks = 0
+    // Try the synchronous path, unless a copy of the tree must reach the disk first.
     const isNext = this.#copy === null && this.#copied === null
     if (isNext && this.#log.writeNow?.(changes, { relaxed, committed }) === true) return { kind: 'stored', write }
     if (this.#writing++ === 0) this.#silentTicks = 0

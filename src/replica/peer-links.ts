@@ -7,11 +7,12 @@ import type { Message, SnapshotChunk } from '../zab/messages.ts'
 interface Outgoing {
   readonly link: PeerLink
   waiting: Message[]
-  /** True if the peer has sent requests since it last got a proposal. */
+  /** True if the peer has forwarded client requests since it last got a proposal. */
   hasAsked: boolean
   /**
-   * True if the last Commit for this peer was an early one, sent before the peer's ack. That means
-   * that the peer and this leader form a quorum.
+   * True if this leader and the peer form a quorum. That is inferred from its last Commit being an
+   * early one: the leader sends that after its own write, without waiting for the peer's ack, and
+   * it takes effect once the peer has written the entry too.
    */
   decides: boolean
 }

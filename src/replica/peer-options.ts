@@ -5,14 +5,22 @@ import { HIGHEST_FORMAT } from '../zab/membership.ts'
 import type { PeerOptions } from '../zab/options.ts'
 import type { Platform, ReplicaListener } from './api.ts'
 
+/**
+ * The options of a Replica. Of the inherited ones, `adopted` marks a dead tab's replica that
+ * another tab runs, `lasting` an always-on replica in Node, and `witness` a voter without a tree
+ * whose log is at a signaling server. `keepVote` keeps the only vote from passing to another
+ * browser's page.
+ */
 export interface ReplicaOptions
   extends Pick<PeerOptions, 'browser' | 'adopted' | 'lasting' | 'keepVote' | 'witness'>,
     Partial<Pick<PeerOptions, 'timing' | 'historyEntriesMax' | 'observersMax' | 'format'>> {
   readonly log: TxnLog
   readonly recovered: Recovered
+  /** The state machine: the tree and its sessions. */
   readonly server: ReplicaServer
   readonly platform: Platform
   readonly listener: ReplicaListener
+  /** The number of voters that the ensemble aims at. */
   readonly voters: 1 | 3 | 5
   /**
    * A snapshot is written, and the log before it dropped, after this number of delivered entries.

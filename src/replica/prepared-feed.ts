@@ -2,19 +2,22 @@ import type { PreparedListener } from '../base/prepared-change.ts'
 import type { ReplicaServer } from '../sessions/orders.ts'
 
 /**
- * Feeds the changes that a leader has prepared, but not yet proposed, to one listener: the task
- * dispatcher. The leader collects them (PreparedChanges), this class hands them over once per turn
- * of the replica's loop, and the dispatcher reads them (PreparedFacts).
+ * Feeds the changes that a leader has prepared (validated and turned into transactions), but not
+ * yet proposed, to one listener: the dispatcher, which assigns tasks to workers. It can thus react
+ * without waiting for the commit. The state machine (`server`) collects the changes, and this class
+ * hands them over once per turn, that is, per iteration of the replica's loop.
  */
 export class PreparedFeed {
   readonly #server: ReplicaServer
   #listener: PreparedListener | null = null
+  /** True if the last `deliver` has returned true. */
   #isWaiting = false
 
   constructor(server: ReplicaServer) {
     this.#server = server
   }
 
+  /** Starts feeding the changes under the path `below`. The listener receives null at the end. */
   follow(below: string, listener: PreparedListener): void {
     this.end()
     this.#server.followPrepared?.(below)

@@ -53,18 +53,21 @@ export class Replica implements RunningReplica {
   readonly #links: PeerLinks
   readonly #disk: Disk
   readonly #connections: Connections
+  /** How often each rare branch or refusal has happened, by name, for `inspect`. */
   readonly #marks = new Map<string, number>()
   readonly #reconfigs = new Reconfigs()
   readonly #announcer: Announcer
   readonly #digests: DigestWatch
   readonly #snapshots = new SnapshotMeter()
+  /** Shows the task dispatcher the leader's transactions before they are proposed. */
   readonly #prepared: PreparedFeed
   #inbox: InboxItem[] = []
-  /** Client events that are held back while the leader may not serve them (see `Leading.late`). */
+  /** Client events that are held back while the leader may not serve them (see `#isLate`). */
   #held: InboxItem[] = []
   #isTurnScheduled = false
   #turnBeganAt: number
   #leading = false
+  /** True while this replica can handle client requests. */
   #serving = false
   #ended = false
   /** True if requests were submitted for the leader since the last `turnEnded`. */
@@ -257,12 +260,15 @@ export class Replica implements RunningReplica {
     this.#ticker.turnEnded(this.#peer)
   }
 
+  /** True after a gap in this leader's clock, until a quorum has confirmed that it still leads. */
   get #isLate(): boolean {
     const { role } = this.#peer
     return role.kind === 'leading' && role.late !== null
   }
 
+  /** Lets the core batch this turn's requests, then sends, writes, and reports state changes. */
   #endTurn(now: number): void {
+    // Give the core the tree's hash if one is due. Replicas compare these to detect divergence.
     const digested = this.#digests.take(this.#leading, now)
     if (digested !== null) this.#step(digested)
     for (let rounds = 2; rounds > 0; rounds--) {
@@ -310,6 +316,7 @@ export class Replica implements RunningReplica {
         this.#step({ kind: 'ticked', now })
         if (this.#leading) this.#carryOutServerOrders(this.#server.ticked(now, this.#platform.wall()))
         if (this.#ticker.reports(now)) {
+          // Report which sessions were active, so that the leader does not expire them.
           const sessions = this.#server.touched()
           if (sessions.length > 0) this.#step({ kind: 'touched', sessions })
         }
@@ -337,6 +344,7 @@ export class Replica implements RunningReplica {
    */
   #decodeReceivedSnapshot(link: LinkId): string | null {
     const { role } = this.#peer
+    // `staged` holds what has arrived from the leader during synchronization.
     if (role.kind !== 'following' || role.link !== link || role.staged?.complete !== true) return null
     this.#clock.ignoreTurn()
     try {
@@ -353,8 +361,9 @@ export class Replica implements RunningReplica {
   }
 
   /**
-   * Passes a fact to the core, and carries out its orders. `prepare` is answered immediately, and
-   * the orders that follow from the answer come after the others.
+   * Passes a fact to the core, and carries out its orders. `prepare`, by which the leader's server
+   * turns a request into a transaction, is answered immediately, and the orders that follow from
+   * the answer come after the others.
    */
   #step(fact: Fact): void {
     const orders = step(this.#peer, fact)
@@ -445,6 +454,7 @@ export class Replica implements RunningReplica {
     this.#marks.set(name, (this.#marks.get(name) ?? 0) + 1)
   }
 
+  /** Stops the replica. `why` is null after a regular close. `last` runs before the log closes. */
   async #end(why: KeeperError | null, last?: () => Promise<void>): Promise<void> {
     if (this.#ended) return
     this.#ended = true

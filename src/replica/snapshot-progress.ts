@@ -25,6 +25,8 @@ export class SnapshotMeter {
   #reportedAt = 0
 
   read({ role }: Readonly<Peer>, now: number): SnapshotProgress | null {
+    // `staged` holds what a follower has received during synchronization. `snap` is Zab's SNAP
+    // mode.
     const staged = role.kind === 'following' && role.staged?.mode === 'snap' ? role.staged : null
     if (staged === null) return null
     if (staged.chunks !== this.#chunks) {

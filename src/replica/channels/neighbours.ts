@@ -21,9 +21,10 @@ interface Neighbour {
 }
 
 /**
- * The failure detector for the routing of channel messages. It tells the router which linked
- * replicas have fallen silent, and sends them keepalives. Zab messages on the same link count as
- * signs of life too, so a link with heartbeats needs no keepalives.
+ * The failure detector for the routing of channel messages, the unstored messaging between pages.
+ * It tells the router which linked replicas ("neighbours") have fallen silent, and sends them
+ * keepalives. Zab messages on the same link count as signs of life too, so a link with heartbeats
+ * needs no keepalives.
  */
 export class Neighbours {
   readonly #router: Router
@@ -53,6 +54,7 @@ export class Neighbours {
     const { heardAt, patience } = neighbour
     neighbour.heardAt = Math.max(heardAt ?? at, at)
     if (heardAt !== null) return
+    // The neighbour has returned after a timeout, so route through it again.
     neighbour.patience = backoff(patience, 1, SILENCE_MAX)
     this.#router.linkOpened(peer)
   }
@@ -64,6 +66,7 @@ export class Neighbours {
     const isAwake = now - this.#tickedAt < SILENCE / 2
     for (const [peer, neighbour] of this.#neighbours) {
       const { sent, received } = neighbour.link
+      // Nothing was sent since the last tick, so resend this node's announcement as a keepalive.
       if (sent === neighbour.sent) this.#router.repeat(peer)
       if (received !== neighbour.received) this.heard(peer, this.#tickedAt)
       neighbour.sent = sent

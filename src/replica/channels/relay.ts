@@ -46,6 +46,9 @@ const isOver = ({ isLimited, messages, bytes }: Served): boolean =>
  * Forwards channel messages (the unstored messaging and presence between pages) between other
  * replicas and the pages that this replica serves: its own page, and thin clients, which are pages
  * without a replica. The Router picks the routes; this class does the I/O and enforces the limits.
+ *
+ * Replicas and pages are the nodes of the routing graph. A message is either routed data, or an
+ * announcement, in which a node lists its links and the channels that it has open (`streams`).
  */
 export class ChannelRelay {
   readonly #router: Router
@@ -63,8 +66,8 @@ export class ChannelRelay {
   readonly #stop: (() => void) | undefined
 
   /**
-   * `life` is the replica's incarnation. `clients` is null if this replica serves no thin clients,
-   * as in a gateway.
+   * `life` is the replica's incarnation, a number that grows with each restart. `clients` is null
+   * if this replica serves no thin clients, as in a gateway (a member in Node).
    */
   constructor(self: ReplicaId, life: number, platform: RelayPlatform, clients: ClientRights | null) {
     this.#clients = clients
@@ -89,6 +92,7 @@ export class ChannelRelay {
     })
   }
 
+  /** Adds a link to another replica, if it has the optional `talk` channel for these messages. */
   linkOpened(link: IntroducingLink): void {
     const { peer, further } = link
     if (further.talk === undefined) return
@@ -189,6 +193,7 @@ export class ChannelRelay {
     const routed = isAnnouncement(message) ? null : decodeRouted(message)
     if (page !== undefined && !this.#check(peer, page, message, routed)) return
     if (routed === null) this.#router.announced(peer, message)
+    // `relay` returns false if a queue is full. A page is then paused until there is space.
     else if (!this.#router.relay(peer, routed, message) && page !== undefined) this.#hold(peer)
   }
 
@@ -229,8 +234,8 @@ export class ChannelRelay {
   }
 
   /**
-   * Sends what is due. `isLast` skips the throttle for visible pages, because this replica is
-   * ending.
+   * Sends what is due, and resumes the paused pages that may send again. `isLast` skips the
+   * throttle for visible pages, because this replica is ending.
    */
   #send(isLast = false): void {
     const router = this.#router
@@ -238,6 +243,9 @@ export class ChannelRelay {
     this.#links.send({
       ready: router.ready,
       next: (peer) => {
+        // `shownFor` tells whether the shared values queued for this peer are for visible or hidden
+        // pages, which selects the throttle. `leave` is true if they may be sent now; otherwise
+        // `shows` schedules them. Queued announcements ("news") use the faster throttle.
         const shownFor = router.shownFor(peer)
         const [pace, leave] = shownFor === 'hidden' ? [this.#seldom, isTimeForHidden] : [this.#often, isTime]
         if (shownFor !== null) pace.shows(peer, leave)

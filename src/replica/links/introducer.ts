@@ -23,9 +23,10 @@ interface LinkedMember {
 }
 
 /**
- * Forwards signals, as opaque texts, over existing links, so that pages without a connection can
- * negotiate one. A signal goes to at most MEMBERS_ASKED_MAX linked members, and one hop further. So
- * a running ensemble needs no signaling server: a page with one link soon has the others.
+ * Forwards signals (announcements and WebRTC negotiation steps), as opaque texts, over this
+ * replica's existing links, so that pages without a connection can negotiate one. A signal goes to
+ * at most MEMBERS_ASKED_MAX linked members, and one hop further. So a running ensemble needs no
+ * signaling server: a page with one link soon has the others.
  */
 export class Introducer {
   readonly #self: ReplicaId
@@ -84,6 +85,9 @@ export class Introducer {
       link.introduce(introduction)
   }
 
+  /**
+   * Handles a signal that arrived from `by`. Delivers it, and forwards it if this is its first hop.
+   */
   #introduced(by: LinkedMember, { from, to, forward, text }: Introduction): void {
     if (from === this.#self) return
     this.#remember(from, by.link.peer)

@@ -54,6 +54,10 @@ export class LinkAcceptor {
   /** How often handshakes have failed, by error code or cause. */
   readonly #marks = new Map<string, number>()
 
+  /**
+   * `hello` is this replica's greeting in the handshake. `opened` receives each finished link, and
+   * `post` sends an event to the page.
+   */
   constructor(
     hello: Hello,
     time: Pick<Platform, 'now' | 'wall' | 'every'>,
@@ -70,7 +74,8 @@ export class LinkAcceptor {
 
   /**
    * Starts the handshake. It sets the channels' handlers synchronously, because frames that arrive
-   * without a handler are lost.
+   * without a handler are lost. `control` carries protocol messages and `bulk` snapshots. `further`
+   * holds the optional channels, for task files and for messaging between pages.
    */
   add(peer: ReplicaId, attempt: number, { control, bulk, ...further }: LinkChannels): void {
     let isHandshaking = true
@@ -79,6 +84,7 @@ export class LinkAcceptor {
       this.#post({ kind: 'linkClosed', peer, attempt, refused, reason })
     const channel = byteChannelOf(control)
     this.#controls.set(peer, { attempt, channel })
+    // Monitor the link, so that it is closed if it is silent after this worker has slept.
     const liveness = this.#staleLinks.add((reason) => channel.close(reason))
     const observed = observedChannel(channel, liveness.received, (reason) => {
       liveness.closed()
@@ -90,6 +96,7 @@ export class LinkAcceptor {
     openPeerLink(observed, this.#hello, {
       linkId: this.#lastLinkId as LinkId,
       bulk: byteChannelOf(bulk),
+      // Keep the optional channels that this replica's greeting offers, and close the others.
       further: mapFurther((name) => {
         const end = further[name]
         return end && this.#hello[name] === true ? byteChannelOf(end) : void end?.close()
@@ -160,6 +167,7 @@ export class LinkAcceptor {
     unbound.bind(binding)
   }
 
+  /** Returns the handshake's option for proving the secret. Its `binding` resolves in `bind`. */
   #proved(peer: ReplicaId, attempt: number): Pick<PeerLinkOptions, 'secret'> {
     if (this.#secret === null) return {}
     const { key, entropy } = this.#secret

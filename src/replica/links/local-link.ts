@@ -31,6 +31,7 @@ class End implements PeerLink {
   readonly about: PeerAbout
   readonly bufferedBytes = 0
   readonly #mayLeave: LocalEnd['mayLeave']
+  /** The opposite end, or null once this end has closed. */
   other: End | null = null
   sent = 0
   received = 0

@@ -17,11 +17,12 @@ import { decodeConfig, votersOf } from '../../zab/membership.ts'
 /** The position and state of a server log after a record. Every record carries one. */
 export interface ServerLogEnd {
   readonly ensemble: EnsembleId
-  /** The epoch in which the last record was written. `led` is that epoch's start, if known. */
+  /** The epoch in which the last record was written. `led` is its lineage entry, if known. */
   readonly epoch: number
   readonly led: EpochStart | null
   /** The epochs that have started since the previous record. Omitted in a leader's snapshot. */
   readonly begun?: Lineage
+  /** The zxid of the log's last entry. */
   readonly last: Zxid
   /**
    * The log is truncated to this zxid before this record's entries are appended. If omitted, they
@@ -40,6 +41,7 @@ export interface StoredWitness {
   readonly committed: Zxid
   /** The last configuration record of its log: its zxid, and its content in base64. */
   readonly config: readonly [Zxid, string] | null
+  /** True if the witness may have forgotten its promises, and so does not vote for now. */
   readonly demoted: boolean
 }
 
@@ -63,6 +65,7 @@ export interface ServerLogRecord {
 export interface ServerLogHistory {
   readonly end: ServerLogEnd
   readonly lineage: Lineage
+  /** The zxid that `entries` follow. `config` is the configuration in force there. */
   readonly base: Zxid
   readonly config: Entry | null
   /** The snapshot. Null if the records have none; then `base` is in the reader's own log. */
@@ -172,6 +175,7 @@ export function readRecords(records: readonly ServerLogRecord[], all = false): W
   const from = records.findLastIndex(({ snapshot }) => snapshot)
   const first = records[from]
   if (first === undefined) throw new DecodeError('a server log without a snapshot')
+  // The content is the header's length, the header, the tree's chunks, and the entries.
   const whole = joined(first.content)
   const headLength = decode(whole.subarray(0, 4), (reader) => reader.int())
   const head = decode(whole.subarray(4, 4 + headLength), (reader) => {
@@ -198,6 +202,10 @@ export function readLastRecords(own: Lineage, records: readonly ServerLogRecord[
   return extended({ end, lineage, base: end.last, config: null, chunks: null, entries: [] }, records.slice(1), all)
 }
 
+/**
+ * Applies records to `start`, including their truncations, and checks that the result has no gap.
+ * Unless `all` is set, it drops the last epoch's entries that are not known to be committed.
+ */
 function extended(start: ServerLogHistory, records: readonly ServerLogRecord[], all: boolean): ServerLogHistory {
   const { config, chunks } = start
   let { lineage, base, end } = start
@@ -211,6 +219,7 @@ function extended(start: ServerLogHistory, records: readonly ServerLogRecord[], 
       if (chunks === null && after < base) base = after
     }
     for (const entry of decodeEntries(joined(record.content))) entries.push(entry)
+    // If the start of this epoch is unknown, the lineage would have a gap, so it is dropped.
     if (end.led === null) lineage = []
     for (const start of end.begun ?? []) lineage = withEpoch(lineage, start)
   }
@@ -219,7 +228,8 @@ function extended(start: ServerLogHistory, records: readonly ServerLogRecord[], 
     return zxid
   }, base)
   if (end.last !== (entries.at(-1)?.zxid ?? base)) throw new DecodeError('a server log with a wrong end')
-  // A page enters the epoch with this log, so it must keep the epoch's whole initial history.
+  // A page enters the epoch with this log, so it must keep the epoch's whole initial history: the
+  // entries up to `begun`, which the leader had when the epoch began.
   const begun = Math.min(end.led?.after ?? end.last, end.last)
   const last = all ? end.last : (Math.max(committedIn(end), begun) as Zxid)
   return { end: { ...end, last }, lineage, base, config, chunks, entries: entries.filter(({ zxid }) => zxid <= last) }

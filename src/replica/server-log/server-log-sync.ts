@@ -61,9 +61,13 @@ export interface ServerLogReplica extends SnapshotSource {
  * The leader writes that log. A replica that finds no leader reads it, because all devices with
  * newer data may be off.
  *
- * In this file, `kept` is a server log or its end position, and `server` is the replica's state
- * machine. The witness is the voter whose log is the server log. A lineage lists, for each epoch of
- * a log, its leader and the zxid after which it began.
+ * In this file, `kept` is a server log or its end position, `server` is the replica's state
+ * machine, and `peer` its Zab state. A record is a snapshot or a batch of entries. A lineage lists,
+ * for each epoch of a log, its leader and the zxid `after` which it began; `led` is that entry for
+ * the last epoch. The entries up to `after` are the epoch's initial history.
+ *
+ * A server log can also be the log of a voter, the witness, whose logic runs in the leader's page.
+ * `isNeeded(witness)` is true if it is the only voter according to its own log.
  */
 export class ServerLogSync {
   readonly #replica: Replica
@@ -128,10 +132,13 @@ export class ServerLogSync {
     for (const goOn of this.#waiting.splice(0)) goOn()
   }
 
+  /** Starts a snapshot of the applied tree that can replace the server log ending at `from`. */
   #beginSnapshot(from: string, mayExtend: boolean): BegunSnapshot | null {
     const { peer } = this.#replica
     const { history, delivered } = peer
+    // `diverged` means that this replica's tree was found to differ from the ensemble's.
     if (!isLeading(peer) || peer.diverged || this.#server.applied !== delivered) return null
+    /** The records that first bring the server log up to the snapshot's position. */
     const before: ServerLogRecord[] = []
     let kept = readEnd(from)
     if (kept.ensemble !== this.#ensemble || !isPart(peer, kept) || !holdsZxid(history, kept.last)) return null
@@ -151,6 +158,7 @@ export class ServerLogSync {
       chunks: this.#server.snapshot(),
       entries: entriesBetween(history, delivered, last),
     })
+    // `follower` is an empty record, which will be the first one after the snapshot.
     return { id, before, follower: entriesRecord(history, last, end) }
   }
 
@@ -162,11 +170,13 @@ export class ServerLogSync {
     await this.#log.keepCopy(end.last, tree.snapshot())
   }
 
+  /** Implements `takeRecords`. */
   async #take(records: readonly ServerLogRecord[]): Promise<boolean | 'needsAll'> {
     const { peer } = this.#replica
     const end = readEnd(records.at(-1)?.end ?? '')
     const { witness } = end
     if (!lacks(peer, this.#ensemble, end)) return false
+    /** True if the witness's uncommitted entries must be taken too. */
     const all = witness !== undefined && needs(peer, witness)
     const isWhole = records.some(({ snapshot }) => snapshot)
     // The replica's log may have changed since `findKnownRecord` selected the first record.
@@ -187,6 +197,7 @@ export class ServerLogSync {
       await this.#log.keepCopy(applied, this.#server.snapshot())
       copied = applied
     }
+    // The replica has committed entries that will be lost, so save a copy of its tree first.
     if (taken.aside) {
       await copy()
       // Meanwhile the replica may have found a leader.
@@ -224,6 +235,8 @@ export function nextRecord(
   const end: ServerLogEnd = { ensemble, epoch, led, last: delivered }
   const theirs = kept === null ? null : readEnd(kept)
   if (!fromSnapshot && theirs?.witness !== undefined && !mayReplace(peer, theirs, theirs.witness)) return null
+  // `part`: the server log is a prefix that entries can extend. Otherwise it needs a snapshot,
+  // which is flagged if it overwrites data that the leader lacks (`other`).
   const relation = theirs === null ? 'older' : relationOf(peer, theirs, ensemble)
   if (!fromSnapshot && theirs !== null && relation === 'part') {
     const begun = lineage.filter((one) => one.epoch > theirs.epoch)
@@ -328,6 +341,7 @@ function changesToJoin(peer: Readonly<Peer>, kept: ServerLogHistory): Taken {
   const { epoch, last, led } = kept.end
   const own = lastZxid(history)
   const common = commonWith(peer, kept)
+  // Replace the page's log, unless it has the whole server log and only lacks its epoch.
   if (common !== last || led === null || epoch <= peer.currentEpoch || !holdsZxid(history, common))
     return { changes: replacement(peer, kept), committed: shownBy(peer, kept), aside: common < committed }
   // Uncommitted entries that only this page has were abandoned by a later leader: truncate them.
@@ -343,7 +357,7 @@ function changesToJoin(peer: Readonly<Peer>, kept: ServerLogHistory): Taken {
 /**
  * Returns the zxid up to which a page may expose a witness's log to reads before it leads. The
  * witness may have entries that its leader has not committed yet. That leader may still be serving
- * reads, because this page has not yet written anything that would fence its witness.
+ * reads, because it loses the witness's vote only once this page writes to the server log.
  */
 const shownBy = (peer: Readonly<Peer>, { base, chunks, end }: ServerLogHistory): Zxid =>
   Math.max(chunks === null ? peer.committed : base, end.witness?.committed ?? end.last) as Zxid
@@ -351,6 +365,8 @@ const shownBy = (peer: Readonly<Peer>, { base, chunks, end }: ServerLogHistory):
 /** Returns the disk changes that enter `epoch` and store this lineage. */
 function entering(peer: Readonly<Peer>, epoch: number, lineage: Lineage): readonly DurableChange[] {
   const accepted = Math.max(peer.acceptedEpoch, epoch)
+  // The lineage is stored with the records of other voters' progress, so force their write. The
+  // copy leaves the running replica unchanged.
   const next = { ...peer, lineage, knownProgress: new Map(peer.knownProgress), progressUnwritten: true }
   return [
     { kind: 'acceptedEpoch', epoch: accepted },

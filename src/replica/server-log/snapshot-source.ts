@@ -41,9 +41,11 @@ const PIECE_CHUNKS = 2
 const NODE_BYTES = 110
 const EMPTY_BYTES = 1024
 
+/** A point-in-time snapshot that is being encoded. */
 interface Frozen {
   readonly snapshot: ServerLogSnapshot
   readonly chunks: Iterator<Uint8Array>
+  /** The sizes of the chunks so far. `guessed` is the uncorrected estimate at the start. */
   readonly lengths: number[]
   readonly guessed: number
 }

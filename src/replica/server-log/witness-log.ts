@@ -24,6 +24,7 @@ import {
 export interface WitnessStart {
   readonly ensemble: EnsembleId
   readonly replica: ReplicaId
+  /** Identifies this run of the witness. */
   readonly incarnation: number
   readonly accepted: number
   readonly epoch: number
@@ -31,6 +32,7 @@ export interface WitnessStart {
   readonly last: Zxid
   /** The configuration record in force at `last`. */
   readonly config: Entry | null
+  /** True if the witness may have forgotten its promises, and so does not vote for now. */
   readonly demoted: boolean
 }
 
@@ -68,12 +70,17 @@ const emptyBatch = (from: Zxid): Batch => ({
   waiting: [],
 })
 
+/**
+ * Converts a lineage to the form in which a log stores it: inside the records of other voters'
+ * progress, here with no progress (NOTHING).
+ */
 const memoryOf = (lineage: Lineage): readonly PeerProgress[] =>
   [...storedLineage(lineage)].map(([id, led]) => ({ id, ...NOTHING, led }))
 
 /**
- * The transaction log of the witness, the voter whose log is stored at a signaling server. The page
- * pulls records with `next`, sends them to the server, and reports them stored with `heard`.
+ * The transaction log of the witness: a voter that runs in a page, but whose log is stored at a
+ * signaling server. The page pulls records with `next`, sends them to the server, and reports them
+ * stored with `heard`. Another page may take the witness over, so `confirm` checks that none has.
  *
  * All writes since the last `next` become one record, so a crash preserves a prefix of the writes.
  * The `end` of each record holds the witness's durable state. It omits the full lineage (the leader
@@ -84,6 +91,7 @@ export class WitnessLog implements TxnLog {
   /** The following fields reflect the witness's writes, including those not yet at the server. */
   #accepted: number
   #epoch: number
+  /** What the witness has recorded of other voters' progress. It also holds the lineage. */
   #memory: readonly PeerProgress[]
   /** The lineage of the log at the server, including the records in flight. */
   #known: Lineage
@@ -187,6 +195,7 @@ export class WitnessLog implements TxnLog {
     while (this.#failure === null) {
       const batch = this.#batch
       const last = this.#sent.at(-1)?.asked ?? 0
+      // Send a batch if it has changes, or if no batch in flight covers the latest `confirm`.
       if (batch.changes || (this.#questions.at(-1)?.number ?? 0) > last) {
         batch.number = ++this.#number
         batch.asked = this.#asked
@@ -239,6 +248,7 @@ export class WitnessLog implements TxnLog {
     return Promise.resolve()
   }
 
+  /** Marks the current batch as changed, and resolves when the server has stored it. */
   #stored(): Promise<void> {
     this.#batch.changes = true
     return new Promise((done, failed) => {
@@ -294,8 +304,11 @@ export class WitnessLog implements TxnLog {
     }
   }
 
+  /** Encodes a batch as a record, with the witness's current state in its `end`. */
   #recordOf({ snapshot, after, entries }: Batch): ServerLogRecord {
     const lineage = readLineage(this.#memory, this.#epoch)
+    // `common` is the index of the last epoch that the server knows. The record lists only the
+    // later ones (`begun`), and the current one (`led`).
     const common = lineage.findLastIndex((one) => this.#known.some((other) => isSame(one, other)))
     this.#known = lineage
     const config = this.#configs.at(-1) ?? null

@@ -37,22 +37,28 @@ const ELECTED_WITHIN_MS = 4000
 /** After losing leadership, a page leaves the witness to other pages for this many milliseconds. */
 const PAUSE_MS = 3000
 
-/** While no `sync` is pending, only every other heartbeat is confirmed with the server. */
+/**
+ * While no `sync` is pending, only every other heartbeat is confirmed with the server (see
+ * `#link`).
+ */
 const IDLE_CONFIRM_MS = 1.8 * TIMES.heartbeat
 
+/** The state of a running witness. */
 interface Run {
   readonly log: WitnessLog
   readonly replica: Replica
   /** The deadline by which the page's replica must lead. */
   readonly electedBy: number
+  /** True once the page's replica has led with this witness. */
   hasLed: boolean
   /** `full`: the server has no space left. `leaving`: the witness has asked to give up its vote. */
   room: 'enough' | 'full' | 'leaving'
 }
 
 /**
- * Runs the witness: a voter that has no tree, and whose log is stored at a signaling server. It
- * runs in the worker of the page that needs its vote, linked in memory to that page's replica.
+ * Runs the witness: a voter that has no tree, and whose log is stored at a signaling server (the
+ * "server log"). It lets a single device form a quorum while all others are off. It runs in the
+ * worker of the page that needs its vote, linked in memory to that page's replica.
  *
  * To the ensemble it is one replica that moves from page to page with its log. That is safe because
  * the server accepts a record only if it follows the last one: if another page also runs the
@@ -95,9 +101,9 @@ export class Witness {
   }
 
   /**
-   * Waits for the next write to send to the server, or null once the witness has ended. `room` asks
-   * for a snapshot (`long`), or to move the vote away (`full`). Implements
-   * ReplicaService.nextWrite.
+   * Waits for the next write to send to the server, or null once the witness has ended. `stored` is
+   * the number of the last completed write. `room` asks for a snapshot (`long`), or to move the
+   * vote away (`full`). Implements ReplicaService.nextWrite.
    */
   async next(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null> {
     const run = this.#run
@@ -110,7 +116,11 @@ export class Witness {
     return run.log.next(stored)
   }
 
-  /** Passes on an acknowledgment from the server. Implements ReplicaService.witnessHeard. */
+  /**
+   * Passes on the server's acknowledgment of the writes up to the number `stored`, and of the
+   * `confirm` calls up to `asked`. Returns the number of the latest such call. Implements
+   * ReplicaService.witnessHeard.
+   */
   heard(asked: number, stored?: number): number {
     return this.#run?.log.heard(asked, stored) ?? 0
   }
@@ -131,6 +141,7 @@ export class Witness {
         run.replica.leave()
       }
       const { history, committed } = main.peer
+      /** True once a configuration without the witness is committed. */
       const isOver = witnessOf(configOf(history)) === null && configZxid(history) <= committed
       if (run.room === 'leaving' && isOver) this.end()
     } else if (run.hasLed) {
@@ -173,6 +184,7 @@ export class Witness {
     })
   }
 
+  /** Creates the in-memory link between the witness and the page's replica. */
   #link(log: WitnessLog, { replica, incarnation }: WitnessStart, roundTrip: number): readonly [PeerLink, PeerLink] {
     const { main, browser } = this.#parts
     const { id, incarnation: own = 0 } = main.peer.options
@@ -180,6 +192,7 @@ export class Witness {
     let confirmedAt = Number.NEGATIVE_INFINITY
     const confirm = (): Promise<void> => {
       const { role, now } = main.peer
+      // `late` is set while a leader that has slept waits for a quorum to confirm it.
       const isIdle = role.kind === 'leading' && role.syncs.length === 0 && role.late === null
       // Rejecting drops the pong, which is always safe. But a leaving witness announces that in a
       // pong, so none is dropped then.
@@ -190,6 +203,7 @@ export class Witness {
     return localLink(
       {
         id: replica,
+        // `adopted` marks a replica that another page runs, and that should not lead.
         about: { ...both, incarnation, browser: `server ${replica}`, adopted: true },
         // A pong asserts that this witness still follows this leader. That holds only if no other
         // page has run the witness since the ping, so the server must confirm it first.
@@ -230,8 +244,11 @@ function startOf(
 ): WitnessStart | null {
   const { role, history, lineage } = peer
   const { epoch, last, witness } = kept
+  /** The witness's id, if one is a voter according to this page's log. */
   const voter = witnessOf(configOf(history))
   const leads = role.kind === 'leading' && role.phase === 'broadcast'
+  // Only a leader may bring in a witness that does not vote yet. A follower never runs one. The
+  // server log must be that voter's, and a prefix of this page's log (`isPart`).
   if (kept.ensemble !== ensemble || (voter === null ? !leads : role.kind === 'following')) return null
   if (voter !== null && voter !== witness?.replica) return null
   // Do not take the witness without being able to win: that would block a page that can.
@@ -244,6 +261,7 @@ function startOf(
     incarnation: Math.floor(platform.wall()),
     accepted: Math.max(epoch, witness?.accepted ?? 0),
     epoch,
+    // A lineage lists the leader and the start of each epoch of a log.
     lineage: lineage.filter((one) => one.epoch <= epoch),
     last,
     config,

@@ -17,6 +17,7 @@ export interface AdoptedLog {
 }
 
 export interface AdoptionParts {
+  /** The greeting by which the page's own replica identifies itself on links. */
   readonly hello: Hello
   /** The replica of this worker's own page. */
   readonly main: Replica
@@ -38,6 +39,7 @@ export interface AdoptionParts {
    * that is unknown.
    */
   isAlone(): Promise<boolean>
+  /** Creates a replica on an adopted log. */
   make(adoptedLog: AdoptedLog, listener: ReplicaListener): Replica
 }
 
@@ -84,12 +86,18 @@ export class Adoption {
   readonly #adopted = new Map<ReplicaId, Adopted>()
   /** Logs that could not be read, and when to try them again. */
   readonly #unreadable = new Map<ReplicaId, number>()
+  /**
+   * The page's own replica's state. `electorate` lists all replicas that may be needed to elect a
+   * leader, and `joint` is true during a reconfiguration.
+   */
   #state: Pick<StateChange, 'serving' | 'electorate' | 'joint'> | null = null
+  /** Since when the page's own replica cannot serve requests, or null while it can. */
   #unservedSince: number | null
   #adoptedAt = 0
   /** This page adopts nothing until this time, so that other pages can. */
   #pausedUntil = 0
   #nextLinkId = FIRST_LINK_ID
+  /** Held while this tab runs adopted replicas (see `acquireRight`). */
   #right: { release(): void } | null = null
   #busy = false
   #closed = false

@@ -26,11 +26,14 @@ export function makeMovedLog(
   let best = own
   for (const records of logs) {
     if (records.length === 0) continue
+    // The `true` includes entries that are not known to be committed.
     const { base, config: baseConfig, chunks: snapshot, entries, end } = readRecords(records, true)
-    // A witness (a signaling server's voter) that is still acquiring the vote may have entered an
-    // epoch before it had that epoch's whole initial history. That epoch then does not count.
+    // A log that a voter stored at a signaling server has `witness` set. Unless that was the only
+    // voter (`isNeeded`), it may have entered an epoch before it had all entries that the epoch's
+    // leader began with (up to `led.after`). That epoch then does not count.
     const isPartial = end.last < (end.led?.after ?? 0) && !(end.witness && isNeeded(end.witness))
     const currentEpoch = isPartial ? epochOf(end.last) : end.epoch
+    // Compare as an election does: by epoch, then by last zxid.
     if ((currentEpoch - best.currentEpoch || end.last - lastOf(best)) > 0)
       best = { ...own, base, baseConfig, snapshot, entries, currentEpoch }
   }
@@ -67,6 +70,7 @@ export function makeFirstLog(
   const [config] = records
   let zxid: Zxid = zxids[1]
   server.startLeading(now)
+  // Act as the leader: turn each request to close a session into a transaction, and apply it.
   for (const { id } of keepsSessions ? [] : server.status().sessions) {
     for (const order of server.endSession(id)) {
       for (const request of order.kind === 'requested' ? order.requests : []) {

@@ -1,6 +1,9 @@
 // The RPC interface between a page and the Web Worker that runs its replica: calls and events. An
 // identity is a replica id with its log, guarded by a Web Lock. Its incarnation is a number that
 // grows each time a worker claims it. A page "says goodbye" when it announces a graceful shutdown.
+// A link is a connection to another replica, and signals are the messages that set one up. A fork
+// is a new ensemble that starts from another one's data. A server log is the copy of the ensemble's
+// log at a signaling server.
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { LinkBinding } from '../../base/link.ts'
 import type { StoredCopy } from '../../storage/copies.ts'
@@ -39,7 +42,10 @@ export interface StartOptions {
   }
   /** True on a phone. Such a replica votes only if no other one can. */
   readonly phone?: boolean
-  /** Keeps the vote in this browser: the option `keepVote` of KeeperOpenOptions. */
+  /**
+   * Keeps the only vote from moving to another browser or to a signaling server: the option
+   * `keepVote` of KeeperOpenOptions.
+   */
   readonly keepVote?: boolean
   /**
    * How long a leader's page may be hidden before it hands over, in milliseconds. Default: TIMES.
@@ -142,7 +148,10 @@ export interface ReplicaService extends ServerLogReplica {
    * if the read needs a session.
    */
   answerOffline(packets: readonly Uint8Array[]): Promise<readonly (Uint8Array | null)[]>
-  /** Lists the saved copies of diverged trees in this browser, newest first (see SetAsideStore). */
+  /**
+   * Lists the copies of the tree that this browser saved because the ensemble continued without
+   * some of their data, newest first.
+   */
   copies(): Promise<readonly StoredCopy[]>
   /** Reads from such a copy, like `answerOffline`. */
   answerFromCopy(copy: string, packets: readonly Uint8Array[]): Promise<readonly (Uint8Array | null)[]>

@@ -19,7 +19,7 @@ import type { SiblingWatcher } from './sibling-watcher.ts'
 export interface FilesContext {
   readonly ensemble: EnsembleId
   readonly self: ReplicaId
-  /** The ensemble that this one was forked from, if any. */
+  /** The ensemble from whose data this one was created, if any. */
   readonly former: EnsembleId | undefined
   /** The random id of the browser profile. */
   readonly browser: string
@@ -53,6 +53,7 @@ export interface ServiceParts {
   adopt(options: StartOptions, ensemble: EnsembleId, replica: ReplicaId): Promise<AdoptedLog | null>
   /** The replicas of this ensemble that have a log in this browser. */
   storedReplicas(options: StartOptions, ensemble: EnsembleId): Promise<readonly ReplicaId[]>
+  /** Creates an empty state machine: the tree and its sessions. */
   server(): ReplicaServer
   platform(): Platform
   pipe(port: MessagePort): ClientPipe
@@ -75,17 +76,25 @@ export interface Running {
   readonly closed: Promise<void> | undefined
   readonly platform: Platform
   readonly replica: Replica
+  /** Copies the log to and from signaling servers. */
   readonly serverLog: ServerLogSync
+  /** Runs the voter whose log is at a signaling server. */
   readonly witness: Witness
   readonly linkAcceptor: LinkAcceptor
+  /** Forwards the signals that set up connections over existing links. */
   readonly introducer: Introducer
+  /** Saved trees with data that the ensemble has continued without. */
   readonly copies: SetAsideStore
+  /** Detects dead tabs of this browser. */
   readonly siblings: SiblingWatcher
   readonly deadSessions: DeadSessionCloser
+  /** Runs the replicas of dead tabs while their votes are needed. */
   readonly adoption: Adoption
   readonly files: TaskFiles | null
+  /** Forwards channel messages between pages. */
   readonly relay: ChannelRelay
   readonly browser: string
+  /** Releases the replica's log and lock. `discard` also deletes the log. */
   readonly release: () => Promise<void>
   readonly discard: () => Promise<void>
 }

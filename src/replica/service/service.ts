@@ -43,12 +43,16 @@ const OTHER_HISTORY =
   'the ensemble continued from an older copy of its log. What only this page has is kept as a copy, and is not merged.'
 
 /**
- * The RPC service in a page's Web Worker. It starts the page's replica, passes it links and
- * clients, and sends events to the page. ReplicaService documents the methods.
+ * The RPC service in a page's Web Worker. It starts the page's replica, passes it links
+ * (connections to other replicas) and clients, and sends events to the page. ReplicaService
+ * documents the methods.
  *
  * It also runs the replica's helpers: SiblingWatcher detects dead tabs of this browser, Adoption
  * runs their replicas while their votes are needed, and Witness runs the voter whose log is at a
- * signaling server.
+ * signaling server. ServerLogSync copies the log to and from such servers. Introducer forwards the
+ * signals that set up links, and ChannelRelay the unstored messages between pages.
+ *
+ * A page "says goodbye" when it announces a graceful shutdown.
  */
 export class Service implements ReplicaService {
   readonly #parts: Parts
@@ -69,6 +73,7 @@ export class Service implements ReplicaService {
   async start(options: StartOptions, events: MessagePort): Promise<Started> {
     if (this.#started !== null) throw new KeeperError('BadArguments', 'This worker has been started already.')
     this.#post = (event) => events.postMessage(event)
+    // Lock a replica id of this browser, and open its log.
     const claim = await this.#parts.claim(options)
     const { formerSessions = [] } = options
     const ended = await abandonedSessions(this.#parts.locks, claim.recovered.ensemble, formerSessions)
@@ -130,6 +135,7 @@ export class Service implements ReplicaService {
   async connectRelay(port: MessagePort, session: string): Promise<void> {
     const { relay } = this.#running
     const id = sessionFromHex(session)
+    // The `false` exempts the worker's own page from rate limits and ACLs.
     if (id !== null) relay.serve(portByteChannel(port as unknown as Port), id, false)
   }
 
@@ -201,6 +207,7 @@ export class Service implements ReplicaService {
     if (id !== null) deadSessions.add(id, 'said goodbye')
   }
 
+  /** Called when the page is closing. `returns` is true if the browser may restore it later. */
   async leave(session: string | null, returns: boolean): Promise<void> {
     const { replica, relay, deadSessions, siblings, browser, platform, release } = this.#running
     siblings.stop()
@@ -238,6 +245,10 @@ export class Service implements ReplicaService {
     await adoption.close()
   }
 
+  /**
+   * Creates the replica and its helpers, and starts them. `former` lists the sessions of this
+   * browser's earlier pages that are gone.
+   */
   #run(
     options: StartOptions,
     claim: Awaited<ReturnType<Parts['claim']>>,
@@ -268,6 +279,7 @@ export class Service implements ReplicaService {
         replica,
         post: this.#post,
       }) ?? null
+    // The greeting on each link. `talk` offers to carry messages between pages.
     const hello = { ...ownHello(recovered, browser), phone: options.phone === true, files: files !== null, talk: true }
     const relay = new ChannelRelay(self, incarnation, platform, server)
     const deadSessions = new DeadSessionCloser(replica, (session) => server.saidGoodbye?.(session))
@@ -275,6 +287,7 @@ export class Service implements ReplicaService {
     const siblings = new SiblingWatcher(this.#parts.locks, ensemble, self, {
       died: (holder) => {
         if (holder.kind === 'session') {
+          // A page that closed gracefully frees its lock too, so give its goodbye time to arrive.
           after(platform, SESSION_GOODBYE_WAIT_MS, () => deadSessions.add(holder.session, 'crashed'))
           return
         }
@@ -353,6 +366,7 @@ export class Service implements ReplicaService {
       () => siblings.stop(),
       platform.every(TICK_MS, () => {
         witness.look()
+        // The hidden page of a caught-up observer gets only every fourth tick.
         if (!wakesPage(replica.peer, ++ticks)) return
         const hasOther = hasPage(replica, (other) => other !== browser)
         this.#post({ kind: 'tick', hasSibling: hasSibling(replica, browser), hasOther })
@@ -411,9 +425,11 @@ export class Service implements ReplicaService {
         for (const stop of this.#stops.splice(0)) stop()
         this.#started?.serverLog.wake()
         this.#started?.witness.end('the page has ended')
+        // The replica has ended in order to restart from a signaling server's log.
         if (why === null && this.#started?.serverLog.hasReplacedLog) return this.#post({ kind: 'logReplaced' })
         const error = why === null ? null : errorData(why)
         if (error?.code !== 'StorageFailed') return this.#post({ kind: 'ended', error })
+        // If the browser has merely closed the database, another worker may be able to reopen it.
         const { platform, closed } = this.#running
         void wasClosed(platform, closed).then((databaseClosed) => this.#post({ kind: 'ended', error, databaseClosed }))
       },

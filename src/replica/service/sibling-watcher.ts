@@ -14,6 +14,7 @@ export async function abandonedSessions(
   sessions: readonly FormerSession[],
 ): Promise<readonly (FormerSession & { readonly session: SessionId })[]> {
   const ours = sessions.flatMap((one) => {
+    // Parse the lock's name, which encodes the replica or session that it stands for.
     const life = livenessLockOf(ensemble, one.lock)
     return life?.kind === 'session' ? [{ ...one, session: life.session }] : []
   })

@@ -3,7 +3,7 @@ import { type TxnBody, txnOf } from '../../jute/txns.ts'
 import type { Recovered } from '../../storage/txn-log.ts'
 import { votersOfEntry } from '../bootstrap.ts'
 
-/** The transactions that pages cause just by being open. */
+/** The transactions that pages cause just by being open. `again` records a resent request. */
 const CAUSED_BY_OPENING: ReadonlySet<TxnBody['kind']> = new Set([
   'createSession',
   'moveSession',

@@ -44,6 +44,8 @@ function sharedTimers(): Platform['every'] {
     const count = (): void => {
       if (++beats > 0 && (beats * BEAT_MS) % ms === 0) tick()
     }
+    // Each timer starts with an interval of its own. If `ms` is a multiple of the beat, it moves to
+    // the shared interval after it has fired once.
     const own = setInterval(() => {
       if (ms % BEAT_MS === 0) {
         clearInterval(own)
