@@ -8,8 +8,9 @@ const LOW_WATER = LIMITS.linkBufferedBytesMax / 4
 
 /**
  * Carries ZooKeeper's client protocol over an ordered data channel, as over TCP: a stream of
- * packets, each prefixed with its 4-byte length. The stream is split into messages of
- * LIMITS.frameBytesMax, which may end within a packet.
+ * packets, each prefixed with its 4-byte length. The pipe's user sends and receives frames, each a
+ * batch of whole packets. The stream is split into messages of LIMITS.frameBytesMax, which may end
+ * within a packet.
  *
  * For each incoming message, `onframe` receives the packets that it completes, or an empty frame.
  * It also receives an empty frame when a long send buffer shrinks. Both show that the other side is
@@ -36,6 +37,7 @@ export function channelPipe(channel: RTCDataChannel, packetBytesMax: number = LI
     pipe.onclose?.(reason)
   }
   const pump = (): void => {
+    /** True if the other side has received some of a long buffer since the last check. */
     const taken = buffered > LOW_WATER && channel.bufferedAmount < buffered
     try {
       while (open && channel.readyState === 'open' && channel.bufferedAmount < LIMITS.linkBufferedBytesMax) {

@@ -1,4 +1,5 @@
-// When and how often a member announces itself and dials others (see dialing.ts).
+// When and how often a member announces itself and dials (connects to) others; see dialing.ts. A
+// link is a connection between two members. An observer is a member without a vote.
 
 /** All times are in milliseconds. */
 export const DIALING = {

@@ -30,17 +30,20 @@ interface Link {
   isUnanswered?: boolean
 }
 
+/** What is known of another member. Times are in monotonic milliseconds. */
 interface Peer {
   incarnation: number
+  /** When its last signal arrived. */
   heardAt: number
   stands: Standing | null
-  /** A random tie-breaker for the choice of partners (see partners.ts). */
+  /** A random tie-breaker for the choice of the members to link to (see partners.ts). */
   readonly draw: number
   /** When the first signal of this incarnation arrived. */
   readonly metAt: number
   /** When the peer last asked this member to dial. `mayAskAt` is when this one may next ask it. */
   askedAt: number
   mayAskAt: number
+  /** When this member last answered its announcement. */
   answeredAt: number
   link: Link | null
   /** The highest attempt number used with this incarnation. Lower ones are obsolete. */
@@ -53,13 +56,18 @@ interface Peer {
  * Decides which members to connect to, and when. It has no clock, no randomness of its own, and no
  * WebRTC: it takes events and returns commands (MeshOrder), which Mesh executes.
  *
- * Of two members that need a link (see partners.ts), the one with the larger id dials, so that they
- * never dial each other simultaneously. If only the other one needs the link, it asks to be dialed.
- * Attempts are numbered upwards from a random start, so that signals meant for an earlier page of
- * the same replica match none of them.
+ * Members find each other by signals, small messages that need no link, such as announcements. A
+ * voter needs links to all voters. An observer (a member without a vote) needs only a few, mainly
+ * to the member that it follows; partners.ts chooses them.
+ *
+ * Of two members that need a link, the one with the larger id dials, so that they never dial each
+ * other simultaneously. If only the other one needs the link, it asks to be dialed. Attempts are
+ * numbered upwards from a random start, so that signals meant for an earlier page of the same
+ * replica match none of them.
  *
  * An incarnation is one run of a replica; its number grows with each restart. `stands` is a
- * member's role. A relay is an observer that serves other observers.
+ * member's role. A relay is an observer that serves other observers. A replica is `serving` while
+ * it can handle client requests.
  */
 export class Dialing {
   readonly #self: ReplicaId
@@ -69,6 +77,7 @@ export class Dialing {
   readonly #gone = new Map<ReplicaId, number>()
   #nextAttempt: number
   #announcedAt = 0
+  /** True if the next tick must announce this member, whatever the interval. */
   #announcesNow = true
   /** A jitter factor between 0.75 and 1.25, so that members do not all announce together. */
   #spread = 1
@@ -173,6 +182,7 @@ export class Dialing {
     called = false,
   ): MeshOrder[] {
     const orders: MeshOrder[] = []
+    // Only a plain observer that asks for nothing is not worth a slot in a full table.
     const peer = this.#meet(from, incarnation, now, orders, asked || called || stands !== 'observes', called)
     if (peer === null) return orders
     peer.stands = stands
@@ -195,13 +205,15 @@ export class Dialing {
   }
 
   /**
-   * Handles an incoming negotiation step. The caller must execute the commands, and then pass the
-   * step to that attempt's connection if `current` returns true.
+   * Handles an incoming negotiation step (an offer, an answer or an ICE candidate). The caller must
+   * execute the commands, and then pass the step to that attempt's connection if `current` returns
+   * true.
    */
   stepArrived(from: ReplicaId, incarnation: number, attempt: number, now: number): MeshOrder[] {
     const orders: MeshOrder[] = []
     const peer = this.#meet(from, incarnation, now, orders, true, true)
     if (peer?.link?.attempt === attempt) peer.link.isUnanswered = false
+    // Only a new attempt of a member whose job it is to dial opens a connection.
     if (peer === null || this.#dials(from) || attempt <= peer.lastAttempt) return orders
     peer.lastAttempt = attempt
     if (this.#full(from, peer)) return [...orders, { kind: 'full', to: from }]
@@ -251,7 +263,10 @@ export class Dialing {
     peer.failures += 1
   }
 
-  /** Records that this incarnation has announced its shutdown, or that its Web Lock is free. */
+  /**
+   * Records that this incarnation has ended: it has announced its shutdown, or the Web Lock that it
+   * held while alive is free.
+   */
   gone(from: ReplicaId, incarnation: number, reason: string): MeshOrder[] {
     const peer = this.#peers.get(from)
     // A late signal may be about an earlier incarnation.
@@ -270,7 +285,10 @@ export class Dialing {
     return this.#peers.has(peer)
   }
 
-  /** To be called every 250 ms. */
+  /**
+   * To be called every 250 ms. Announces this member if that is due, closes unneeded links and
+   * timed-out attempts, forgets silent members, and dials those that are needed.
+   */
   ticked(now: number): MeshOrder[] {
     const orders: MeshOrder[] = []
     // The interval restarts when the replica starts or stops serving, so that observers that have
@@ -283,6 +301,8 @@ export class Dialing {
     }
     const needed = this.#needed(now)
     this.#announcesNow = this.#foundNoPlace(needed) && now - this.#announcedAt >= DIALING.seekEvery
+    // Only an observer that has served for a while closes links. It leaves a link to another
+    // observer open if that one has asked for it.
     const closesUnneeded = this.#observes && this.#status?.serving === true && this.#steady(this.#since, now)
     for (const [id, peer] of this.#peers) {
       const link = peer.link
@@ -330,6 +350,7 @@ export class Dialing {
     return this.#announcePause * 1.25 < DIALING.forgetAfter
   }
 
+  /** The interval between announcements. For a serving observer it grows with the ensemble. */
   get #announcePause(): number {
     const isSettled = this.#observes && this.#status?.serving === true
     return DIALING.announceEvery * (isSettled ? Math.max(1, this.#peers.size / DIALING.knownEnough) ** 2 : 1)
@@ -377,6 +398,7 @@ export class Dialing {
 
   /** True if the link limit forbids a link to this member. Links between voters are exempt. */
   #full(id: ReplicaId, peer: Peer): boolean {
+    // A member of unknown role counts as a voter, unless this replica's list of voters lacks it.
     const known = peer.stands !== null || this.#status?.voters.includes(id) !== false
     if (known && votes(peer.stands) && !this.#observes) return false
     let links = 0
@@ -404,7 +426,7 @@ export class Dialing {
    * Returns the state of a signal's sender, which is reset for a newer incarnation. Returns null if
    * the signal must be ignored: it is this member's own, its sender is gone or an older
    * incarnation, or the table is full and no slot is freed. `matters` allows `#makeRoom` to free
-   * one.
+   * one, and `wants` is true if the sender wants a link now.
    */
   #meet(
     from: ReplicaId,
@@ -441,10 +463,12 @@ export class Dialing {
     return peer
   }
 
+  /** True if this member is the one that dials `peer`. */
   #dials(peer: ReplicaId): boolean {
     return this.#self > peer
   }
 
+  /** Dials a member, or asks it to dial, if either side needs the link and the backoff is over. */
   #dialIfDue(id: ReplicaId, peer: Peer, needed: ReadonlySet<ReplicaId>, now: number, orders: MeshOrder[]): void {
     if (peer.link !== null || now < peer.retryAt) return
     if (!this.#dials(id)) {

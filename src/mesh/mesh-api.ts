@@ -1,3 +1,5 @@
+// The interfaces of the mesh, which opens and maintains the links (connections) between this member
+// and the others. They are set up by signals: small messages on a publish/subscribe `topic`.
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import type { LinkBinding } from '../base/link.ts'
 import type { Signal } from '../signaling/signal.ts'
@@ -10,6 +12,7 @@ export interface MeshOptions {
   readonly topic: string
   readonly ensemble: EnsembleId
   readonly self: ReplicaId
+  /** Identifies this run of the replica. It grows with each restart. */
   readonly incarnation: number
   readonly signaling: MemberSignaling
   /** Called for each connection, which waits for the result. Must never reject. */

@@ -24,12 +24,16 @@ const PATHLESS_MAX = 256
 type Waiting = { readonly attempt: number; readonly steps: Negotiation[] }
 
 /**
- * Connects this member to the others, over WebRTC or, within one browser, over MessagePorts.
- * Dialing decides which links to open; this class executes its commands ("orders") and hands the
- * channels to the replica, without reading them. An incarnation is one run of a replica.
+ * Connects this member to the others, over WebRTC or, within one browser, over MessagePorts, which
+ * a SharedWorker (the `exchange`) passes between pages. Dialing decides which links to open; this
+ * class executes its commands ("orders") and hands the channels to the replica, without reading
+ * them.
+ *
+ * Members find each other and negotiate by signals: small messages on a publish/subscribe topic.
+ * Each names its sender's incarnation, a number that grows with each restart of the replica.
  *
  * It has no timers, because browsers throttle those of hidden pages: the ticks of the page's
- * worker, or of the gateway, drive it.
+ * worker, or of the gateway (a member in Node), drive it.
  */
 export class Mesh {
   readonly #options: MeshOptions
@@ -65,8 +69,10 @@ export class Mesh {
     // announced.
     await exchange?.enter(ensemble, self)
     if (!this.#open) return
+    // `onreach` fires when signals may reach new members, as after a reconnection.
     signaling.onreach = () => this.#carryOut(this.#dialing.reached(this.#options.now()))
     await signaling.join(topic, (signal) => this.#receive(signal), self)
+    // Encrypt the shutdown signal now, because a closing page must send it synchronously.
     await signaling.prepare({ ...this.#head(), kind: 'bye' })
     this.#joined = true
     this.ticked()
@@ -108,14 +114,20 @@ export class Mesh {
     this.#pathless.delete(peer)
   }
 
-  /** Closes the connection, after the replica's end of the link has closed. */
+  /**
+   * Closes the connection, after the replica's end of the link has closed. `refused` is true if the
+   * handshake failed for a reason that a retry will not fix.
+   */
   linkClosed(peer: ReplicaId, attempt: number, refused: boolean): void {
     if (!this.#dialing.current(peer, attempt)) return
     this.#dialing.closed(peer, attempt, refused, this.#options.now())
     this.#closeConnection(peer, attempt)
   }
 
-  /** Reports that this incarnation has announced its shutdown, or that its Web Lock is free. */
+  /**
+   * Reports that this incarnation has ended: it has announced its shutdown, or the Web Lock that it
+   * held while alive is free.
+   */
   gone(peer: ReplicaId, incarnation: number, reason: string): void {
     const link = this.#links.get(peer)
     const orders = this.#dialing.gone(peer, incarnation, reason)
@@ -175,6 +187,12 @@ export class Mesh {
     this.#options.signaling.leave()
   }
 
+  /**
+   * Handles a signal. `seek` comes from a page that does not know the ensemble's id yet. `announce`
+   * is a member's broadcast, and `here` the answer to either. `signal` carries a negotiation step
+   * (an offer, an answer or an ICE candidate), and `full` refuses a link because the sender has too
+   * many.
+   */
   #receive(signal: Signal): void {
     if (!this.#open || signal.from === this.#options.self) return
     if (signal.kind === 'seek') return this.#carryOut([{ kind: 'answer', to: signal.from }])
@@ -193,9 +211,12 @@ export class Mesh {
           this.#dialing.announced(
             signal.from,
             signal.incarnation,
+            // Whether to answer. A routine keepalive needs no answer if this member announces
+            // itself often enough anyway.
             signal.kind === 'announce' && !(signal.routine === true && this.#dialing.staysKnown),
             now,
             signal.relays === true ? 'relays' : (signal.stands ?? null),
+            // Whether the sender asks to be dialed.
             signal.kind === 'here' && signal.call === true,
           ),
         )
@@ -217,6 +238,7 @@ export class Mesh {
 
   #carryOut(orders: readonly MeshOrder[]): void {
     const role = this.#dialing.role
+    // On the wire, a relay (an observer that serves other observers) is an observer with a flag.
     const standing = role === 'relays' ? ({ stands: 'observes', relays: true } as const) : { stands: role }
     for (const order of orders) {
       switch (order.kind) {
@@ -253,6 +275,7 @@ export class Mesh {
     link?.connection.signal(step)
   }
 
+  /** Opens a connection: with the ports just offered, by offering ports, or over the network. */
   #connect(peer: ReplicaId, attempt: number, initiator: boolean): void {
     const { exchange, incarnation } = this.#options
     const offered = this.#offered
@@ -271,6 +294,10 @@ export class Mesh {
     return this.#links.get(offer.from)?.attempt === offer.attempt
   }
 
+  /**
+   * Handles the outcome of this page's offer of ports: accepted, `unknown` (the exchange cannot
+   * reach that member, or it declined) or `silent` (no answer in time).
+   */
   #offerEnded(peer: ReplicaId, attempt: number, taken: Taken): void {
     const isCurrent = this.#open && this.#dialing.current(peer, attempt)
     if (taken === 'unknown' || (taken === 'silent' && this.#options.openConnection === null)) {
@@ -287,6 +314,8 @@ export class Mesh {
     const connection: Connection = { signal: () => undefined, close: () => this.#listener.dropLink?.(peer, attempt) }
     this.#links.set(peer, { attempt, connection, fingerprints: null, transferred: true, opened: false })
     this.#listener.addLink(peer, attempt, ends).catch(() => undefined)
+    // The handshake binds its proof of the secret to a name for each end. Without WebRTC
+    // fingerprints, the link's random token provides them.
     const [mine, theirs] = dialed ? ['dialer', 'other'] : ['other', 'dialer']
     this.#listener.bindLink(peer, attempt, { dialed, mine: `${token} ${mine}`, theirs: `${token} ${theirs}` })
   }
@@ -308,6 +337,7 @@ export class Mesh {
     })
   }
 
+  /** Opens a network connection, and wires its events to the replica and to signaling. */
   #negotiate(
     openConnection: OpenMemberConnection,
     peer: ReplicaId,
@@ -319,6 +349,7 @@ export class Mesh {
       if (!this.#dialing.current(peer, attempt)) return
       const now = this.#options.now()
       const broke = reason === FAILED
+      /** True if an open link has ended on purpose, or broke when it was no longer needed. */
       const letGo = this.#links.get(peer)?.opened === true && (!broke || !this.#dialing.needs(peer, now))
       this.#dialing.closed(peer, attempt, false, now)
       // Only the reason FAILED can mean that there is no path. It is not a failure if the other
@@ -329,6 +360,7 @@ export class Mesh {
       this.#closeConnection(peer, attempt)
     }
     let transferred = true
+    // The handshake binds its proof of the secret to the certificate fingerprints of both ends.
     const fingerprints = new Fingerprints((mine, theirs) =>
       this.#listener.bindLink(peer, attempt, { dialed: initiator, mine, theirs }),
     )

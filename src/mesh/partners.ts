@@ -1,10 +1,10 @@
 /**
  * Pure functions that choose the members ("partners") to which a member needs links.
  *
- * A voter needs all voters. An observer needs the member that it follows and a spare. It also needs
- * the leader, if that has capacity for all observers or wants this one. While an observer follows
- * nobody, it tries more members the longer that lasts. Among many observers, it chooses relays:
- * observers that serve other observers.
+ * A voter needs all voters. An observer (a member without a vote) needs the member that it follows
+ * and a spare. It also needs the leader, if that has capacity for all observers or wants this one.
+ * While an observer follows nobody, it tries more members the longer that lasts. Among many
+ * observers, it chooses relays: observers that serve other observers.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -28,6 +28,7 @@ export interface MemberStatus {
   readonly wantedBy: ReplicaId | null
   /** True if it has capacity for one more observer. */
   readonly relays?: boolean | undefined
+  /** True if the replica can handle client requests now. */
   readonly serving: boolean
 }
 
@@ -48,6 +49,7 @@ export interface PartnerCandidate {
   readonly id: ReplicaId
   /** The member's role. Null if unknown; it is then treated as a voter. */
   readonly stands: Standing | null
+  /** True if the link to it is open. `failures` counts the recent failed attempts. */
   readonly open: boolean
   readonly failures: number
   /** A random tie-breaker, so that not all observers choose the same member. */
@@ -82,7 +84,9 @@ export function partnersOf(
   if (me.wantedBy !== null) chosen.add(me.wantedBy)
   const settled = me.serving && me.parent !== null
   const leads = ({ id, stands }: PartnerCandidate): boolean => stands === 'leads' || id === me.leader
+  /** True if there are more observers, including this one, than the leader can serve. */
   const crowded = others.length - voting.length + 1 > LIMITS.observersMax
+  /** The members that an observer could follow. */
   const serving = crowded ? others.filter(({ stands }) => stands !== 'observes') : voting
   // An observer that knows no voter links to other observers: they introduce it to voters.
   const pool = serving.length > 0 ? serving : settled ? [] : others
@@ -94,11 +98,13 @@ export function partnersOf(
   const rank = (one: PartnerCandidate): number => Number(leads(one) === crowded)
   const ranked = pool
     .filter((one) => !chosen.has(one.id) && !(settled && leads(one)))
+    // Prefer open links, then few failures, then `rank`.
     .sort((a, b) => Number(b.open) - Number(a.open) || a.failures - b.failures || rank(a) - rank(b) || a.draw - b.draw)
   const [first, widen] = crowded ? [2, WIDEN_CROWDED_MS] : [1, WIDEN_MS]
   // Linked members have answered by now, and the search would be over if one of them had capacity.
   // So they do not count towards the members that are added over time.
   const linked = ranked.filter(({ open }) => open).length
+  /** How many to add: one spare if this observer follows a member, else more as time passes. */
   const wanted = settled ? 1 : Math.max(first - chosen.size, linked) + Math.floor(searched / widen)
   for (const { id } of ranked.slice(0, Math.max(0, wanted))) chosen.add(id)
   return chosen

@@ -27,7 +27,10 @@ export interface Exchange {
   onoffer: ((offer: PortOffer) => boolean) | null
   /** Registers this member. Resolves when others can offer it links, or on failure or timeout. */
   enter(ensemble: EnsembleId, self: ReplicaId): Promise<unknown>
-  /** Offers a link to another member. `incarnation` is this member's own run number. */
+  /**
+   * Offers a link to another member. `incarnation` is this member's own run number, which grows
+   * with each restart. `attempt` numbers the connection attempt.
+   */
   offer(to: ReplicaId, incarnation: number, attempt: number): Promise<Taken>
   /** Must be called every 250 ms, to fire the timeouts. */
   ticked(): void
@@ -66,6 +69,7 @@ const nameOf = ({ ensemble, replica }: Self): string => `${ensemble}/${replica}`
 export class PortExchange implements Exchange {
   onoffer: ((offer: PortOffer) => boolean) | null = null
   readonly #now: () => number
+  /** The callbacks of the unanswered offers, by token. `taken` means accepted. */
   readonly #answers = new Map<string, (taken: boolean) => void>()
   /**
    * The pending timeouts. `ticked` fires them, because a hidden page's timers run once a minute.
@@ -74,6 +78,7 @@ export class PortExchange implements Exchange {
   #self: Self | null = null
   #port: MessagePort | null = null
   #entered: (known: boolean) => void = () => undefined
+  /** Resolves with true if the exchange confirms this page's registration, null on a timeout. */
   #isKnown: Promise<boolean | null> = Promise.resolve(false)
   #askAt = Number.POSITIVE_INFINITY
 
@@ -93,6 +98,7 @@ export class PortExchange implements Exchange {
     const self = this.#self
     if ((await this.#isKnown) !== true || self === null || this.#port === null) return 'unknown'
     const token = crypto.randomUUID()
+    // A link's channels: protocol messages, large transfers, and messaging between pages.
     const [control, bulk, talk] = [new MessageChannel(), new MessageChannel(), new MessageChannel()]
     const answer = new Promise<boolean>((resolve) => void this.#answers.set(token, resolve))
     const names = { from: nameOf(self), to: nameOf({ ...self, replica: to }) }
@@ -137,6 +143,7 @@ export class PortExchange implements Exchange {
     this.#port.onmessage = ({ data, ports }: MessageEvent<ExchangeMessage>) => this.#received(data, ports)
   }
 
+  /** Registers this page with the exchange. */
   #introduce(): void {
     if (this.#port === null || this.#self === null) return
     const entered = new Promise<boolean>((resolve) => {
@@ -147,6 +154,7 @@ export class PortExchange implements Exchange {
     this.#send({ kind: 'enter', page: nameOf(this.#self) })
   }
 
+  /** Checks the exchange by registering again. If that fails, reconnects to it or restarts it. */
   #ask(): void {
     this.#introduce()
     const asked = this.#port

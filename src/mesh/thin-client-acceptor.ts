@@ -7,7 +7,10 @@ import { type Connection, type OpenConnection, STEPS_MAX } from './connection.ts
 import { DIALING } from './dialing-limits.ts'
 import type { MeshOptions } from './mesh-api.ts'
 
-/** `topic` is the signaling topic for thin clients. */
+/**
+ * `topic` is the publish/subscribe topic on which thin clients and members exchange signals, the
+ * messages that set up connections. `incarnation` is the number of this run of the replica.
+ */
 export interface AcceptorParts
   extends Pick<MeshOptions, 'topic' | 'ensemble' | 'self' | 'incarnation' | 'signaling' | 'iceServers' | 'now'> {
   readonly openConnection: OpenConnection
@@ -34,7 +37,8 @@ interface ClientState {
 }
 
 /**
- * Called for each client that is connected. `talk` is the data channel for channel messages.
+ * Called for each client that is connected. `pipe` carries ZooKeeper's client protocol. `talk` is
+ * the data channel for channel messages, the unstored messaging between pages.
  */
 type Admit = (pipe: FramePipe, talk: RTCDataChannel) => void
 
@@ -82,6 +86,7 @@ export class ThinClientAcceptor {
     const { ensemble, self, incarnation, signaling } = this.#parts
     const client = signal.from
     if (!this.#open || client === self) return
+    // A client broadcasts `seek`, and sends an offer to one of the members that answer `here`.
     if (signal.kind === 'seek') {
       if (this.#role === null) return
       if (this.#clients.size >= LIMITS.clientLinksMax) return this.#full(client)
@@ -98,6 +103,10 @@ export class ThinClientAcceptor {
     signaling.send({ kind: 'full', ensemble, from: self, incarnation, to: client }, client)
   }
 
+  /**
+   * Handles a client's negotiation step. An offer with a higher attempt number replaces that
+   * client's earlier connection.
+   */
   #step(client: ReplicaId, attempt: number, step: Negotiation): void {
     const known = this.#clients.get(client)
     if (known?.attempt === attempt) {

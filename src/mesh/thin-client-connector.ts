@@ -8,7 +8,10 @@ import { channelPipe } from './channel-pipe.ts'
 import type { Connection, OpenConnection } from './connection.ts'
 import type { MeshOptions } from './mesh-api.ts'
 
-/** `topic` is the signaling topic for thin clients. `self` is a random id for this page. */
+/**
+ * `topic` is the publish/subscribe topic on which thin clients and members exchange signals, the
+ * messages that set up connections. `self` is a random id for this page.
+ */
 export interface ConnectorParts extends Pick<MeshOptions, 'topic' | 'self' | 'signaling' | 'iceServers' | 'random'> {
   readonly openConnection: OpenConnection
   /** The ensemble to connect to. If null, it is that of the first member that answers. */
@@ -50,7 +53,9 @@ export class ThinClientConnector {
   readonly #parts: ConnectorParts
   #ensemble: EnsembleId | null
   #attempt: number
+  /** Receives the members' answers while a search is running. */
   #answered: ((member: ReplicaId, full: boolean) => void) | null = null
+  /** The chosen member, with the handlers for its negotiation steps and for its refusal. */
   #partner: { readonly member: ReplicaId; readonly step: Step; readonly full: () => void } | null = null
   /**
    * The member of the last successful connection, and those tried since. Other members are
@@ -109,6 +114,10 @@ export class ThinClientConnector {
     this.#parts.signaling.leave()
   }
 
+  /**
+   * Broadcasts `seek`. Resolves with the members that answered `here`, and the number of those that
+   * answered `full` because they have reached their client limit.
+   */
   #seek(): Promise<{ readonly members: readonly ReplicaId[]; readonly full: number }> {
     const { signaling, self, after } = this.#parts
     return new Promise((resolve) => {
@@ -141,6 +150,7 @@ export class ThinClientConnector {
     })
   }
 
+  /** Resolves with a pipe for ZooKeeper's client protocol once the `control` channel is open. */
   #dial(member: ReplicaId, servers: readonly RTCIceServer[]): Promise<FramePipe> {
     const { self, signaling, openConnection, after } = this.#parts
     const attempt = ++this.#attempt

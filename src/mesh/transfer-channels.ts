@@ -1,6 +1,10 @@
 import type { LinkEnds } from '../base/link.ts'
 import { relay } from './relay.ts'
 
+/**
+ * A connection's data channels: `control` for protocol messages, `bulk` for snapshots, `files` for
+ * task files, and `talk` for messaging between pages.
+ */
 export type Channels = Required<LinkEnds<RTCDataChannel>>
 
 /**
