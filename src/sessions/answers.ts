@@ -12,6 +12,7 @@ type AnswerOf<K extends ResponseKind> = { [P in K]: { readonly kind: P; readonly
 export type Answer = AnswerOf<ResponseKind> | { readonly kind: 'error'; readonly code: number }
 
 export const failed = (code: keyof typeof ERROR_CODES): Answer => ({ kind: 'error', code: ERROR_CODES[code] })
+/** Builds a successful answer whose response has no fields. */
 export const nothing = <
   K extends 'ping' | 'auth' | 'delete' | 'closeSession' | 'setWatches' | 'addWatch' | 'removeWatches' | 'resumeWatches',
 >(
@@ -79,6 +80,7 @@ export function writeAnswer(asked: AskedWrite, applied: Reply): Answer {
   return failed('RuntimeInconsistency')
 }
 
+/** Converts the outcome of one operation of a `multi` to the result that its kind expects. */
 function result(op: MultiOp['kind'] | undefined, outcome: Outcome): MultiResult {
   switch (outcome.kind) {
     case 'create':

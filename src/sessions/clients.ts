@@ -1,3 +1,13 @@
+// Terms used here:
+// - `#out` collects packets and *orders*: commands for the host, the code that does all I/O.
+// - A *local* client runs in this replica's own page or process. All others are *outside*.
+// - A client's connect request may *offer* Tabkeeper's extensions of the protocol (`additions`),
+//   and the response *grants* them. With a nonzero `numberingId`, its request numbers continue
+//   across reconnects, and replies are stored for resent writes until it acknowledges them
+//   (`repliesRead`).
+// - A *key proof* is a signature by which a client authenticates in the ACL scheme `key`. The host
+//   verifies it asynchronously, and the connection's packets wait meanwhile.
+
 import { assert } from '../base/assert.ts'
 import { ERROR_CODES } from '../base/errors.ts'
 import { NO_SESSION, type SessionId } from '../base/ids.ts'
@@ -60,11 +70,13 @@ const BROUGHT_BYTES_MAX = 512 * 1024
  */
 export class Clients {
   readonly watches = new WatchIndex()
+  /** Recently applied changes, to replay watch events to clients that reconnect. */
   readonly #recent: RecentChanges
   readonly #connections = new Map<ConnectionId, ServerEnd>()
   readonly #byOrigin = new Map<number, ServerEnd>()
   readonly #bySession = new Map<SessionId, ServerEnd>()
   readonly #localConnections = new Set<ServerEnd>()
+  /** The connections that wait for a `sync`, by the tag that the host returns in `synced`. */
   readonly #syncs = new Map<number, ServerEnd>()
   readonly #keyProofs = new KeyProofs()
   /**
@@ -117,6 +129,7 @@ export class Clients {
     return this.#bySession.get(session)?.identities
   }
 
+  /** Sets the current state, and whether clients are served. If not, closes all connections. */
   serve(state: State, yes: boolean): void {
     this.#state = state
     this.#serving = yes
@@ -147,6 +160,10 @@ export class Clients {
     this.#out.forget(id)
   }
 
+  /**
+   * Handles a frame of packets. The first packet is the connect request; later ones are buffered
+   * until the session exists. `entropy` returns random bytes for a new session.
+   */
   received(id: ConnectionId, frame: Uint8Array, now: number, entropy: () => Uint8Array): void {
     const connection = this.#connections.get(id)
     if (connection === undefined) return
@@ -171,6 +188,9 @@ export class Clients {
     }
   }
 
+  /**
+   * Handles a confirmed `sync`: sends the writes that waited for it, and the replies that are due.
+   */
   synced(tag: number): void {
     const connection = this.#syncs.get(tag)
     this.#syncs.delete(tag)
@@ -181,13 +201,15 @@ export class Clients {
   }
 
   /**
-   * Handles an applied entry. Sends its watch events first, then the reply to its request, then the
-   * replies that were queued behind that one.
+   * Handles an applied entry; `txn` is null for a configuration entry. Sends its watch events
+   * first, then the reply to its request, then the replies that were queued behind that one.
+   * Finally closes the session's connection if the session has ended or moved elsewhere.
    */
   applied(zxid: Zxid, txn: Txn | null, applied: Applied): void {
     this.#recent.add(zxid, applied.changes)
     for (const change of applied.changes) {
       const { type, path, acl } = change
+      // `willRead`: the client will probably read the znode next, so the event may include it.
       for (const [id, willRead] of this.watches.fire(change)) {
         const watcher = this.#connections.get(id)
         if (watcher !== undefined && allows(acl, PERMISSIONS.read, watcher.identities))
@@ -225,6 +247,10 @@ export class Clients {
     return { data: node.data, stat: node.stat() }
   }
 
+  /**
+   * Handles a connect request: asks the leader to create the session, or to move it to this
+   * connection. `#onSessionReady` responds when that txn is applied.
+   */
   #connect(connection: ServerEnd, packet: Uint8Array, entropy: () => Uint8Array): void {
     const asked = decodeConnectRequest(packet)
     if (asked.offer !== undefined && asked.offer.version < ADDITIONS_VERSION_MIN) return this.#refuseOlder(connection)
@@ -269,6 +295,8 @@ export class Clients {
     this.#bySession.set(session.id, connection)
     connection.phase = 'open'
     const { id: sessionId, timeout: timeOut } = session
+    // `since` is the zxid at which this client's request numbering began, if it uses that
+    // extension.
     const since = this.#state.sessions.replies(sessionId)?.since
     const grant = since === undefined ? {} : { grant: connection.grantFor(since, zxid) }
     const response = { protocolVersion: 0, timeOut, sessionId, passwd: password, readOnly: false, ...grant }
@@ -310,6 +338,7 @@ export class Clients {
     }
   }
 
+  /** Sends a write to the leader, or holds it back while an earlier `sync` is unconfirmed. */
   #handleWrite(connection: ServerEnd, xid: number, request: Request, packet: Uint8Array): void {
     const { identities } = connection
     if (connection.holdsWrites) connection.wait({ kind: 'held', xid, request, packet, identities })
@@ -347,6 +376,9 @@ export class Clients {
     if (!known) this.#close(connection, 'authentication failed')
   }
 
+  /**
+   * Continues after the host has verified a key proof. `key` is null if the signature was invalid.
+   */
   keyChecked(id: ConnectionId, key: string | null): void {
     const [connection, held] = [this.#connections.get(id), this.#keyProofs.end(id)]
     if (connection === undefined || held === undefined) return
@@ -354,6 +386,7 @@ export class Clients {
     this.#handleRequests(connection, held.packets)
   }
 
+  /** Answers this connection's oldest request with its applied txn, then the requests behind it. */
   #answerTxn(connection: ServerEnd, zxid: Zxid, txn: Txn, applied: Applied): void {
     const awaited = connection.takeAwaited()
     if (awaited === undefined) return
@@ -368,6 +401,7 @@ export class Clients {
     else if (txn.body.kind !== 'closeSession') this.#answerReady(connection)
   }
 
+  /** Answers the reads and confirmed syncs at the head of this connection's queue. */
   #answerReady(connection: ServerEnd): void {
     for (let next = connection.takeReady(); next !== undefined; next = connection.takeReady()) {
       if (!this.#connections.has(connection.id)) return
@@ -397,6 +431,8 @@ export class Clients {
       this.#reply(connection, xid, answerRead(this.#state, this.watches, connection, request))
       return
     }
+    // The client has reconnected and sets its watches again. The result `more` means that further
+    // packets of the request follow.
     const restored = restoreWatches(this.#state, this.watches, this.#recent, connection, request)
     if (restored === 'full') this.#close(connection, 'too many watches')
     if (typeof restored === 'string') return

@@ -28,7 +28,9 @@ export function configForZooKeeper(node: Znode, standalone: boolean): Znode {
   if (kept === null) return node
   const [, epoch = '', counter = ''] = kept
   const voters = (text.match(VOTER) ?? []).map((name) => `${name}${NOWHERE}\n`)
+  // The stored version is a zxid as `epoch:counter`. ZooKeeper shows it as one hexadecimal number.
   const version = (epoch + counter.padStart(8, '0')).replace(/^0+(?=.)/, '')
+  // Change a copy, not the tree's own znode.
   const shown = node.copyForEra(node.era)
   shown.data = standalone ? EMPTY : utf8(`${voters.join('')}version=${version}`)
   return shown

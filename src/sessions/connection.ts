@@ -30,11 +30,15 @@ export type Pending =
   | { readonly kind: 'sync'; readonly xid: number; readonly path: string; readonly tag: number }
 
 /**
- * The maximum number of key proofs on one connection. That many keys would exceed
- * `identitiesBytesMax` anyway.
+ * The maximum number of key proofs on one connection: signatures by which a client authenticates in
+ * the ACL scheme `key`. That many keys would exceed `identitiesBytesMax` anyway.
  */
 const PROOFS_MAX = 100
 
+/**
+ * One packet of `resumeWatches`, the protocol extension by which a client that has reconnected sets
+ * its watches again and gets the events that it missed.
+ */
 type Resuming = SimpleRequest<'resumeWatches'>
 /**
  * The estimated memory overhead in bytes of a buffered `resumeWatches` packet, and of each path in
@@ -58,7 +62,10 @@ export class ServerEnd {
    */
   readonly isLocal: boolean
   readonly overTcp: boolean
-  /** True if this gateway runs alone, so TCP clients see an empty /zookeeper/config. */
+  /**
+   * True if this is a gateway (a replica in a server process) that runs alone, so TCP clients see
+   * an empty /zookeeper/config.
+   */
   readonly standalone: boolean
   /** `new`: there was no connect request yet; `joining`: its session is being created or moved. */
   phase: 'new' | 'joining' | 'open' = 'new'
@@ -94,6 +101,7 @@ export class ServerEnd {
   #resumingBytes = 0
   #early: Uint8Array[] = []
   #earlyBytes = 0
+  /** The queue of requests without a reply. `#head` is the index of the oldest. */
   readonly #pending: (Pending | undefined)[] = []
   #head = 0
   /** The index in `#pending` of the first unconfirmed sync; its length if there is none. */
@@ -152,6 +160,7 @@ export class ServerEnd {
     return early
   }
 
+  /** Records the protocol extensions that the client offers in its connect request, if any. */
   takeOffer(offer: Offer | undefined): void {
     if (offer === undefined) return
     this.numberingId = offer.numberingId
@@ -205,6 +214,7 @@ export class ServerEnd {
     return this.#firstUnsynced < this.#pending.length
   }
 
+  /** Queues a request whose reply must wait. */
   wait(pending: Pending): void {
     if (!this.holdsWrites && pending.kind !== 'sync') this.#firstUnsynced++
     this.#pending.push(pending)

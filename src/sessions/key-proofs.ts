@@ -4,7 +4,8 @@ import type { ConnectionId } from './orders.ts'
 
 /**
  * A client's proof that it holds a private key, for the ACL scheme `key`: an ECDSA signature
- * (P-256, SHA-256) over a challenge derived from its session. The host verifies it asynchronously.
+ * (P-256, SHA-256) over a challenge derived from its session. The replica verifies it
+ * asynchronously.
  */
 export interface KeyProof {
   /** 65 bytes, in WebCrypto's format `raw`. */

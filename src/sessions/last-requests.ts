@@ -38,6 +38,8 @@ export function lastRequests(state: State, session: SessionId, requestsOf: LastR
   if (packets.length === 0) return []
   const { timeout, password } = known
   return [
+    // Move the session to no connection, then send the packets as if its client had. `numberingId`
+    // 0 and `repliesRead` null mean that no replies are stored for resending.
     encodeLeaderRequest({ kind: 'moveSession', session, origin: NO_ORIGIN, timeout, password, numberingId: 0 }),
     ...packets.map((packet) =>
       encodeLeaderRequest({ kind: 'client', session, origin: NO_ORIGIN, identities: [], packet, repliesRead: null }),

@@ -16,8 +16,9 @@ import { SessionExpiry } from './expiry.ts'
 import { PreparedChanges } from './prepared-changes.ts'
 
 /**
- * The leader's part of the ZooKeeper server: it turns requests into txns, and expires the sessions
- * of silent clients.
+ * The leader's part of the ZooKeeper server: it *prepares* requests (checks them and turns them
+ * into txns, before they are committed), expires the sessions of silent clients, and deletes
+ * unneeded containers and TTL nodes.
  */
 export class Leader {
   readonly #state: State
@@ -48,6 +49,10 @@ export class Leader {
     for (const { id, timeout } of state.sessions.values()) this.#expiry.touch(id, timeout, now)
   }
 
+  /**
+   * Returns the encoded txn for a request, which also counts as activity of its session. `now` is
+   * the monotonic clock, and `wall` is the txn's timestamp.
+   */
   prepare(zxid: Zxid, request: Uint8Array, now: number, wall: number): Uint8Array {
     const txn = this.#preparer.prepare(zxid, request, wall)
     this.#prepared?.add(zxid, txn)
@@ -71,6 +76,10 @@ export class Leader {
     if (known !== undefined) this.#expiry.touch(session, known.timeout, now)
   }
 
+  /**
+   * Reports an applied entry, and starts or stops tracking its session. `txn` is null if it failed,
+   * or the entry is no txn.
+   */
   applied(zxid: Zxid, txn: Txn | null): void {
     this.#preparer.applied(zxid)
     if (txn?.body.kind === 'createSession' || txn?.body.kind === 'moveSession') {

@@ -33,8 +33,8 @@ export type ServerOrder =
    */
   | { readonly kind: 'checkKey'; readonly connection: ConnectionId; readonly proof: KeyProof }
   /**
-   * Forward these writes to the leader, which prepares one replica's requests in this order. The
-   * bytes are opaque to Zab.
+   * Forward these writes to the leader, which turns one replica's requests into txns in this order.
+   * The bytes are opaque to Zab.
    */
   | { readonly kind: 'requested'; readonly requests: Uint8Array[] }
   /**
@@ -55,8 +55,9 @@ export interface ConnectionInfo {
   /** The client's address, for the ACL scheme `ip`; empty if it has none. */
   readonly address: string
   /**
-   * True if this gateway was started without an ensemble name, and runs alone. Its TCP clients see
-   * an empty /zookeeper/config, as with a standalone ZooKeeper server.
+   * True if this gateway (a replica in a server process) was started without an ensemble name, and
+   * runs alone. Its TCP clients see an empty /zookeeper/config, as with a standalone ZooKeeper
+   * server.
    */
   readonly standalone?: boolean
 }
@@ -94,6 +95,7 @@ export interface ReplicaServer {
    * password.
    */
   received(connection: ConnectionId, frame: Uint8Array, now: number, entropy: () => Uint8Array): readonly ServerOrder[]
+  /** Completes the order `sync` with this tag. */
   synced(tag: number): readonly ServerOrder[]
   /**
    * Reports the result of `checkKey`. `key` is the key's id in ACLs, or null if the signature is
@@ -101,8 +103,9 @@ export interface ReplicaServer {
    */
   keyChecked?(connection: ConnectionId, key: string | null): readonly ServerOrder[]
   /**
-   * Answers one plain read (see `isPlainRead`) without a session. Null if that is not possible: the
-   * packet is no plain read, or not everyone may read the znode. Throws DecodeError.
+   * Answers one plain read (one that sets no watch; see `isPlainRead`) without a session. Null if
+   * that is not possible: the packet is no plain read, or not everyone may read the znode. Throws
+   * DecodeError.
    */
   answerOffline?(packet: Uint8Array): Uint8Array | null
   /**

@@ -3,8 +3,9 @@ import type { Zxid } from '../base/zxid.ts'
 import type { TreeTxn, Txn } from '../jute/txns.ts'
 
 /**
- * Collects the changes below one path as the leader prepares them, before they are committed, for a
- * listener in the same process.
+ * Collects the changes below one path as the leader *prepares* them: turns requests into txns,
+ * which are not committed yet. The task dispatcher, which runs in the leader's process, uses them
+ * to act without waiting for the commit.
  */
 export class PreparedChanges {
   readonly #below: string

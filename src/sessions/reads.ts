@@ -91,7 +91,10 @@ export function answerRead(state: State, watches: WatchIndex, connection: Server
   }
 }
 
-/** The znode as the client of this connection sees it. */
+/**
+ * The znode as the client of this connection sees it. TCP clients get /zookeeper/config in
+ * ZooKeeper's own format.
+ */
 const nodeFor = (connection: ServerEnd, node: Znode | undefined): Znode | undefined =>
   node?.path === CONFIG_PATH && connection.overTcp ? configForZooKeeper(node, connection.standalone) : node
 
@@ -140,6 +143,10 @@ function addWatch(watches: WatchIndex, connection: ServerEnd, { path, mode }: Si
   return watches.add(connection, path, modes) ? nothing('addWatch') : failed('QuotaExceeded')
 }
 
+/**
+ * Returns the bits of all watch modes, one-shot or persistent, that a watcher type covers; 0 if the
+ * type is unknown.
+ */
 function modesOf(type: number): number {
   if (type === WATCHER_TYPES.children) return TABLE.child
   if (type === WATCHER_TYPES.data) return TABLE.data

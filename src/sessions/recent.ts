@@ -102,6 +102,7 @@ export class RecentChanges {
     this.#first = 0
   }
 
+  /** Adds a change's memory to `#bytes`. `#release` subtracts it again. */
   #hold(path: string, acl: Acls): void {
     this.#bytes += CHANGE_BYTES + path.length
     // Almost every znode shares this ACL, so it takes no extra memory.

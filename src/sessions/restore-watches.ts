@@ -92,6 +92,7 @@ function setWatches(state: State, watches: WatchIndex, connection: ServerEnd, re
  */
 function resumeWatches(state: State, watches: WatchIndex, recent: RecentChanges, connection: ServerEnd): Restored {
   const { id, identities, hasResumed } = connection
+  // A long request arrives in several packets, which the connection has buffered.
   const requests = connection.takeResuming()
   let since = Number.POSITIVE_INFINITY as Zxid
   for (const { relativeZxid } of requests) if (relativeZxid < since) since = relativeZxid as Zxid

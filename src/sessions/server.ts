@@ -1,3 +1,10 @@
+// Terms used here:
+// - *host*: the code that does all I/O, and calls these methods for network and Zab events.
+// - To *prepare* a request is to turn it into a txn. Only the leader does that, before the commit.
+// - A session is *touched* when its client is active. Replicas report that to the leader, which
+//   expires silent sessions.
+// - *digest*: a hash of the replicated state. (`superDigest` is a password hash instead.)
+
 import { assert } from '../base/assert.ts'
 import type { SessionId } from '../base/ids.ts'
 import type { PreparedChange } from '../base/prepared-change.ts'
@@ -111,6 +118,7 @@ export class Server implements ReplicaServer {
     return this.#out.take()
   }
 
+  /** Reports the host's verification of a client's signature. `key` is null if it was invalid. */
   keyChecked(connection: ConnectionId, key: string | null): readonly ServerOrder[] {
     this.#clients.keyChecked(connection, key)
     return this.#out.take()
@@ -121,10 +129,12 @@ export class Server implements ReplicaServer {
     return this.#out.take()
   }
 
+  /** Answers a read for a client without a session. Returns null if the read needs one. */
   answerOffline(packet: Uint8Array): Uint8Array | null {
     return answerOffline(this.#state, packet)
   }
 
+  /** Returns the sessions that were active since the last call, encoded for the leader. */
   touched(): Uint8Array {
     for (const session of this.#clients.localSessions()) this.#touched.add(session)
     const bytes = encodeTouched(this.#touched)
@@ -137,6 +147,7 @@ export class Server implements ReplicaServer {
     return node === undefined ? null : { data: node.data, stat: node.stat(), children: node.children?.names ?? [] }
   }
 
+  /** True if this session, whose client is connected here, may read and write the znode. */
   mayUse(session: SessionId, path: string): boolean {
     const acl = this.#state.tree.get(path)?.acl ?? []
     const identities = this.#clients.identitiesOf(session) ?? []
@@ -148,6 +159,9 @@ export class Server implements ReplicaServer {
     return this.#out.take()
   }
 
+  /**
+   * Records that this session's page shut down gracefully, so that `endSession` cleans up first.
+   */
   saidGoodbye(session: SessionId): void {
     this.#saidGoodbye.add(session)
   }
@@ -168,6 +182,10 @@ export class Server implements ReplicaServer {
     return first.length === 0 ? [] : [...first, encodeLeaderRequest({ kind: 'endSession', session })]
   }
 
+  /**
+   * Applies a committed txn, and returns its watch events and replies. With `continues`, another
+   * entry follows immediately, and they are returned together with those of that entry.
+   */
   apply(zxid: Zxid, bytes: Uint8Array, continues = false): readonly ServerOrder[] {
     const txn = txnOf(bytes)
     const applied = this.#state.apply(zxid, txn)
@@ -214,6 +232,7 @@ export class Server implements ReplicaServer {
     return this.#leader.prepare(zxid, request, now, wall)
   }
 
+  /** Starts collecting the changes that are prepared below this path, for `takePrepared`. */
   followPrepared(below: string): void {
     this.#leader?.followPrepared(below)
   }

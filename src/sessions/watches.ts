@@ -50,6 +50,7 @@ type Watcher = Pick<ServerEnd, 'id' | 'watchesCoexist'>
  * with the connection. ZooKeeper: WatchManager (twice) and WatcherModeManager.
  */
 export class WatchIndex {
+  /** The watch modes of each connection on each path, as bits of `WATCH`. */
   readonly #byPath = new Map<string, Map<ConnectionId, number>>()
   readonly #byConnection = new Map<ConnectionId, Watched>()
   /**
@@ -106,6 +107,7 @@ export class WatchIndex {
    * watches its parent recursively.
    */
   fire({ type, path }: ZnodeChange): ReadonlyMap<ConnectionId, boolean> {
+    // `above` returns the nearest ancestor that may have a recursive watch.
     const nearest = this.#recursive.above(path)
     if (nearest === null && !this.#byPath.has(path)) return NOBODY
     const { seenBy, uses } = TRIGGERS[type]
@@ -147,6 +149,7 @@ export class WatchIndex {
     return this.#byPath.get(path)?.get(connection) ?? 0
   }
 
+  /** Sets a connection's modes on a path, where 0 removes the watch, and updates all indexes. */
   #put(connection: ConnectionId, path: string, modes: number): void {
     const before = this.#modes(connection, path)
     if (before === modes) return

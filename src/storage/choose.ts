@@ -1,6 +1,9 @@
 // Inspects the replica logs stored in this browser, so that claim.ts can decide which one a new tab
 // opens. An *identity* is an ensemble id plus a replica id, and has one database. A log is *free*
 // if no other worker holds its lock. An ensemble is *unused* if no application has written to it.
+//
+// To *claim* a log is to take ownership of it. A *fork* is a new ensemble that starts with another
+// one's data. The *journal* is a file with the newest entries, which are not in IndexedDB yet.
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
@@ -28,7 +31,9 @@ export interface LocalIdentity {
 export interface IdentityCandidate {
   readonly local: LocalIdentity
   readonly currentEpoch: number
+  /** The last zxid of the log. */
   readonly last: Zxid
+  /** Grows each time the log is opened, and follows the clock, so it shows when that last was. */
   readonly incarnation: number
   /** The highest zxid that this log knows to be committed. Later entries may be committed too. */
   readonly committed: Zxid
@@ -61,8 +66,9 @@ type SurveyOptions = Pick<ClaimOptions, 'votersOf' | 'demandReadable' | 'isUnuse
 
 /**
  * Reads the logs whose locks this worker holds, without their snapshots. Returns the candidates
- * best first: voters before other replicas, then the log with the newest entries. A log that cannot
- * be read (damaged, or of a newer schema or format) is left untouched, and its lock is released.
+ * best first: voters before other replicas, then the log with the newest entries. The caller must
+ * release the locks of the candidates and of the unfinished databases. A log that cannot be read
+ * (damaged, or of a newer schema or format) is left untouched, and its lock is released.
  */
 export async function surveyFree(
   local: readonly LocalIdentity[],
@@ -89,6 +95,8 @@ export async function surveyFree(
       lock.release()
     }
   }
+  // A log's own configuration may be outdated, so judge who votes by the newest one of its
+  // ensemble.
   const newest = new Map<EnsembleId, Entry>()
   for (const { local: one, config } of readable) {
     const known = newest.get(one.identity.ensemble)
@@ -146,6 +154,7 @@ export async function joinsUnused(
     const log = await open(identity)
       .then((db) => readUnlessUsed(db, demandReadable, (entries) => judge(entries)?.unused === false))
       .catch(() => undefined)
+    // Undefined: the log is used or unreadable. Null: it has no identity record yet.
     if (log === undefined) return false
     const found = judge(log?.entries ?? [])
     // Only the creator's log can prove that the ensemble is unused, because another log may lack
@@ -211,6 +220,7 @@ export function chooseEnsemble(
   const running = local.flatMap(({ lock, identity }) => (lock === null && fits(identity) ? [identity.ensemble] : []))
   const logs = free.filter((one) => fits(one.local.identity)).sort(byNewestEntries)
   const first = logs.find(({ local: one }) => running.includes(one.identity.ensemble)) ?? logs[0]
+  // The running ensembles have no free log to compare, so choose by id.
   if (running.length > 0 && (first === undefined || !running.includes(first.local.identity.ensemble))) {
     return running.sort()[0] ?? null
   }

@@ -2,6 +2,9 @@
 // is an ensemble id plus a replica id; it has one IndexedDB database, guarded by a Web Lock. A tab
 // reuses a *free* identity, which no worker holds, or creates one. A *fork* is a new ensemble that
 // starts with another one's data.
+//
+// An ensemble has a random id besides its name, so one browser may hold several ensembles with the
+// same name. A *tag* is the hash of an ensemble's secret, stored with each of its logs.
 import { toHex } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
@@ -36,7 +39,9 @@ export interface ClaimOptions extends JournalOptions {
    * if it does. `never`: only join one. Ignored if `ensemble` is given.
    */
   readonly create: 'auto' | 'always' | 'never'
-  /** The first log records of a new ensemble, with the zxids 0:1 (config) and 0:2 (format). */
+  /**
+   * Returns the first log records of a new ensemble, with the zxids 0:1 (config) and 0:2 (format).
+   */
   bootstrapLog(ensemble: EnsembleId, replica: ReplicaId): readonly Entry[]
   /** The voters that a `config` entry names. */
   votersOf(config: Entry): readonly ReplicaId[]
@@ -55,7 +60,10 @@ export interface ClaimOptions extends JournalOptions {
    * was deleted, and the claim rejects with `NoNode` instead of starting with an empty log.
    */
   readonly known?: boolean
-  /** Forks this browser's data of `ensemble` into a new ensemble. The parent's entries are kept. */
+  /**
+   * Forks this browser's data of `ensemble` (the *parent*) into a new ensemble. The function builds
+   * the fork's first log from the parent's. The parent's entries are kept.
+   */
   readonly fork?: MakeFirstLog
   /**
    * With `fork`: forks `parent` into the given id `ensemble`, unless that fork already exists here.
@@ -91,6 +99,7 @@ export interface ClaimOptions extends JournalOptions {
 
 export interface Claim {
   readonly log: TxnLog
+  /** What the log held when it was opened. */
   readonly recovered: Recovered
   /** True if this claim created the ensemble. False for a fork. */
   readonly founded: boolean
@@ -168,6 +177,7 @@ export async function claimIdentity(
   return openIdentity(identity, lock, options, databases)
 }
 
+/** Takes the lock that lets one worker of this browser at a time claim a replica of this name. */
 async function waitForTurn(locks: Locks, options: ClaimOptions): Promise<HeldLock> {
   const name = bootstrapLock(options.name)
   const immediate = await tryLock(locks, name)
@@ -225,6 +235,7 @@ async function openKnown(
   }
   const nameOf = (identity: Identity): string => databaseName(options.name, identity)
   const readIdentity = (identity: Identity) => identityIn(databases, nameOf(identity))
+  // Read the free logs, and delete those whose creation was never completed.
   const survey = await surveyFree(local, options, (identity) => openDatabase(databases, nameOf(identity)))
   // Ignore failures: a leftover database must not prevent opening the ensemble.
   for (const { local: one, release } of survey.unfinished) {
@@ -233,14 +244,18 @@ async function openKnown(
   }
   const finished = local.filter((one) => !survey.unfinished.some((other) => other.local === one))
   const free = survey.candidates
+  // The ensembles that this page may not open, because their tag differs from that of its secret.
   const tags = await storedTags(finished, readIdentity)
   const withOtherSecret = ensemblesWithOtherSecret(tags, options)
   const { fork: makeFirstLog, move } = options
+  // A `move` whose target does not exist here yet: create it as a fork. `fork` refuses if a
+  // parent's log is held by another worker, so `ignoresRunning` hides those logs from it.
   if (makeFirstLog && move && !ensemblesOf(finished).has(options.ensemble as EnsembleId)) {
     const ignores = move.ignoresRunning && free.some((one) => one.local.identity.ensemble === move.parent)
     const considered = local.filter(({ lock }) => !ignores || lock !== null)
     return fork(move.parent, makeFirstLog, considered, survey, options, locks, databases)
   }
+  // Unless the page names an ensemble, choose one. Skip those that a fork here has superseded.
   const ensemble =
     options.ensemble ??
     chooseEnsemble(local, free, new Set([...withOtherSecret, ...(await forkedHere(finished, readIdentity))]))
@@ -249,12 +264,15 @@ async function openKnown(
     // may be mistyped or missing.
     const tag = tags.get(ensemble)
     const terms = tag === undefined ? options : { ...options, secretTag: tag }
+    // Open a log of this ensemble, or fork it. The target of a `move` exists by now, so it is
+    // opened.
     const runs = local.some(({ identity, lock }) => identity.ensemble === ensemble && lock === null)
     return makeFirstLog === undefined || move
       ? takeUp(ensemble, free, runs || options.ensemble !== undefined, terms, locks, databases)
       : fork(ensemble, makeFirstLog, local, survey, terms, locks, databases)
   }
 
+  // Nothing can be opened. An ensemble with another secret is an error only if it holds data.
   for (const candidate of free) candidate.release()
   if (ensemble !== null || [...withOtherSecret].some((one) => holdsAnything(one, local, free))) {
     throw new KeeperError(
@@ -364,6 +382,7 @@ async function takeUp(
   } finally {
     for (const candidate of unopened) candidate.release()
   }
+  // No free log could be opened, so join as a new replica with an empty log.
   const newcomer = { ensemble, replica: randomReplica(crypto) }
   return createIdentity(newcomer, options, locks, databases, (db) => createLog(db, newcomer, EMPTY_STATE, []))
 }

@@ -26,6 +26,7 @@ export interface StoredCopy {
 interface CopyRecord {
   readonly at: number
   readonly zxid: Zxid
+  /** The snapshot of the tree. `sum` is each chunk's checksum. */
   readonly chunks: readonly { readonly bytes: Uint8Array; readonly sum: number }[]
 }
 
@@ -81,6 +82,7 @@ export async function storedCopies(databases: IDBFactory, name: string, ensemble
     try {
       const store = db.transaction('copies').objectStore('copies')
       const [keys, records] = await Promise.all([done(store.getAllKeys()), done<CopyRecord[]>(store.getAll())])
+      // The id is `key:time@database`. `withCopy` compares the time, in case the key was reused.
       for (const [i, { at }] of records.entries()) found.push({ id: `${keys[i]}:${at}@${database}`, at })
     } finally {
       db.close()
@@ -120,6 +122,7 @@ export async function readCopy(databases: IDBFactory, id: string): Promise<Copie
   return { zxid: record.zxid, chunks }
 }
 
+/** Deletes a copy, and its database if that is then empty. */
 export async function removeCopy(databases: IDBFactory, id: string): Promise<void> {
   const left = await withCopy(databases, id, 'readwrite', async (store, key, copy) => {
     if (copy !== undefined) await done(store.delete(key))

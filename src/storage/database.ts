@@ -73,6 +73,8 @@ export async function openDatabase(databases: IDBFactory, name: string): Promise
     for (const store of ['identity', 'state', 'log', 'snapshot']) request.result.createObjectStore(store)
   }
   const database = await connection(request, name)
+  // The IndexedDB version holds the schema in its high part, and a count of the owners in its low
+  // part (see `claimDatabase`).
   const schema = Math.floor(database.version / CLAIMS_PER_SCHEMA)
   if (schema > SCHEMA_VERSION) {
     database.close()
@@ -94,6 +96,9 @@ export async function claimDatabase(databases: IDBFactory, db: Database): Promis
   return await connection(databases.open(name, Math.max(version, SCHEMA_VERSION * CLAIMS_PER_SCHEMA) + 1), name)
 }
 
+/**
+ * Waits for an open request. The connection closes itself when another one requests a new version.
+ */
 async function connection(request: IDBOpenDBRequest, name: string): Promise<Database> {
   const database = await settled<IDBDatabase>(request, name, (late) => late.close())
   database.onversionchange = () => database.close()

@@ -28,9 +28,11 @@ export type MakeFirstLog = (parent: Recovered, child: Identity) => FirstLog
 
 /**
  * Chooses the log that a fork starts from: the log of `ensemble` in this browser with the newest
- * entries. Throws `NoNode` if there is none, or all are empty. Refuses if another log might hold
- * more: throws `StillRunning` if another worker holds one, and `UpdateNeeded` if a newer version
- * wrote one. Damaged logs are ignored.
+ * entries. `local` lists all logs here; `lock` is null if another worker holds one. `free` are the
+ * readable ones that no other worker holds, and `unread` the unreadable ones.
+ * Throws `NoNode` if there is no log, or all are empty. Refuses if another log might hold more:
+ * throws `StillRunning` if another worker holds one, and `UpdateNeeded` if a newer version wrote
+ * one. Damaged logs are ignored.
  */
 export function chooseParent(
   ensemble: EnsembleId,
@@ -63,6 +65,7 @@ export async function writeFork(
   { epoch, base, config, snapshot }: FirstLog,
   forkedFrom: Ancestry,
 ): Promise<void> {
+  // The serial distinguishes snapshots at the same zxid. This is the log's first one.
   const serial = 0
   let chunks = 0
   for (const bytes of snapshot) {

@@ -5,12 +5,13 @@ import type { StoredChange } from './txn-log.ts'
 
 export interface Write {
   /**
-   * The changes to write. Those of adjacent writes are planned together. A function is instead
-   * called when the write is planned, and returns the storage steps itself.
+   * The changes to write. `commit` translates them into database steps, those of adjacent writes
+   * together. A function is instead called at that point, and returns the steps itself.
    */
   readonly changes: readonly StoredChange[] | (() => Step[])
   /** True if the write need not be fsynced (see `TxnLog.write`). */
   readonly relaxed: boolean
+  /** The highest zxid known to be committed, which is stored with the changes. */
   readonly committed: Zxid
 }
 

@@ -1,6 +1,9 @@
+// An *incarnation* is a number that grows each time a worker *claims* a replica's log: opens it as
+// its only owner.
+
 const SINCE = Date.UTC(2025, 0, 1)
 
-/** The incarnation of an identity that no worker has opened yet. */
+/** The incarnation of a log that no worker has opened yet. */
 export const UNOPENED = 1
 
 /** Leaves room for a million further claims within the 31 bits that a LevelDB log stores. */
@@ -13,10 +16,9 @@ const SECONDS_MAX = 2 ** 31 - 2 ** 20
 export const claimedAt = (incarnation: number): number => SINCE + incarnation * 1000
 
 /**
- * Returns the *incarnation* for a new claim: a number that grows each time a worker opens a
- * replica's log. Peers remember it, and refuse links with a lower one. It also follows the clock
- * (seconds since 2025), so that it still grows after the store was restored from a backup. `wall`
- * is in milliseconds since 1970.
+ * Returns the incarnation for a new claim. Peers remember it, and refuse links with a lower one. It
+ * also follows the clock (seconds since 2025), so that it still grows after the store was restored
+ * from a backup. `wall` is in milliseconds since 1970.
  */
 export function nextIncarnation(before: number, wall: number): number {
   const seconds = Math.floor((wall - SINCE) / 1000)

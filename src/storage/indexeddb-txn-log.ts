@@ -1,3 +1,9 @@
+// A replica's durable log in IndexedDB. A *record* is one stored batch of entries; it is *torn* if
+// it is the last one and is damaged. The *journal* is a file that takes new entries first, because
+// it is faster; its *tail* is the entries that IndexedDB does not have yet. A `Layout` is an
+// in-memory model of the database, which translates changes into *steps* (database operations). A
+// *strict* transaction is fsynced, and a *relaxed* one is not.
+
 import { unwrap } from 'idb'
 import { free, owned } from '../base/bytes.ts'
 import type { KeeperError } from '../base/errors.ts'
@@ -80,6 +86,7 @@ async function openClaimed(
   secretTag: string | null,
   { journals = OPFS, allowsJournal = recordAllowsJournal, onRead }: OpenOptions,
 ): Promise<OpenedLog | null> {
+  // `secretTag`, a hash of the ensemble's secret, is stored too if this is the first opening.
   await raiseIncarnation(db, secretTag)
   const found = await readLog(db, { onRead })
   if (found === null) return null
@@ -215,6 +222,7 @@ class IndexedDbTxnLog implements TxnLog {
         case 'clear':
           store.clear()
           break
+        // Drop the oldest records, which a snapshot has replaced.
         case 'forget':
           store.delete(IDBKeyRange.upperBound(step.zxid))
           break
@@ -226,6 +234,8 @@ class IndexedDbTxnLog implements TxnLog {
             store.put({ bytes: owned(bytes), sum: checksum(bytes) }, [step.zxid, step.serial, index])
           }
           break
+        // Truncate the log. `split` is the key of a record that has entries on both sides of the
+        // cut.
         case 'cut':
           store.delete(IDBKeyRange.lowerBound(step.zxid, true))
           if (step.split === null) break
@@ -238,7 +248,8 @@ class IndexedDbTxnLog implements TxnLog {
 
   /**
    * Writes the chunks one by one, in a store of their own, so that the log can be written
-   * meanwhile.
+   * meanwhile. A last write then activates the snapshot, and drops the log up to `dropUpTo`.
+   * Returns the number of chunks.
    */
   async #saveSnapshot(zxid: Zxid, config: Entry | null, chunks: Iterable<Uint8Array>, dropUpTo: Zxid): Promise<number> {
     const written = this.#layout.beginSnapshot()
@@ -261,6 +272,7 @@ class IndexedDbTxnLog implements TxnLog {
     return count
   }
 
+  /** Stops all writing because the connection is gone, and reports that once. */
   #lost(how: string): void {
     const isFirst = this.#writes.failure === null
     const failure = storageFailed(how)
@@ -282,6 +294,7 @@ function asFailure(error: unknown): KeeperError {
  */
 const FLUSHED_LATER_MAX = 48 * 1024
 
+/** True if this step may be in a relaxed transaction, because a later strict one flushes it. */
 function isFlushedLater(step: Step): boolean {
   if (step.kind === 'put')
     return step.entries.reduce((sum, { bytes }) => sum + 32 + bytes.length, 0) <= FLUSHED_LATER_MAX
@@ -302,6 +315,7 @@ const completed = (tx: IDBTransaction): Promise<void> =>
 function putRecord(store: IDBObjectStore, entries: readonly Entry[], committed: Zxid): void {
   const record = logRecord(entries, committed)
   store.put(record, (entries[0] as Entry).zxid)
+  // `put` has copied the bytes, so their buffer can be released now.
   free(record.bytes)
 }
 

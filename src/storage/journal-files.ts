@@ -1,3 +1,6 @@
+// The *journal* is a file to which a replica writes new log entries before it moves them to
+// IndexedDB, because a flush of a file is faster than a transaction.
+
 import { storageFailed } from './database.ts'
 import type { Identity } from './names.ts'
 

@@ -1,3 +1,11 @@
+// Terms used here:
+// - *generation*: a number in each journal record. Only records with the generation that IndexedDB
+//   has stored are valid, so changing it discards the journal.
+// - *relaxed* write: one without fsync. `STRICT` is the opposite.
+// - *format*: the version of the log's contents, set by `config` and `format` entries. The journal
+//   is used only once the format keeps out library versions that would overlook it.
+// - The changes `install` and `setAside` replace the whole log, by a snapshot or by nothing.
+
 import type { KeeperError } from '../base/errors.ts'
 import { follows, type Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
@@ -172,6 +180,8 @@ export class JournaledLog implements TxnLog {
 
   /** Returns the entries that these changes append, or null if they must go to IndexedDB. */
   #entriesForJournal(changes: readonly DurableChange[]): Entry[] | null {
+    // A journal record must continue what is durable in IndexedDB, so no write there may be in
+    // progress or unsynced.
     if (this.#file === null || this.#allowedSince === null || this.#writing > 0 || this.#relaxed) return null
     if (this.#bytes >= FULL_BYTES || this.#parts.now() < this.#restsUntil) return null
     const found: Entry[] = []
@@ -204,6 +214,9 @@ export class JournaledLog implements TxnLog {
     this.#moveLater()
   }
 
+  /**
+   * Starts the timer that moves the journal's entries into IndexedDB, or empties an idle journal.
+   */
   #moveLater(): void {
     this.#cancelMove ??= this.#parts.after(MOVE_AFTER_MS, () => {
       this.#cancelMove = null
@@ -262,6 +275,7 @@ export class JournaledLog implements TxnLog {
     }
   }
 
+  /** Updates `#last` and `#allowedSince` for changes that go to IndexedDB. */
   #noteChanges(changes: readonly DurableChange[]): void {
     for (const change of changes) {
       if (change.kind === 'append') {
@@ -281,6 +295,7 @@ export class JournaledLog implements TxnLog {
     }
   }
 
+  /** Starts opening the journal's file at the first entry that allows a journal. */
   #noteRecord(entry: Entry): void {
     if (entry.kind === 'txn' || this.#allowedSince !== null || !this.#parts.allowsJournal(entry)) return
     this.#allowedSince = entry.zxid
@@ -299,6 +314,7 @@ export class JournaledLog implements TxnLog {
       if (pause < FIRST_PAUSE_MS * 2 ** RETRIES) this.#parts.after(pause, () => void this.#open(pause * 2))
       return
     }
+    // An empty write stores a new generation in IndexedDB, which activates the journal.
     if (!this.#closed) this.#write([], STRICT).catch(() => undefined)
     else {
       this.#file.close()

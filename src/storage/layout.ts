@@ -1,3 +1,8 @@
+// The database holds *log records* (batches of entries, keyed by their first zxid), the chunks of a
+// snapshot, and one *state record* of metadata. In the state record, `base` is the snapshot's zxid,
+// and `logFrom` is the zxid after which the stored log begins. A *serial* distinguishes snapshots
+// at the same zxid.
+
 import { assert, unreachable } from '../base/assert.ts'
 import { owned } from '../base/bytes.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -152,18 +157,23 @@ export class Layout {
         this.#changeState({ currentEpoch: change.epoch })
         break
       case 'remember':
+        // What other voters have promised and acknowledged, kept to detect that they have lost
+        // data.
         this.#changeState({ memory: change.of })
         break
       case 'demoted':
+        // Whether this replica may have lost acknowledged writes, and so must not vote.
         this.#changeState({ demoted: change.demoted })
         break
       case 'journal':
+        // Which records of the write-ahead journal, a separate file, belong to this log.
         this.#changeState({ journal: change.generation })
         break
       case 'truncate':
         this.#truncate(change.zxid, steps)
         break
       case 'setAside':
+        // Discard the whole log, because it conflicts with the ensemble's history.
         this.#replace({ zxid: 0 as Zxid, config: null, chunks: [] }, steps)
         this.#changeState({ currentEpoch: 0, committed: 0 as Zxid })
         break
@@ -195,6 +205,8 @@ export class Layout {
       this.#changeState(snapshotAt(0 as Zxid, null, serial, 0))
       steps.push({ kind: 'sweep', serial, zxid })
     }
+    // Drop the records after `zxid`. A record that straddles it is shortened, and `split` is its
+    // key.
     let split: Zxid | null = null
     while (this.#batches.length > this.#firstBatch) {
       const batch = this.#batches.at(-1) as Batch

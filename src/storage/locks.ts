@@ -38,6 +38,8 @@ export async function tryIdentity(locks: Locks, identity: Identity): Promise<Hel
   const life = replicaLock(identity)
   const immediate = await tryLock(locks, life)
   if (immediate !== null) return both(claim, () => immediate.release())
+  // The life lock is taken. If only waiters hold it (in shared mode), own the identity now, and
+  // request that lock in the background.
   const { held = [] } = await locks.query()
   if (held.some(({ name, mode }) => name === life && mode !== 'shared')) {
     claim.release()
@@ -70,6 +72,7 @@ export async function waitForLock(locks: Locks, name: string, signal: AbortSigna
   return lock ?? waitForLock(locks, name, signal)
 }
 
+/** Requests a Web Lock, and keeps it by leaving the callback's promise pending until `release`. */
 function hold(
   locks: Locks,
   name: string,

@@ -1,3 +1,7 @@
+// Opens, creates and deletes the log of an *identity*: an ensemble id plus a replica id, which has
+// one IndexedDB database and one Web Lock. Its *journal* is a separate file with the newest
+// entries.
+
 import type { Claim, ClaimOptions } from './claim.ts'
 import { deleteDatabase, openDatabase, storageFailed, watchClosing } from './database.ts'
 import { type JournalOptions, openIndexedDbLog } from './indexeddb-txn-log.ts'
@@ -6,6 +10,10 @@ import { type HeldLock, type Locks, tryIdentity } from './locks.ts'
 import { databaseName, type Identity } from './names.ts'
 import type { Database } from './schema.ts'
 
+/**
+ * An open log and what it held (`recovered`). `closed` resolves if the browser closes the database.
+ * `release` closes the log and frees the lock; `discard` also deletes the log.
+ */
 export type OpenedIdentity = Pick<Claim, 'log' | 'recovered' | 'closed' | 'release' | 'discard'>
 
 /** Opens the log of a replica whose lock the caller holds. Releases the lock if that fails. */

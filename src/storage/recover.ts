@@ -2,6 +2,11 @@
 // claim or repair it. The *incarnation* is a number that grows each time the log is opened. A
 // *demoted* replica may have lost acknowledged entries, and does not vote until a leader readmits
 // it.
+//
+// A *record* is one stored batch of entries; it is *torn* if it is the last one and is damaged. In
+// the state record, `base` is the snapshot's zxid, `logFrom` the zxid after which the stored log
+// begins, and `memory` what this replica knows of other voters' progress. A *serial* distinguishes
+// snapshots at the same zxid. The *journal* is a file with the newest entries.
 import type { IDBPObjectStore } from 'idb'
 import { assert } from '../base/assert.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -29,6 +34,7 @@ import { committedOf, type DemandReadable, type Recovered } from './txn-log.ts'
 
 export interface StoredLog {
   readonly recovered: Recovered
+  /** The in-memory model of the database, by which later writes are planned. */
   readonly layout: Layout
   /** The key of a damaged last record. Its entries are not in `recovered`. */
   readonly torn: Zxid | null
@@ -131,6 +137,7 @@ async function readRecords(
 
 /** The key range of the current snapshot's chunks, optionally limited to indexes [first, end). */
 const chunksOf = ({ base, snapshotSerial }: StateRecord, first = 0, end: number | [] = []): IDBKeyRange =>
+  // In IndexedDB an array sorts after every number, so `[]` is an end beyond all indexes.
   IDBKeyRange.bound([base, snapshotSerial, first], [base, snapshotSerial, end], false, true)
 
 /** Reads and checks the current snapshot's chunks. Returns fewer if some are missing. */
@@ -161,6 +168,10 @@ export async function readTail({ layout, recovered }: StoredLog, journals: Journ
   return journal === 0 ? null : journalTail(await journals.read(recovered), journal, layout.last)
 }
 
+/**
+ * Decodes the records, checks that they have no gap and connect to the snapshot, and builds the
+ * result of `readLog`.
+ */
 function checkLog(
   db: Database,
   identity: IdentityRecord,
@@ -278,7 +289,10 @@ interface Sweepable<T> {
   delete(range: IDBKeyRange): T
 }
 
-/** Deletes all chunks but those of one snapshot. */
+/**
+ * Deletes all chunks but those of one snapshot. The key `[zxid, serial]` sorts before its chunks,
+ * and `[zxid, serial, []]` after them.
+ */
 export const deleteOtherSnapshots = <T>(store: Sweepable<T>, zxid: Zxid, serial: number): T[] => [
   store.delete(IDBKeyRange.upperBound([zxid, serial], true)),
   store.delete(IDBKeyRange.lowerBound([zxid, serial, []], true)),

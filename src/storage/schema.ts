@@ -9,7 +9,8 @@ import type { Ancestry } from './txn-log.ts'
 export const SCHEMA_VERSION = 0
 /**
  * IndexedDB's version number encodes both the schema and a counter: `schema * CLAIMS_PER_SCHEMA +
- * claims`. Each new owner of the log increments it to fence off the previous one (`claimDatabase`).
+ * claims`. Each new owner of the log increments it (a *claim*), which closes the previous owner's
+ * connection.
  */
 export const CLAIMS_PER_SCHEMA = 2 ** 32
 
@@ -43,9 +44,11 @@ export type ChunkKey = [zxid: Zxid, serial: number, index: number]
 export interface IdentityRecord {
   readonly ensemble: EnsembleId
   readonly replica: ReplicaId
+  /** Grows each time the log is opened. Peers refuse links with a lower one. */
   readonly incarnation: number
   /** When this identity was made, in milliseconds since 1970. Only for developers to read. */
   readonly created: number
+  /** Set if this ensemble was started from another one's data: that ensemble, and its last zxid. */
   readonly forkedFrom?: Ancestry
   /**
    * A hash of the ensemble's secret (see `secretTag`). Absent if the log was first opened without a
@@ -61,6 +64,7 @@ export interface StateRecord {
   readonly committed: Zxid
   /** The snapshot's zxid; 0: there is none. */
   readonly base: Zxid
+  /** The configuration record in force at `base`. */
   readonly baseConfig: Entry | null
   readonly snapshotSerial: number
   readonly snapshotChunks: number
@@ -68,9 +72,15 @@ export interface StateRecord {
   readonly logFrom: Zxid
   /** What this replica remembers of other voters' promises and acknowledgements. */
   readonly memory: readonly PeerProgress[]
-  /** True if acknowledged writes may be lost. The replica does not vote until it is readmitted. */
+  /**
+   * True if acknowledged writes may be lost. The replica does not vote until a leader has brought
+   * it up to date.
+   */
   readonly demoted: boolean
-  /** The generation of the journal records that continue this log. 0: no journal is in use. */
+  /**
+   * The newest entries may be in a write-ahead journal, a separate file. Only its records with this
+   * number (generation) continue this log. 0: no journal is in use.
+   */
   readonly journal: number
 }
 

@@ -32,6 +32,7 @@ export function unneededLogs(
       !votersOf(config).includes(one.local.identity.replica) &&
       one.currentEpoch <= currentEpoch &&
       one.last <= last &&
+      // The incarnation follows the clock, so it shows when the log was last opened.
       (wasVoter(one, votersOf) || wall - claimedAt(one.incarnation) > WEEK_MS),
   )
 }

@@ -5,7 +5,10 @@ import type { PeerProgress } from '../zab/durable-progress.ts'
 import type { Entry } from '../zab/entry.ts'
 import type { DurableChange } from '../zab/facts.ts'
 
-/** The ensemble that a fork comes from, and the last zxid of the log from which it was made. */
+/**
+ * The origin of a *fork*, a new ensemble that starts with another one's data: that ensemble, and
+ * the last zxid of the log from which the fork was made.
+ */
 export interface Ancestry {
   readonly ensemble: EnsembleId
   readonly zxid: Zxid
@@ -36,7 +39,8 @@ export interface Recovered {
   /**
    * True if this store may have lost acknowledged writes: another replica reported that, or entries
    * were damaged or missing when the log was opened. The replica neither votes nor counts in
-   * quorums until a leader readmits it (docs/protocol.md, "A store that went backwards").
+   * quorums until a leader has brought it up to date (docs/protocol.md, "A store that went
+   * backwards").
    */
   readonly demoted: boolean
   /**

@@ -1,3 +1,9 @@
+// A *txn* is a write that the leader has already validated (`prepare`). If a client uses the
+// protocol extension for resending, each reply is stored under its request number (`cxid`), and
+// `repliesRead` is the number up to which the client has read them; otherwise `repliesRead` is
+// null. A txn of the kind `again` is a resent request, and only repeats the stored reply.
+// `numberingId` identifies a client's sequence of request numbers, and `origin` its connection.
+
 import { ERROR_CODES } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'
 import { parentOf } from '../base/paths.ts'

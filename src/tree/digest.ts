@@ -29,8 +29,8 @@ export class Digest {
 const hex32 = (value: number): string => (value >>> 0).toString(16).padStart(8, '0')
 
 /**
- * The number of digests that are kept. A learner may have applied more entries than its leader, if
- * the leader's disk is slow. It then compares the digest that it had earlier.
+ * The number of digests that are kept. A follower may have applied more entries than its leader, if
+ * the leader's disk is slow. It then compares the leader's digest with the one that it had earlier.
  */
 const DIGESTS_KEPT = 1024
 

@@ -1,8 +1,7 @@
 /**
- * Computes the 64-bit hash of one item (znode, session or reply) in the tree's digest: two murmur3
- * hashes of the same input with different seeds. Replicas of all versions compare their digests, so
- * the results must never change.
- *
+ * Computes the 64-bit hash of one item (znode, session or reply) in the tree's digest, the sum of
+ * all such hashes. It is two murmur3 hashes of the same input with different seeds. Replicas of all
+ * versions compare their digests, so the results must never change.
  * The halves are kept in a typed array. Chromium would heap-allocate most 32-bit numbers that one
  * function returns to another, and one write takes 80 rounds or more.
  */

@@ -1,3 +1,8 @@
+// The leader *prepares* a request by validating it and turning it into a txn, which is applied only
+// after it is committed. Later requests must be validated against its effect before that, so the
+// *overlay* records it. A *numbering* is a client's sequence of request numbers (xids), which
+// continues across reconnects.
+
 import type { SessionId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Acls } from './acl.ts'
@@ -12,15 +17,18 @@ import type { State } from './state.ts'
 export interface Draft {
   readonly exists: boolean
   readonly version: number
+  /** How many children were ever created in this node; the next sequence number. */
   readonly creates: number
   readonly aversion: number
   readonly numChildren: number
   readonly acl: Acls
+  /** The session of an ephemeral node, or a marker for a persistent, container or TTL node. */
   readonly owner: bigint
   readonly czxid: Zxid
   readonly mzxid: Zxid
 }
 
+/** A pending value, with the zxid of the last txn that changed it. */
 type Latest<T> = { readonly zxid: Zxid; readonly value: T }
 /** One entry of the undo journal: what was changed, and its previous value. */
 type Step =
@@ -86,9 +94,9 @@ class PendingNumbers {
 }
 
 /**
- * The leader's view of the state, including all txns that are prepared but not yet applied. Only an
- * established leader has an overlay. ZooKeeper: outstandingChanges; here a rollback restores
- * parents too (ZOOKEEPER-1624).
+ * The leader's view of the state, including all txns that are prepared but not yet applied. It
+ * exists only while the leader accepts requests. ZooKeeper: outstandingChanges; here a rollback
+ * restores parents too (ZOOKEEPER-1624).
  */
 export class Overlay {
   readonly #state: State

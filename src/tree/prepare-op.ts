@@ -133,8 +133,8 @@ function create(context: OpContext, op: Create): TreeTxn {
   const parentPath = parentOf(op.path)
   const parent = existing(context, parentPath)
   permit(context, parent.acl, PERMISSIONS.create)
-  // The counter has overflowed. A negative suffix would sort first, and a lock would have two
-  // holders.
+  // The sequence number is `creates`, the count of children ever created in the parent. If it has
+  // overflowed, a negative suffix would sort first, and a lock would have two holders.
   if (sequential && parent.creates < 0) throw new PrepareError('QuotaExceeded')
   const path = sequential ? op.path + sequenceSuffix(parent.creates) : op.path
   if (!isValidPath(path)) throw new PrepareError('BadArguments')
@@ -149,6 +149,10 @@ function create(context: OpContext, op: Create): TreeTxn {
   return { kind: 'create', path, data: op.data, acl, owner, parentCreates }
 }
 
+/**
+ * Decodes the create flags. `owner` is the stored `ephemeralOwner`: a session, or a marker for the
+ * node's kind.
+ */
 function createMode(
   { session, options }: OpContext,
   op: Create,

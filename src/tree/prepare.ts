@@ -1,3 +1,11 @@
+// Terms used here:
+// - *overlay*: the state as it will be once all txns prepared so far are applied. A `mark` is a
+//   position to which it can be rolled back.
+// - `origin`: the random id of the connection that sent a request; 0 for none.
+// - *numbering*: a client's sequence of request numbers (`cxid`), which continues across reconnects
+//   so that resent writes are recognized. `numberingId` is 0 if the client does not use that
+//   extension. Replies are stored until the client has read them (`repliesRead`).
+
 import { equalBytes } from '../base/bytes.ts'
 import { ERROR_CODES } from '../base/errors.ts'
 import { NO_SESSION, type SessionId } from '../base/ids.ts'
@@ -35,6 +43,9 @@ export class Preparer {
     this.#overlay.applied(zxid)
   }
 
+  /**
+   * Returns the txn for an encoded request. `time` is its timestamp, in milliseconds since 1970.
+   */
   prepare(zxid: Zxid, bytes: Uint8Array, time: number): Txn {
     try {
       return this.#toTxn(zxid, decodeLeaderRequest(bytes), time)
@@ -74,6 +85,7 @@ export class Preparer {
     if (repliesRead !== null) {
       const before = this.#askedBefore(known, cxid)
       if (before === 'forgotten') return refused(ERROR_CODES.ConnectionLoss)
+      // Applying an `again` txn changes nothing, and repeats the stored reply.
       if (before === 'again') return { session, cxid, origin, time, repliesRead, body: { kind: 'again' } }
       this.#overlay.pendingNumbers.add(zxid, session, cxid)
     }
@@ -138,6 +150,8 @@ export class Preparer {
       } catch (error) {
         if (!(error instanceof PrepareError)) throw error
         this.#overlay.rollBack(mark)
+        // As in ZooKeeper: 0 for the earlier operations, the error for this one, and
+        // RuntimeInconsistency for the rest.
         const later = ERROR_CODES.RuntimeInconsistency
         const codes = ops.map((_, at) => (at < txns.length ? 0 : at === txns.length ? error.code : later))
         return { kind: 'error', code: error.code, codes }
@@ -146,6 +160,7 @@ export class Preparer {
     return { kind: 'multi', ops: txns }
   }
 
+  /** Prepares a request that a replica made, not a client's packet. */
   #internal(zxid: Zxid, request: Exclude<LeaderRequest, { kind: 'client' }>): TxnBody {
     switch (request.kind) {
       case 'createSession': {
@@ -168,6 +183,8 @@ export class Preparer {
         if (this.#overlay.session(request.session) === undefined) throw new PrepareError('SessionExpired')
         return this.#closeSession(zxid, request.session)
       case 'reap': {
+        // Delete an emptied container or an expired TTL node, unless it has changed since it was
+        // found.
         const node = this.#overlay.node(request.path)
         if (node === undefined || node.czxid !== request.czxid || node.mzxid !== request.mzxid)
           throw new PrepareError('NoNode')

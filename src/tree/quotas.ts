@@ -30,7 +30,8 @@ function parseTrack(data: Uint8Array | null): Track {
 }
 
 /**
- * Tracks the usage of subtrees, in ZooKeeper's own format under /zookeeper/quota. For each path
+ * Tracks the usage of subtrees, in ZooKeeper's own format: the limits of `/a` are in
+ * /zookeeper/quota/a/zookeeper_limits, and its usage in zookeeper_stats next to that. For each path
  * only the nearest quota applies: its own, or else that of its closest ancestor with one. The
  * statistics are derived from the txns alone, so all replicas agree on them.
  */
@@ -38,6 +39,7 @@ export class Quotas {
   readonly #tree: ZnodeTree
   /** The paths that have limits. */
   readonly #limited = new Set<string>()
+  /** The lengths of those paths, to skip ancestors that cannot have limits. */
   readonly #lengths = new PathLengths()
   /** Caches parsed limits by their node's data, which may be as long as a packet. */
   readonly #read = new WeakMap<Uint8Array, Track>()
@@ -104,11 +106,13 @@ export class Quotas {
     return limits
   }
 
+  /** If `path` is a limits node, returns the path that it limits. Otherwise null. */
   #limitedBy(path: string): string | null {
     if (!path.endsWith(LIMITS_NODE) || !path.startsWith(`${QUOTA_PATH}/`)) return null
     return path.slice(QUOTA_PATH.length, -LIMITS_NODE.length)
   }
 
+  /** Returns this path or its nearest ancestor that has limits, or null. */
   #above(path: string): string | null {
     if (this.#limited.size === 0) return null
     let at: string | null = path
@@ -116,6 +120,7 @@ export class Quotas {
     return at
   }
 
+  /** Initializes a new statistics node from the current size of the subtree at `path`. */
   #recount(path: string): void {
     const root = this.#tree.get(path)
     if (root === undefined) return

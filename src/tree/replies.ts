@@ -1,3 +1,7 @@
+// The *digest* is a hash of the whole replicated state, by which replicas detect that they differ.
+// It is a sum, so each stored reply is added to it (`count(1, …)`) and later subtracted (`-1`).
+// Request numbers wrap around, so they are compared with `isAfter`.
+
 import type { SessionId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
 import type { Stat } from '../base/stat.ts'
@@ -31,6 +35,7 @@ interface StoredReply extends NumberedReply {
   readonly low: number
 }
 
+/** The content of `Replies` as a snapshot stores it. */
 export interface RepliesFields {
   readonly numberingId: number
   readonly since: Zxid
@@ -172,6 +177,10 @@ export class Replies {
     this.#countInDigest(1)
   }
 
+  /**
+   * Adds this object's own fields to the digest, or subtracts them. The leading 1, like the 2 in
+   * the seed, keeps the two kinds of hash apart.
+   */
   #countInDigest(sign: 1 | -1): void {
     hash.begin().int(1).bigLong(this.#session).long(this.numberingId).long(this.since).int(this.#forgotten).finish()
     this.#digest.count(sign, hash.high, hash.low)

@@ -28,6 +28,7 @@ export interface Session {
 export class SessionTable {
   readonly #sessions = new Map<SessionId, Session>()
   readonly #replies = new Map<SessionId, Replies>()
+  /** The hash of the whole replicated state. Each session is added to it, and subtracted again. */
   readonly #digest: Digest
 
   constructor(digest: Digest) {

@@ -1,3 +1,7 @@
+// The snapshot format: a VERSION byte, then records that each begin with their kind, and END.
+// Sessions come first, each followed by the replies stored for its resent requests, then the znodes
+// in any order. A `FrozenTree` is a copy-on-write view, so the tree may change while it is written.
+
 import { concat } from '../base/bytes.ts'
 import type { SessionId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -36,6 +40,7 @@ export class SnapshotChunks implements IterableIterator<Uint8Array> {
   readonly #tree: FrozenTree
   readonly #sessions: readonly SessionFields[]
   #session = 0
+  /** Bytes that are encoded but not returned yet. */
   #rest = new Uint8Array(0)
   #ended = false
 
@@ -65,6 +70,7 @@ export class SnapshotChunks implements IterableIterator<Uint8Array> {
     return { value: undefined, done: true }
   }
 
+  /** Encodes records until `#rest` fills a chunk, or the snapshot is complete. */
   #gather(): void {
     const writer = new Writer(LIMITS.snapshotChunkBytes * 2).raw(this.#rest)
     while (!this.#ended && writer.length < LIMITS.snapshotChunkBytes) {

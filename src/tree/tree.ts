@@ -13,8 +13,8 @@ import { Children, systemZnode, Znode, type ZnodeFields } from './znode.ts'
 const NONE: ReadonlySet<string> = new Set()
 
 /**
- * The znodes by path, with counts and indexes. Every change updates the digest. ZooKeeper:
- * DataTree.
+ * The znodes by path, with counts and indexes. Every change updates the *digest*, a sum of hashes
+ * by which replicas compare their state. ZooKeeper: DataTree.
  */
 export class ZnodeTree {
   readonly #nodes = new Map<string, Znode>()
@@ -22,9 +22,12 @@ export class ZnodeTree {
   readonly #ephemerals = new Map<bigint, Set<string>>()
   /** Containers and TTL nodes, which the leader deletes once they are not needed any more. */
   readonly #reapable = new Set<string>()
+  /** The copy-on-write views that snapshots are still reading. */
   readonly #frozen = new Set<FrozenTree>()
   readonly #recentData = new RecentData(this.#nodes)
+  /** The number of the last created node, by which a view tracks how far it has read. */
   #serial = 0
+  /** How many views were created. A node version of an earlier era may be shared with a view. */
   #era = 0
   #dataBytes = 0
 
@@ -67,7 +70,10 @@ export class ZnodeTree {
     return this.#recentData.add(path, inTxn, zxid)
   }
 
-  /** The parent must exist, and the node must not. */
+  /**
+   * Creates a node. The parent must exist, and the node must not. `parentCreates` is the parent's
+   * new count of children ever created.
+   */
   create(fields: ZnodeFields, parentCreates: number): Znode {
     const node = this.restore(fields)
     const parent = this.#change(parentOf(fields.path))
@@ -125,6 +131,7 @@ export class ZnodeTree {
     const node = this.#change(path)
     node.acl = acl
     node.aversion = aversion
+    // The ACL is part of the cached hash of the fields that rarely change.
     node.hashRoot()
     return this.#changed(node)
   }
@@ -204,6 +211,10 @@ export class ZnodeTree {
   }
 }
 
+/**
+ * Adds a node to its parent's `Children`, which the node refers to as `siblings`. The caller
+ * updates the subtree totals, with `addBelow`.
+ */
 function join(node: Znode, parent: Znode): void {
   if (parent.children === null) {
     parent.children = new Children()

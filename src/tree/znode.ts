@@ -5,7 +5,10 @@ import type { Digest } from './digest.ts'
 import { hash } from './hash.ts'
 import { PERSISTENT, visibleOwner } from './owner.ts'
 
-/** The fields of a node that are in snapshots and in the digest. */
+/**
+ * The fields of a node that are in snapshots and in the *digest*, the sum of hashes by which
+ * replicas compare their state.
+ */
 export interface ZnodeFields {
   readonly path: string
   readonly data: Uint8Array | null
@@ -145,6 +148,7 @@ export class Znode implements ZnodeFields {
       ctime: this.ctime,
       mtime: this.mtime,
       version: this.version,
+      // Creations plus deletions, where deletions = creations − current children.
       cversion: 2 * this.creates - this.numChildren,
       aversion: this.aversion,
       ephemeralOwner: visibleOwner(this.owner),

@@ -12,6 +12,10 @@
  * - *open change*: a joint record that a sole voter deliberately leaves without its final record,
  *   so that one last message can pass the vote on (leaving.ts).
  * - `orders`: commands that the host carries out afterwards, such as sending or writing.
+ * - *learner*: a follower or an observer of this leader. *gateway*: a replica in a server process.
+ * - `keepVote`: the option that keeps the only vote in this browser or on a gateway.
+ * - `tag`: identifies a change that `keeper.reconfig` requested; null for the autopilot's own.
+ * - `token`: the number of a ping round. `mark` only counts an event for diagnostics.
  */
 import { isReplicaId, type ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -93,6 +97,7 @@ export function decideVoters(all: readonly VoterCandidate[], target: number): re
   const kept = voters
     .filter((one) => !one.witness && (!one.evictable || (one.self && !replaced)))
     .sort((a, b) => rank(b) - rank(a) || a.since - b.since || a.id - b.id)
+  // Choose how many voters there should be: the largest odd number for which there are replicas.
   const available = Math.min(target, kept.length + steady.length)
   const odd = Math.max(1, available % 2 === 0 ? available - 1 : available)
   const [size, share] = spread([...kept, ...steady], odd)
@@ -106,6 +111,7 @@ export function decideVoters(all: readonly VoterCandidate[], target: number): re
     // and `keeper.reconfig` rejects even numbers.
     if (odd < voters.length || (size === voters.length && size === odd && !isCrowded(voters, share))) return null
   }
+  // Fill the votes: first with the voters that stay, then with newcomers, short-lived pages last.
   const chosen: VoterCandidate[] = []
   const take = (one: VoterCandidate): void => {
     if (chosen.length < size && !isCrowded([...chosen, one], share)) chosen.push(one)
@@ -144,11 +150,14 @@ function spread(members: readonly VoterCandidate[], odd: number): readonly [size
   return [1, 1]
 }
 
+/** True if one browser holds more than `share` of these votes. */
 const isCrowded = (voters: readonly VoterCandidate[], share: number): boolean =>
   voters.some((one) => voters.filter(({ browser, present }) => present && browser === one.browser).length > share)
 
+/** Ranks the voters that stay, in case there are too many: the leader first, then present ones. */
 const rank = (member: VoterCandidate): number => (member.self ? 2 : 0) + (member.present ? 1 : 0)
 
+/** Describes the leader, its learners and all voters as input for `decideVoters`. */
 function membersOf(peer: Peer, role: Leading, config: Config): VoterCandidate[] {
   const { timing } = peer.options
   // Include the leader itself: if it has no vote, it may get one back.
@@ -164,6 +173,8 @@ function membersOf(peer: Peer, role: Leading, config: Config): VoterCandidate[] 
       self || (learner !== undefined && learner.stage === 'active' && peer.now - learner.heardAt < timing.silence)
     const witness = isWitness(config.ensemble, id)
     const adopted = !witness && (self ? peer.options : peer.links.get(id)?.about)?.adopted === true
+    // How long an absent voter keeps its vote: not at all if its page announced that it `closed`,
+    // briefly if it `died` and may be reloading, and longest if only the contact was `lost`.
     const gone = role.goneVoters.get(id) ?? { at: role.since, how: 'lost' }
     const grace = gone.how === 'closed' ? 0 : gone.how === 'died' ? timing.reloadGrace : timing.evictAfter
     const leaves = peer.links.get(id)?.closing === true
@@ -220,12 +231,17 @@ export function autopilotOnTick(peer: Peer, role: Leading, orders: Order[]): voi
     // Retry for a closing leader that could not give its vote away when it was asked to step down,
     // because another change was in progress or there was no heir.
     if (peer.closing && heir(peer, role) !== null) return onStepDownRequested(peer, 'this replica closes', orders, true)
+    // Let a better suited replica lead, if this one is adopted or its page is hidden. `yieldLead`
+    // hands over to a voter; `giveWay` covers the case that only the witness votes.
     yieldLead(peer, role, orders)
     giveWay(peer, role, orders)
     if (peer.role !== role || role.handingOver !== null || defersToLiveVoter(peer, config)) return
+    // Switch to a newer log format if all can read it. That proposes a configuration record, and
+    // the voters must then wait until it is committed.
     raiseFormat(peer, role, config, orders)
     if (settledConfig(peer, role) !== config) return
     const voters = decideVoters(membersOf(peer, role, config), peer.options.voters)
+    // If the voters are right, a sole voter only keeps its open change pointed at the best heir.
     if (voters === null) return keepChangeOpen(peer, role, config, orders)
     beginVoterChange(peer, role, config, { voters, tag: null }, orders)
   }
@@ -385,6 +401,8 @@ function tryProposeJoint(peer: Peer, role: Leading, config: Config, orders: Orde
     role.voterChange = { ...change, requiredZxid: lastZxid(peer.history) }
     return
   }
+  // The change is `ready` if each joining voter has acknowledged the required log, and a majority
+  // of the new voters is alive.
   const joining = change.voters.filter((id) => !config.voters.includes(id))
   const stays = change.voters.includes(peer.options.id)
   const ready =
@@ -407,7 +425,8 @@ function tryProposeJoint(peer: Peer, role: Leading, config: Config, orders: Orde
       orders,
     )
     // A sole voter that passes its vote to the witness treats the joint record as an open change:
-    // it keeps committing alone until it proposes the final record.
+    // it keeps committing alone until it proposes the final record. The change is not stored for a
+    // restart (`noted`), and no final record is waiting for the disk (`ends`).
     if (votesAlone(config, peer.options.id) && change.voters.every((id) => isWitness(config.ensemble, id)))
       peer.openChange = { zxid: configZxid(peer.history), previousConfig: config, noted: false, ends: false }
   } else if (
@@ -437,6 +456,7 @@ const givesAway = ({ openChange }: Peer, { voterChange, learners }: Leading): bo
  *    its vote steps down.
  */
 export function continueVoterChange(peer: Peer, role: Leading, orders: Order[]): void {
+  // `configOf` is the newest record in the log; `quorumConfig` ignores an open change.
   const config = givesAway(peer, role) ? configOf(peer.history) : quorumConfig(peer)
   if (
     config === null ||
@@ -461,5 +481,6 @@ export function continueVoterChange(peer: Peer, role: Leading, orders: Order[]):
     role.voterChange = null
     if (change.tag !== null) orders.push({ kind: 'reconfigured', tag: change.tag, error: null })
   }
+  // While only the witness votes (`votesAtServer`), a leader needs no vote of its own.
   if (!isVoter(config, peer.options.id) && !votesAtServer(config)) stepDown(peer, 'voted out', orders)
 }

@@ -9,6 +9,11 @@
  * carries out afterwards (facts.ts). The entries collected in one *turn*, one run of the replica's
  * event loop, are sent as one message and stored as one log record. In ZooKeeper:
  * ProposalRequestProcessor, SyncRequestProcessor, Leader.processAck, CommitProcessor.
+ *
+ * The *host* is the code around this state machine, which does all I/O and owns the tree. It
+ * *prepares* a request: it checks it against the tree and turns it into a txn. To *deliver* an
+ * entry is to pass it to the host to be applied. `stepDown` ends the current role, also that of a
+ * learner, and looks for a leader again. `mark` only counts an event for diagnostics.
  */
 import { assert } from '../base/assert.ts'
 import type { ReplicaId } from '../base/ids.ts'
@@ -122,6 +127,9 @@ function nextInEpoch(peer: Peer, role: Leading, orders: Order[]): Zxid | null {
   return makeZxid(role.epoch, role.counter)
 }
 
+/**
+ * 2b. Leader: adds the txn that the host has prepared to the batch, and continues with the queue.
+ */
 export function onPrepared(peer: Peer, zxid: Zxid, bytes: Uint8Array, orders: Order[]): void {
   const role = peer.role
   if (role.kind !== 'leading' || role.preparing !== zxid) return
@@ -166,6 +174,7 @@ function propose(peer: Peer, role: Leading, orders: Order[]): void {
     if (learner.mode !== 'follower' || (learner.stage !== 'syncing' && learner.stage !== 'active')) continue
     sendToLearner(learner, { kind: 'proposal', nonce: learner.nonce, entries }, orders)
   }
+  // `nothing`: this write has no next step of its own. `onAppendStored` runs after every write.
   write(peer, [{ kind: 'append', entries }], { kind: 'nothing' }, orders)
 }
 
@@ -206,6 +215,8 @@ export function leaderOnAck(peer: Peer, role: Leading, learner: Learner, zxid: Z
   if (learner.stage === 'syncing') return mark(orders, 'ack-before-newleader')
   if (zxid <= learner.acked) return
   learner.acked = zxid
+  // Remember the Ack, to notice later if this voter loses data. A *demoted* learner is known to
+  // have lost data, and does not count in quorums until the leader readmits it.
   if (!learner.demoted) recordProgress(peer, learner.id, { acceptedEpoch: role.epoch, currentEpoch: role.epoch, zxid })
   tryCommit(peer, role, orders)
 }
@@ -216,6 +227,7 @@ export function leaderOnAck(peer: Peer, role: Leading, learner: Learner, zxid: Z
  */
 export function tryCommit(peer: Peer, role: Leading, orders: Order[]): void {
   const config = quorumConfig(peer)
+  // `late`: this leader was suspended, and a quorum has not yet confirmed that it still leads.
   if (config === null || role.phase !== 'broadcast' || role.late !== null) return
   const acked = (id: ReplicaId): Zxid =>
     id === peer.options.id ? peer.durable.zxid : (countingLearner(role, id)?.acked ?? (0 as Zxid))
@@ -230,7 +242,11 @@ export function tryCommit(peer: Peer, role: Leading, orders: Order[]): void {
   prepareNext(peer, role, orders)
 }
 
-/** 8. Follower: everything up to `zxid` is committed, or will be once it has acknowledged it. */
+/**
+ * 8. Follower: everything up to `zxid` is committed. An *early* Commit only means that the leader
+ *    has it on disk; the two are a quorum, so it is committed once this follower has acknowledged
+ *    it.
+ */
 export function followerOnCommit(peer: Peer, role: Following, { zxid, early }: Commit, orders: Order[]): void {
   if (role.phase !== 'broadcast') return stepDown(peer, 'Commit out of turn', orders)
   if (zxid > lastZxid(peer.history)) return stepDown(peer, 'Commit beyond the log', orders)
@@ -256,6 +272,7 @@ export function observerOnInform(peer: Peer, role: Following, entries: readonly 
 function deliver(peer: Peer, role: Leading | Following, orders: Order[]): void {
   const upTo = Math.min(peer.committed, peer.durable.zxid) as Zxid
   if (upTo <= peer.delivered || restoring(peer)) return
+  // A learner may have observers of its own (it is a *relay*), and passes the entries on to them.
   if (role.kind === 'following') relayInform(peer, role, upTo, orders)
   orders.push({ kind: 'deliver', entries: entriesBetween(peer.history, peer.delivered, upTo) })
   peer.delivered = upTo
@@ -286,6 +303,7 @@ export function onTurnEnded(peer: Peer, orders: Order[]): void {
   const role = peer.role
   if (role.kind === 'leading' && role.phase === 'broadcast') {
     if (!holdsBatchBack(peer, role)) propose(peer, role, orders)
+    // Let demoted learners count in quorums again, where that has become safe.
     readmitAll(peer, role, orders)
     for (const learner of role.learners.values()) sendCommitted(peer, role, learner, orders)
   } else if (role.kind === 'following') forwardRequests(role, orders)
@@ -303,7 +321,12 @@ export function onTurnEnded(peer: Peer, orders: Order[]): void {
 const holdsBatchBack = (peer: Peer, role: Leading): boolean =>
   peer.pending.length > 0 && role.inFlight.length > 0 && role.handingOver === null && !peer.closing
 
+/**
+ * Leader: sends a learner what was committed since `informedUpTo`. A follower already has the
+ * entries and gets a Commit; an observer gets the entries in Inform messages.
+ */
 function sendCommitted(peer: Peer, role: Leading, learner: Learner, orders: Order[]): void {
+  // Retry the synchronization of an observer that had more entries than this leader had committed.
   if (learner.isAhead) leaderSyncLearner(peer, role, learner, orders)
   if (learner.stage !== 'active') return
   if (learner.mode === 'follower') commitEarly(peer, role, learner, orders)

@@ -7,6 +7,11 @@
  * help. Because its log is correct, the replica continues to vote and acknowledge, but it leads
  * only if no other replica can. A *relay* (a follower that serves observers) checks its observers
  * in the same way. In ZooKeeper: DataTree.compareDigest, which only reports.
+ *
+ * A *digest* is a hash of the whole tree. A *learner* is a follower or an observer. `treeDiffers`
+ * means that a learner's digest differs and the verdict is pending; `peer.diverged` means that this
+ * replica's own tree was judged wrong. `orders` collects commands for the host, the code that does
+ * all I/O; `mark` only counts an event for diagnostics.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -124,6 +129,7 @@ export function judgeTrees(peer: Peer, role: Leading, orders: Order[]): void {
   if (peer.diverged && role.handingOver === null && role.digest !== null && peer.now - role.firstDigestAt >= wait) {
     mark(orders, 'diverged-leads-on')
     peer.diverged = false
+    // Send the snapshots that were withheld while the tree was in doubt.
     for (const learner of role.learners.values())
       if (learner.stage === 'promised') leaderSyncLearner(peer, role, learner, orders)
     prepareNext(peer, role, orders)
@@ -149,7 +155,8 @@ export function learnerOnQuarantine(peer: Peer, role: Following, orders: Order[]
   if (!role.treeDiffers) return stepDown(peer, 'Quarantine out of turn', orders)
   distrustTree(peer, 'its tree differs from that of the others', orders)
   mark(orders, 'snapshot-for-the-tree')
-  // Insist on being accepted. A full leader would otherwise redirect this replica to a relay, where
-  // it would ask only for the log, which does not repair the tree.
+  // Insist on being accepted (the first `true`), and request a snapshot (the second). A full leader
+  // would otherwise redirect this replica to a relay, where it would ask only for the log, which
+  // does not repair the tree.
   startFollowing(peer, role.leader, orders, true, true)
 }

@@ -5,6 +5,12 @@
  *
  * A *demoted* replica has lost durable state, for example to a restored backup, and does not count
  * in quorums. In ZooKeeper: Leader.getEpochToPropose, waitForEpochAck; Learner.registerWithLeader.
+ *
+ * To *promise* an epoch is to store it as `acceptedEpoch`, and to follow no leader of an earlier
+ * one. A *learner* is a follower or an observer. A leader is *established* once a quorum has its
+ * history (phase `broadcast`). `orders` collects commands for the host, the code that does all I/O;
+ * `mark` only counts an event for diagnostics. The third argument of `write` names the step to take
+ * once the write is durable.
  */
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -49,6 +55,7 @@ export function leaderOnFollowerInfo(
 ): void {
   const session = { id: from, link, nonce: info.nonce }
   const voter = isVoter(configOf(peer.history), from)
+  // Refuse an implausibly high epoch, which could use up the epoch numbers.
   const furthest = peer.acceptedEpoch + (voter ? LIMITS.epochJumpMax : OBSERVER_AHEAD_MAX)
   if (info.acceptedEpoch > furthest || info.acceptedEpoch >= EPOCH_MAX) {
     mark(orders, 'epoch-jump-refused', String(info.acceptedEpoch))
@@ -56,6 +63,8 @@ export function leaderOnFollowerInfo(
     if (voter && info.acceptedEpoch < EPOCH_MAX) catchUpEpoch(peer, info.acceptedEpoch, 'epoch too far ahead', orders)
     return
   }
+  // Refuse a voter that reports less than it once promised: it has lost durable state.
+  // `reportRegression` notifies it, so that it demotes itself.
   if (!info.demoted && reportRegression(peer, from, link, { acceptedEpoch: info.acceptedEpoch }, orders))
     return refuse(session, 'your store went backwards', orders)
   if (info.demoted) forgetAcks(role, from)
@@ -111,8 +120,9 @@ export function tryChooseEpoch(peer: Peer, role: Leading, orders: Order[]): void
   const config = quorumConfig(peer)
   if (role.epoch !== 0 || config === null || !hasQuorum(config, (id) => role.acceptedEpochs.has(id))) return
   role.epoch = Math.max(...role.acceptedEpochs.values()) + 1
-  // A sole voter's note of an unfinished change of voters (open-change.ts) is valid for one
-  // accepted epoch only, so write it again with the new epoch.
+  // A sole voter may have stored a note that lets it ignore an unfinished change of voters after a
+  // restart (open-change.ts). The note is valid for one accepted epoch only, so write it again with
+  // the new epoch. It is part of the metadata that `takeProgressChange` returns.
   peer.progressUnwritten ||= peer.openChange?.noted === true
   write(
     peer,
@@ -150,6 +160,7 @@ export function learnerOnLeaderInfo(peer: Peer, role: Following, info: LeaderInf
   }
   role.epoch = info.epoch
   role.epochLeader = info.leader
+  // The number of hops to the leader: an observer may follow another learner (a *relay*) instead.
   role.relay.level = info.leader === role.leader ? 1 : (info.level ?? 1) + 1
   role.progressAt = peer.now
   if (info.epoch === peer.acceptedEpoch) {
@@ -216,6 +227,8 @@ function tryTakeEpoch(peer: Peer, role: Leading, orders: Order[]): void {
   if (!hasQuorum(config, (id) => role.epochAcks.has(id))) return
   const { options, history, lineage } = peer
   const start = { epoch: role.epoch, leader: options.id, incarnation: options.incarnation ?? 0 }
+  // Add this epoch to the *lineage*, the stored list of which replica led each epoch. `incarnation`
+  // identifies this run of the leader's process.
   setLineage(peer, withEpoch(lineage, { ...start, after: lastZxid(history) }))
   write(
     peer,

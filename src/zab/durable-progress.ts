@@ -17,8 +17,9 @@ export interface DurableProgress {
 export interface PeerProgress extends DurableProgress {
   readonly id: ReplicaId
   /**
-   * The epochs of this replica's log that the other replica led, as flat triples of epoch, leader's
-   * incarnation, and the zxid after which the epoch began (lineage.ts).
+   * The epochs of this replica's log that the other replica led, as flat triples: the epoch, the
+   * leader's incarnation (which identifies one run of its process), and the zxid after which the
+   * epoch began.
    */
   readonly led?: readonly number[]
 }
@@ -40,9 +41,9 @@ export function furthest(a: DurableProgress, b: DurableProgress): DurableProgres
 }
 
 /**
- * Returns the progress of other replicas from the stored records of replica `self`. Skips records
- * that only list the epochs that a replica led, and the record of `self`, which is used for another
- * purpose (open-change.ts).
+ * Returns the progress of other replicas from `memory`, the records that replica `self` has stored.
+ * Skips records that only list the epochs that a replica led, and the record of `self`, which
+ * instead describes an unfinished change of voters (open-change.ts).
  */
 export const readProgress = (memory: readonly PeerProgress[], self: ReplicaId): Map<ReplicaId, DurableProgress> =>
   new Map(

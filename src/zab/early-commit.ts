@@ -5,6 +5,9 @@
  * as committed what it has acknowledged of that. See docs/protocol.md, "Early commits".
  *
  * So a follower, and its observers, may know more to be committed than the leader does.
+ *
+ * A *learner* is a follower or an observer. A *demoted* replica has lost durable state, and does
+ * not count in quorums.
  */
 import type { Zxid } from '../base/zxid.ts'
 import type { Order } from './facts.ts'
@@ -28,6 +31,8 @@ function decidesWith(peer: Peer, { id, demoted }: Learner): boolean {
 /** Leader: sends an active follower an early Commit for what is on this disk, if that is due. */
 export function commitEarly(peer: Peer, role: Leading, learner: Learner, orders: Order[]): void {
   const { zxid } = peer.durable
+  // `informedUpTo` is the last Commit sent to this follower. `late` is set while a leader that was
+  // suspended has not yet confirmed that it still leads.
   if (zxid <= Math.max(peer.committed, learner.informedUpTo) || role.late !== null) return
   if (!decidesWith(peer, learner)) return
   role.earlyUpTo = zxid

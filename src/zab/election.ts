@@ -11,6 +11,11 @@
  *
  * A *witness* is a voter whose log is at a signaling server; it never leads. A *demoted* replica
  * has lost durable state, and does not vote until a leader readmits it.
+ *
+ * A *learner* is a follower or an observer. A *relay* is a learner that serves observers of its
+ * own. A leader is *established* once a quorum has its history (phase `broadcast`).
+ * `timing.establish` is the timeout for getting there. `orders` collects commands for the host, the
+ * code that does all I/O; `mark` only counts an event for diagnostics.
  */
 import { backoff } from '../base/backoff.ts'
 import type { LinkId, ReplicaId } from '../base/ids.ts'
@@ -63,6 +68,7 @@ export function trySettle(peer: Peer, orders: Order[]): void {
   const role = peer.role
   if (role.kind !== 'looking' || !role.settling || peer.pending.length > 0 || peer.halted) return
   role.settling = false
+  // `continueSearch` may start following a relay, which ends this role.
   continueSearch(peer, orders)
   if (peer.role !== role) return
   // This replica was demoted before it started. A later demotion sends its notice itself.
@@ -83,6 +89,7 @@ export function trySettle(peer: Peer, orders: Order[]): void {
       ? { ...ownVote(peer), leader: preferredLeader.leader }
       : ownVote(peer)
   role.votes.set(peer.options.id, role.vote)
+  // `earlyInfo` is a request to follow this replica that arrived before it knew that it leads.
   for (const [id, { earlyInfo }] of peer.links) if (earlyInfo !== null) countFollower(peer, role, id)
   role.resendPause = peer.options.timing.revote
   announce(peer, role, orders)
@@ -123,9 +130,11 @@ export const ownVote = (peer: Peer): Vote => ({
 })
 
 /**
- * True if this replica stands for election. A replica whose tree has diverged first lets others
- * lead. It does stand after `timing.establish` without a leader, because its log may hold entries
- * that no other reachable log has.
+ * True if this replica stands for election. It must be eligible, have links to a quorum, and not be
+ * pausing, either for replicas that may have newer logs (`defersUntil`) or after `stepAside`. A
+ * replica whose tree has diverged from the others' first lets them lead. It does stand after
+ * `timing.establish` without a leader, because its log may hold entries that no other reachable log
+ * has.
  */
 const standsForElection = (peer: Peer, role: Looking): boolean =>
   peer.options.witness !== true &&
@@ -135,6 +144,10 @@ const standsForElection = (peer: Peer, role: Looking): boolean =>
   peer.now >= role.asideUntil &&
   (!peer.diverged || peer.now - role.since > peer.options.timing.establish)
 
+/**
+ * True if this replica is eligible to lead: as a voter, or in one of four exceptions. One of them
+ * is `standsInUntil`: it has committed entries that the last leader lost, and leads in its place.
+ */
 const isCandidate = (peer: Peer): boolean =>
   amVoter(peer) ||
   mayHoldLongestLog(peer) ||
@@ -233,6 +246,7 @@ function announce(peer: Peer, role: Looking, orders: Order[]): void {
  */
 export function onNotification(peer: Peer, from: ReplicaId, link: LinkId, n: Notification, orders: Order[]): void {
   const role = peer.role
+  // Record whether the sender leads, so that two simultaneous leaders can detect each other.
   noteRival(peer, from, n)
   // A replica that is looking has all its writes on disk, and its vote for itself reports where its
   // log ends. Use that to check whether it has lost durable state.
@@ -261,12 +275,15 @@ export function onNotification(peer: Peer, from: ReplicaId, link: LinkId, n: Not
     return
   }
   if (role.settling) return
+  // If the sender is the sole voter and waits for a newer log, this replica may lead in its place.
   standInForVoter(peer, from, n, orders)
+  // Record whether the sender could be this replica's relay; `takeOffer` uses that on a later tick.
   onOffer(peer, role, from, n)
   const state = peer.links.get(from)
   // The sender leads or looks for a leader, so it does not follow this replica any more.
   if (state !== undefined && n.state !== 'following') state.earlyInfo = null
   if (n.state === 'leading' && n.leader === from) {
+    // Do not follow a leader that has just redirected this replica to a relay, or that it avoids.
     if (searchesElsewhere(peer, from) || avoids(peer, from)) return
     // The sender leads. Follow it if it is established, or if its history is no worse than this
     // replica's: then it may need this one for its quorum.
@@ -282,6 +299,10 @@ export function onNotification(peer: Peer, from: ReplicaId, link: LinkId, n: Not
 /** True if this replica recently rejected this leader for lacking committed entries. */
 const avoids = ({ avoids: one, now }: Peer, leader: ReplicaId): boolean => one?.leader === leader && now < one.until
 
+/**
+ * Counts the vote of a sender that is also looking. A higher round replaces the current one, and
+ * within a round this replica switches to a better vote. A sender in a lower round gets a reply.
+ */
 function onVote(peer: Peer, role: Looking, from: ReplicaId, link: LinkId, n: Notification, orders: Order[]): void {
   // A demoted replica may have forgotten its promises, so it takes no part in the election.
   if (peer.demoted) return
@@ -323,6 +344,7 @@ function support(peer: Peer, role: Looking, n: Notification, vote: Vote, answer:
   // The sender votes for this replica, after a hand-over or because it stood before. Answer that it
   // does not stand.
   if (vote.leader === peer.options.id) return answer()
+  // `free`: this replica supports no other candidate yet.
   const free = role.vote.leader === peer.options.id
   if (!free && n.round < peer.round) return answer()
   if (!free && n.round === peer.round && !beats(vote, role.vote)) return
@@ -383,6 +405,7 @@ function stepAside(peer: Peer, role: Looking, orders: Order[]): void {
   announce(peer, role, orders)
 }
 
+/** Makes `vote` this replica's own vote, and announces it. */
 function adopt(peer: Peer, role: Looking, vote: Vote, orders: Order[]): void {
   role.vote = vote
   role.votes.set(peer.options.id, vote)
@@ -416,7 +439,11 @@ export function decide(peer: Peer, role: Looking, orders: Order[]): void {
   else startFollowing(peer, role.vote.leader, orders)
 }
 
-/** 5. On each tick: decides once the wait is over, or resends the vote with backoff. */
+/**
+ * 5. On each tick: decides once the wait is over, or resends the vote with backoff. While no leader
+ *    is found, it may also withdraw, report the missing quorum to the user, or follow a relay
+ *    (`takeOffer`). Some of these steps end the role, so it is checked again after each.
+ */
 export function lookingOnTick(peer: Peer, role: Looking, orders: Order[]): void {
   if (role.settling) return trySettle(peer, orders)
   continueSearch(peer, orders)

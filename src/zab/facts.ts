@@ -1,3 +1,8 @@
+// The inputs and outputs of the Zab state machine. A *learner* is a follower or an observer. A
+// *gateway* is a replica in a server process. A *digest* is a hash of the whole tree. To *deliver*
+// an entry is to apply it once it is committed. A leader is *established* once a quorum has its
+// history (phase `broadcast`).
+
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { PeerProgress } from './durable-progress.ts'
@@ -49,8 +54,9 @@ export type Fact =
    */
   | { readonly kind: 'touched'; readonly sessions: Uint8Array }
   /**
-   * The page asks for these voters (`keeper.reconfig`). The autopilot may change them again, for
-   * example if there are more than `PeerOptions.voters`.
+   * The page asks for these voters (`keeper.reconfig`). The leader's automatic choice of voters
+   * (the *autopilot*) may change them again, for example if there are more than
+   * `PeerOptions.voters`.
    */
   | { readonly kind: 'reconfigRequested'; readonly tag: number; readonly voters: readonly ReplicaId[] }
   /**
@@ -82,6 +88,7 @@ export type Fact =
 
 /** What a peer reports about itself in the handshake of a link. */
 export interface PeerAbout {
+  /** Grows each time the peer's log is opened, and so identifies this run of its process. */
   readonly incarnation: number
   /**
    * The browser profile in which the peer runs. All its tabs may fail together, so votes are spread
@@ -123,7 +130,7 @@ export type DurableChange =
   | { readonly kind: 'remember'; readonly of: readonly PeerProgress[] }
   /**
    * True: this replica has lost durable state, so it neither votes nor counts in quorums. False: a
-   * leader has readmitted it.
+   * leader has brought it up to date, and it counts again.
    */
   | { readonly kind: 'demoted'; readonly demoted: boolean }
   /**

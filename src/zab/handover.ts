@@ -9,6 +9,10 @@
  *   leader's vote. The *goodbye* is the log record that completes this transfer (leaving.ts).
  * - *adopted* replica: one whose tab has died, and which another tab runs so that its vote counts.
  * - *lasting*, or "on a server": running in a gateway process rather than in a page.
+ * - *learner*: a follower or an observer. It is `active` once it is synchronized, and *demoted* if
+ *   it has lost durable state and does not count in quorums.
+ * - `keepVote`: the option that keeps the only vote in this browser or on a gateway.
+ * - `orders`: commands for the host, which does all I/O. `mark` only counts an event.
  */
 
 import { backoff } from '../base/backoff.ts'
@@ -89,6 +93,10 @@ export const heirRank = (peer: Peer, id: ReplicaId): number =>
   (isHiddenForLong(peer, id) ? 0 : 2) +
   (peer.links.get(id)?.about.browser === peer.options.browser ? 0 : 1)
 
+/**
+ * Returns the best learner that `fits` and is neither leaving, demoted nor adopted. Compares by
+ * `rank`, then by where it runs, then by how much it has acknowledged.
+ */
 function bestOf(
   peer: Peer,
   role: Leading,
@@ -157,8 +165,9 @@ export function onStepDownRequested(peer: Peer, reason: string, orders: Order[],
     if (closes && config !== null && votesAlone(config, peer.options.id)) return
     return stepDown(peer, reason, orders)
   }
-  // A sole voter completes the transfer of its vote if that is prepared. If not, and it is closing,
-  // it prepares the transfer now.
+  // A sole voter sends its goodbye, if the record that names the heir is already on its disk. If
+  // not, and it is closing, it proposes that record now. Both return true if they handled the
+  // request.
   if (sayGoodbye(peer, role, orders)) return
   if (closes && prepareGoodbye(peer, role, orders)) return
   // If this replica is closing, the successor must be connected to a quorum without it.
@@ -208,6 +217,7 @@ function announceClosing(peer: Peer, role: Following, orders: Order[]): void {
   sendToLeader(role, makePong(peer, role, EMPTY), orders)
 }
 
+/** Stops accepting requests, and begins to wait until this successor has the whole log. */
 function handOver(peer: Peer, role: Leading, { id }: Learner, orders: Order[]): void {
   role.handingOver = { to: id, until: peer.now + HAND_OVER_MS }
   tryHandOver(peer, role, orders)
@@ -229,6 +239,7 @@ export function tryHandOver(peer: Peer, role: Leading, orders: Order[]): void {
     const to = learner.id
     peer.preferredLeader = { leader: to, until: peer.now + HAND_OVER_MS }
     for (const one of role.learners.values()) {
+      // A HandOver without `to` means that the receiver itself is the successor.
       const message: HandOver = { kind: 'handOver', nonce: one.nonce }
       if (one.id === to) sendToLearner(one, message, orders)
       else if (isVoter(configOf(peer.history), one.id)) sendToLearner(one, { ...message, to }, orders)

@@ -132,6 +132,8 @@ export function epochEnds(history: History): Zxid[] {
   while (ends.length < EPOCH_ENDS_MAX) {
     ends.push(zxid)
     if (zxid === history.base) break
+    // The epoch is the high 32 bits of a zxid. Find this epoch's first entry; the entry before it
+    // ends the previous epoch.
     const first = indexAfter(history, (((epochOf(zxid) * 2 ** 32) as Zxid) - 1) as Zxid)
     const before = first > history.start ? (history.entries[first - 1] as Entry).zxid : history.base
     if (epochOf(before) === epochOf(zxid)) break

@@ -2,6 +2,9 @@
  * Records the promises and acknowledgements of other voters that this replica has counted in a
  * quorum. If a voter later reports less, it has lost durable state: a browser profile was restored,
  * or a disk did not honour an fsync. See docs/protocol.md, "A store that went backwards".
+ *
+ * A *promise* is an accepted epoch. `orders` collects commands for the host, the code that does all
+ * I/O; `mark` only counts an event for diagnostics.
  */
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -23,7 +26,10 @@ export function recordProgress(peer: Peer, id: ReplicaId, said: DurableProgress)
   peer.progressUnwritten = true
 }
 
-/** Replaces the record of a readmitted voter by what it has now, which may be less than before. */
+/**
+ * Replaces a voter's record by what it has now, which may be less than before. Used when a voter
+ * that lost data has been brought up to date, and counts in quorums again.
+ */
 export function replaceProgress(peer: Peer, id: ReplicaId, has: DurableProgress): void {
   peer.knownProgress.set(id, has)
   peer.progressUnwritten = true
@@ -44,6 +50,8 @@ export function takeProgressChange(peer: Peer, acceptedEpoch = peer.acceptedEpoc
   const known = new Map(peer.knownProgress)
   const note = noteOfOpenChange(peer, acceptedEpoch)
   if (note !== null) known.set(peer.options.id, note)
+  // Store one record per replica: its progress, and the epochs that it `led`. This replica's own
+  // record holds the note in place of progress.
   const ids = new Set([...known.keys(), ...led.keys()])
   const of = [...ids].map((id): PeerProgress => {
     const numbers = led.get(id)

@@ -3,6 +3,9 @@
  * signaling server, and which the leading page runs. There is no voter to hand over to. So the
  * leader waits until the witness has the whole log, and steps down. Its host then stops the
  * witness. Another page starts it, and fetches from it any entries that it lacks.
+ *
+ * The *host* is the code that does all I/O, and carries out `orders`. `votesAtServer` is true if
+ * the witness is the only voter.
  */
 import { HAND_OVER_MS } from '../base/closing-timeouts.ts'
 import type { ReplicaId } from '../base/ids.ts'
@@ -29,6 +32,8 @@ export function leaveWitness(peer: Peer, closes: boolean, orders: Order[]): bool
   peer.closing ||= closes
   if (!closes && !hasOtherPage(peer, role, () => true)) mark(orders, 'no-successor')
   else {
+    // Reuse the ordinary hand-over with the witness as its target, because that stops new requests,
+    // waits until the target has the whole log, and then steps down.
     role.handingOver ??= { to, until: peer.now + HAND_OVER_MS }
     tryHandOver(peer, role, orders)
   }
@@ -46,6 +51,10 @@ export function giveWay(peer: Peer, role: Leading, orders: Order[]): void {
   leaveWitness(peer, false, orders)
 }
 
+/**
+ * True if a page that `fits` follows this leader and could lead next. It must be synchronized and
+ * not closing, and not be `adopted`: the replica of a dead tab, which another tab runs.
+ */
 const hasOtherPage = (peer: Peer, role: Leading, fits: (id: ReplicaId) => boolean): boolean =>
   [...role.learners.values()].some(
     ({ id, stage }) =>

@@ -11,6 +11,7 @@ import type { Leading, Peer } from './peer.ts'
 export interface Learner {
   readonly id: ReplicaId
   readonly link: LinkId
+  /** Identifies this attempt of the learner to follow. Every message of the attempt carries it. */
   readonly nonce: number
   mode: 'follower' | 'observer'
   /**
@@ -23,8 +24,9 @@ export interface Learner {
   lastZxid: Zxid
   epochEnds: readonly Zxid[]
   /**
-   * True while an observer's synchronization is delayed, because an early Commit (early-commit.ts)
-   * may have given it entries that the leader has not committed yet.
+   * True while an observer's synchronization is delayed, because it may have entries that the
+   * leader has not committed yet. A follower can learn of a commit before the leader does
+   * (early-commit.ts), and pass the entries on.
    */
   isAhead: boolean
   /** The learner's disk has everything up to here. */
@@ -35,8 +37,11 @@ export interface Learner {
   /** The last round of pings that the learner has answered. */
   pongToken: number
   readonly since: number
+  /** When the stage became `active`. */
   activeAt: number
-  /** The learner's digest, if it differs from this replica's, and since when. */
+  /**
+   * The learner's digest (the hash of its tree), if it differs from this replica's, and since when.
+   */
   contradiction: { readonly zxid: Zxid; readonly digest: string; readonly since: number } | null
   /**
    * True if the learner has lost durable state. It gets the whole log, but does not count in
@@ -48,8 +53,9 @@ export interface Learner {
   /** True if the learner must be accepted even beyond the limit on observers. */
   readonly insists: boolean
   /**
-   * Set while a demoted learner is being readmitted. It counts again once a quorum without it has
-   * the entry `record` on disk. `sent` is true once the Readmit message has been sent.
+   * Set while the leader is ending a learner's demotion. The learner counts again once a quorum
+   * without it has the entry `record` on disk. `sent` is true once the Readmit message has been
+   * sent.
    */
   readmission: { readonly record: Zxid; readonly sent: boolean } | null
 }

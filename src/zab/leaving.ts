@@ -9,6 +9,11 @@
  *
  * A holder may also store a *note* of the open change, which lets it commit alone after a restart
  * (open-change.ts). See docs/protocol.md, "The only vote".
+ *
+ * A *joint* record lists the old and the new voters. A *learner* is a follower or an observer; its
+ * `stage` is `syncing` while it gets the leader's history, and then `active`. A *gateway*
+ * (`lasting`) is a replica in a server process. `orders` collects commands for the host, the code
+ * that does all I/O; `mark` only counts an event for diagnostics.
  */
 import {
   CLOSING_VOTER_WAIT_MS,
@@ -40,10 +45,13 @@ export const votesAlone = ({ voters, oldVoters }: Config, id: ReplicaId): boolea
  */
 export function keepChangeOpen(peer: Peer, role: Leading, config: Config, orders: Order[]): void {
   if (!votesAlone(config, peer.options.id) || role.preparing !== null) return
+  // `present` is the heir that the open change already names, and `best` is the best one now. The
+  // change is replaced only for an heir of strictly higher rank.
   const present = openHeir(peer, role)
   const best = heir(peer, role, (learner) => wasHeardRecently(peer, learner))
   if (best === null) {
     if (peer.openChange === null) return
+    // A record with the original voters cancels the joint record.
     mark(orders, 'change-taken-back')
     return proposeRecord(peer, role, 'config', encodeConfig(config), orders)
   }
@@ -56,6 +64,7 @@ export function keepChangeOpen(peer: Peer, role: Leading, config: Config, orders
     if (best.mode !== 'follower' || !isAlmostCaughtUp(peer, best)) return
   }
   const isReady = best.mode === 'follower' && best.acked >= peer.committed
+  // An heir must fsync and acknowledge proposals, so an observer first becomes a follower.
   if (best.mode !== 'follower') becomeCandidate(peer, role, best, orders)
   // A closing page cannot wait for the heir to catch up. The link preserves order, so the heir has
   // the whole log by the time the goodbye arrives.
@@ -79,6 +88,11 @@ function keepNote(peer: Peer, openChange: OpenChange, orders: Order[]): void {
   if (noted !== openChange.noted) writeNote(peer, { ...openChange, noted, ends: false }, orders)
 }
 
+/**
+ * Stores or removes the note, according to `openChange.noted`. The note is part of the metadata
+ * that `takeProgressChange` returns. The write is labeled `noted`, so that `sayGoodbye` can wait
+ * for it.
+ */
 function writeNote(peer: Peer, openChange: OpenChange, orders: Order[]): void {
   mark(orders, 'change-noted')
   peer.openChange = openChange
@@ -146,6 +160,7 @@ export function heirElsewhere(peer: Peer): ReplicaId | null {
     const id = openChange === null ? heir(peer, role)?.id : configOf(history)?.voters[0]
     if (id !== undefined) return isElsewhere(id) ? id : null
   }
+  // With `keepVote`, no page of another browser inherits the vote.
   if (options.keepVote === true) return null
   const others = votesAlone(config, options.id) ? [...links.keys()] : votersOf(config)
   return others.find((id) => isElsewhere(id) && isStaying(peer, id)) ?? null
@@ -164,6 +179,7 @@ export function sayGoodbye(peer: Peer, role: Leading, orders: Order[]): boolean 
   if (openChange === null || to === null || durable.zxid < openChange.zxid || role.preparing !== null) return false
   if (openChange.noted) writeNote(peer, { ...openChange, noted: false }, orders)
   if (peer.pending.some(({ after }) => after.kind === 'noted')) {
+    // `ends` makes `goodbyeOnStored` try again once the note is removed.
     peer.openChange = { ...openChange, noted: false, ends: true }
     return true
   }
@@ -236,10 +252,13 @@ function goodbyeWait(peer: Peer, id: ReplicaId, how: HowGone): number {
     // A joining replica has an old log or none, so it may not know that its leader votes.
     if (role.phase === 'broadcast' && !isVoter(config, id)) return 0
     const { voters = [], oldVoters = null } = config ?? {}
+    // Wait for a goodbye if the leader is the sole voter, and has named this replica or none as
+    // heir.
     const [holder, ...others] = oldVoters ?? voters
     if (holder === id && others.length === 0 && (oldVoters === null || voters[0] === options.id))
       return VOTE_GOODBYE_WAIT_MS
   } else if (!isVoter(config, id) || (role.kind === 'following' && isStaying(peer, role.leader))) return 0
+  // Otherwise wait only for a voter in another browser that announced its shutdown (`closed`).
   const isElsewhere = links.get(id)?.about.browser !== options.browser
   return isElsewhere && how === 'closed' ? CLOSING_VOTER_WAIT_MS : 0
 }

@@ -52,6 +52,7 @@ export const cutLineage = (lineage: Lineage, zxid: Zxid): Lineage =>
  * are equal up to there. If nothing tells them apart, this is the end of the shorter log.
  */
 export function partingPoint(mine: Line, theirs: Line): Zxid | null {
+  // Find the newest epoch that both logs share. They are equal until it ends in either of them.
   for (let i = mine.lineage.length - 1; i >= 0; i--) {
     const start = mine.lineage[i] as EpochStart
     const j = theirs.lineage.findLastIndex((other) => isSame(start, other))
@@ -98,8 +99,9 @@ export function storedLineage(lineage: Lineage): Map<ReplicaId, number[]> {
 }
 
 /**
- * Reads the stored lineage. Returns an empty one if it does not end with `currentEpoch`: an older
- * version has then continued the log without updating it, so it cannot be trusted.
+ * Reads the lineage from `memory`, the stored progress records. Returns an empty one if it does not
+ * end with `currentEpoch`: an older version has then continued the log without updating it, so it
+ * cannot be trusted.
  */
 export function readLineage(memory: readonly PeerProgress[], currentEpoch: number): Lineage {
   const lineage: EpochStart[] = []

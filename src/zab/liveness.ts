@@ -2,6 +2,11 @@
  * Failure detection. Decides which peers are alive from heartbeats, silence, closed links, ended
  * processes and gaps in the clock, and ends this replica's role when it loses its leader or its
  * quorum. The content of messages plays no part here.
+ *
+ * A *learner* is a follower or an observer. A leader is *established* once a quorum has its history
+ * (phase `broadcast`). `stepDown` ends the current role, also that of a learner, and looks for a
+ * leader again. `orders` collects commands for the host, the code that does all I/O; `mark` only
+ * counts an event for diagnostics.
  */
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import { autopilotOnTick } from './autopilot.ts'
@@ -25,6 +30,7 @@ import { touchedOnTick } from './touched.ts'
 import { yieldToRival } from './two-histories.ts'
 import { reachesQuorum } from './visibility.ts'
 
+/** Advances the clock, closes links whose grace period is over, and runs the timers of the role. */
 export function onTicked(peer: Peer, now: number, orders: Order[]): void {
   peer.now = Math.max(peer.now, now)
   for (const [id, { link, closesAt }] of peer.links)
@@ -138,10 +144,13 @@ function followingOnTick(peer: Peer, role: Following, orders: Order[]): void {
     }
     return
   }
+  // `takeOver` ends this role if the leader has given this replica the only vote and fallen silent.
   if (takeOver(peer, role, orders)) return
   const silent = peer.now - role.heardAt
   if (silent > silenceLimit(peer)) return giveUpWaiting(peer, 'the leader is silent', orders)
   adaptPatience(peer, role, silent)
+  // Report live client sessions, ping this replica's own observers, and leave a relay if the leader
+  // has asked for that.
   touchedOnTick(peer, role, orders)
   relayOnTick(peer, role, orders)
   moveToLeader(peer, role, orders)
@@ -160,6 +169,7 @@ function leadingOnTick(peer: Peer, role: Leading, orders: Order[]): void {
   // This has its own timer, because syncs also send pings and would keep postponing it.
   if (peer.now - role.progressWrittenAt >= timing.heartbeat) {
     role.progressWrittenAt = peer.now
+    // Store what the voters have acknowledged, and step down if a higher-ranked replica also leads.
     writeProgress(peer, orders)
     dropSilentLearners(peer, role, orders)
     yieldToRival(peer, role, orders)
@@ -168,6 +178,8 @@ function leadingOnTick(peer: Peer, role: Leading, orders: Order[]): void {
   leaderCheckQuorum(peer, role, orders)
   if (peer.role !== role) return
   relaxPatience(peer, role)
+  // Settle whose tree is wrong if digests differ, continue a hand-over of the lead, and let the
+  // autopilot adjust the set of voters.
   judgeTrees(peer, role, orders)
   if (peer.role !== role) return
   tryHandOver(peer, role, orders)
@@ -208,6 +220,10 @@ export function leaderCheckQuorum(peer: Peer, role: Leading, orders: Order[]): v
   else stepDown(peer, 'no quorum in reach', orders)
 }
 
+/**
+ * Registers a new link, which replaces any older one to the same peer, and sends the peer this
+ * replica's vote or leader.
+ */
 export function onLinkOpened(peer: Peer, id: ReplicaId, link: LinkId, about: PeerAbout, orders: Order[]): void {
   const old = peer.links.get(id)
   if (old !== undefined) {
@@ -232,6 +248,10 @@ export function onLinkOpened(peer: Peer, id: ReplicaId, link: LinkId, about: Pee
   notifyNewLink(peer, id, link, orders)
 }
 
+/**
+ * Forgets a link. A learner that has lost its leader steps down, a leader checks its quorum, and a
+ * replica in an election discards the peer's vote.
+ */
 export function onLinkClosed(peer: Peer, id: ReplicaId, link: LinkId, reason: string, orders: Order[]): void {
   if (peer.links.get(id)?.link !== link) return
   peer.links.delete(id)
@@ -273,6 +293,8 @@ export function onPeerGone(peer: Peer, id: ReplicaId, seen: HowGone, orders: Ord
   peer.goneVoters.set(id, how)
   for (const one of peer.goneVoters.keys()) if (!isVoter(configOf(peer.history), one)) peer.goneVoters.delete(one)
   if (role.kind === 'leading') recordGoneVoter(peer, role, id, how)
+  // Close the link, unless `awaitGoodbye` keeps it open briefly because the peer's last messages
+  // may pass on its vote.
   if (state !== undefined && !awaitGoodbye(peer, id, how, orders)) {
     closeLink(peer, id, state.link, how, orders)
   }

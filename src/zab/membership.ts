@@ -88,9 +88,9 @@ export const isVoter = (config: Config | null, id: ReplicaId): boolean =>
   config !== null && (config.voters.includes(id) || (config.oldVoters?.includes(id) ?? false))
 
 /**
- * Returns the first two records of a new ensemble: its only voter, and the log's format. A new
- * ensemble starts in the first format, which its leader raises later. A fork, which starts with
- * another ensemble's data, keeps that ensemble's format.
+ * Returns the first two records of a new ensemble: its only voter (`founder`), and the log's
+ * format. A new ensemble starts in the first format, which its leader raises later. A fork, which
+ * starts with another ensemble's data, keeps that ensemble's format.
  */
 export function bootstrapEntries(
   ensemble: EnsembleId,

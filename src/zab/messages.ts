@@ -1,3 +1,12 @@
+// Terms used here:
+// - *learner*: a follower or an observer.
+// - The phases of Zab are 1 (discovery: agree on an epoch), 2 (synchronization: copy the leader's
+//   history) and 3 (broadcast). A leader in phase 3 is *established*.
+// - To *promise* an epoch is to store it, and to follow no leader of an earlier one.
+// - A *demoted* learner has lost durable state, and does not count in quorums until the leader
+//   *readmits* it.
+// - *digest*: a hash of the whole tree. To *deliver* an entry is to apply it to the tree.
+
 import type { ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { DurableProgress } from './durable-progress.ts'
@@ -74,7 +83,10 @@ export interface Notification {
   readonly accepted: number
   /** True if the sender is a learner that would accept one more observer as a relay. */
   readonly room: boolean
-  /** The number of voters. An established leader sends it to a rival leader. */
+  /**
+   * The number of voters. If two replicas both lead, each sends it to the other, and the one with
+   * fewer voters steps down.
+   */
   readonly voters?: number
 }
 
@@ -151,7 +163,10 @@ export interface Sync {
   readonly voting: boolean
   /** With `snap`: the configuration record in force at `from`. */
   readonly config: Entry | null
-  /** Which leaders wrote the sender's log, and the learner's last zxid after synchronization. */
+  /**
+   * Which replica led each epoch of the sender's log (`lineage`), and the learner's last zxid after
+   * synchronization. The learner uses them to detect conflicting histories.
+   */
   readonly history: { readonly lineage: Lineage; readonly last: Zxid }
 }
 

@@ -1,4 +1,9 @@
-/** The notice `NoQuorum`, which tells the user why a replica finds no leader. */
+/**
+ * The notice `NoQuorum`, which tells the user why a replica finds no leader.
+ *
+ * A *notice* is an event for the application. `recover` is the API call that starts a new ensemble
+ * from this browser's data. A *gateway* is a replica in a server process.
+ */
 import type { ReplicaId } from '../base/ids.ts'
 import { isResponsive } from './election.ts'
 import type { Order } from './facts.ts'
@@ -20,6 +25,7 @@ const REPORT_ALONE_AFTER = 2500
  */
 export function reportNoQuorum(peer: Peer, role: Looking, orders: Order[]): void {
   const after = peer.lastFollowed === null && peer.links.size === 0 ? REPORT_ALONE_AFTER : REPORT_AFTER
+  // A `demoted` replica has lost durable state, which has a notice of its own.
   if (peer.noQuorumReported || peer.demoted || peer.now - role.since < after) return
   const config = quorumConfig(peer)
   const isHere = (id: ReplicaId): boolean => id === peer.options.id || isResponsive(peer, id)
@@ -27,6 +33,7 @@ export function reportNoQuorum(peer: Peer, role: Looking, orders: Order[]): void
   const away = votersOf(config).filter((id) => !isHere(id))
   peer.noQuorumReported = true
   mark(orders, 'tells-what-is-missing')
+  // Name one missing replica: the only one, or else the one that this replica last followed.
   const waitsFor = away.find((id) => away.length === 1 || id === peer.lastFollowed?.id)
   orders.push({ kind: 'notice', code: 'NoQuorum', reason: describeMissing(peer, config, away), peer: waitsFor })
 }

@@ -28,8 +28,8 @@ export const noteOfOpenChange = ({ openChange }: Peer, acceptedEpoch: number): D
   openChange?.noted === true ? { acceptedEpoch, currentEpoch: 0, zxid: openChange.zxid } : null
 
 /**
- * Restores the open change at startup. Returns null unless the stored note matches both the newest
- * configuration record and the accepted epoch.
+ * Restores the open change at startup from `memory`, the stored progress records. Returns null
+ * unless the stored note matches both the newest configuration record and the accepted epoch.
  */
 export function readOpenChange(
   self: ReplicaId,

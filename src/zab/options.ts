@@ -21,6 +21,7 @@ export interface Timing {
   readonly handoverAfterHidden: number
 }
 
+/** The fixed settings of one replica's Zab state machine. */
 export interface PeerOptions extends Pick<PeerAbout, 'browser' | 'format' | 'adopted' | 'lasting'> {
   readonly id: ReplicaId
   /**
@@ -37,7 +38,7 @@ export interface PeerOptions extends Pick<PeerAbout, 'browser' | 'format' | 'ado
    * leads, and no replica follows it.
    */
   readonly witness?: boolean
-  /** How many voters the autopilot aims at: 1, 3 or 5. */
+  /** How many voters the leader aims at when it chooses them: 1, 3 or 5. */
   readonly voters: number
   readonly timing: Timing
   readonly proposalsInFlightMax: number
@@ -51,15 +52,19 @@ export interface PeerOptions extends Pick<PeerAbout, 'browser' | 'format' | 'ado
   readonly seed: number
 }
 
-/** What the host found in the log when it opened it. */
+/**
+ * What the host (the code that does the state machine's I/O) found in the log when it opened it.
+ */
 export interface PeerStart {
   readonly acceptedEpoch: number
   readonly currentEpoch: number
+  /** The zxid of the snapshot. `baseConfig` is the configuration there, and `entries` follow it. */
   readonly base: Zxid
   readonly baseConfig: Entry | null
   readonly entries: readonly Entry[]
   /** The stored record of what other voters have promised and acknowledged. */
   readonly memory: readonly PeerProgress[]
+  /** True if this replica has lost durable state, so that it must not vote yet. */
   readonly demoted: boolean
   /** The host has applied the log up to here. */
   readonly committed: Zxid

@@ -3,6 +3,11 @@
  * ("has room"), otherwise one of the leader's learners, which acts as a *relay*. As a last resort
  * the observer *insists*, and is accepted beyond the limit. Voters always follow the leader. In
  * ZooKeeper (ObserverMaster) the administrator decides.
+ *
+ * A *learner* is a follower or an observer. `role.leader` is the replica that a learner follows,
+ * which may be a relay; `role.epochLeader` is the real leader. `stepDown` ends the current role,
+ * also that of a learner, and looks for a leader again. `orders` collects commands for the host,
+ * the code that does all I/O; `mark` only counts an event for diagnostics.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import type { Order } from './facts.ts'
@@ -23,7 +28,8 @@ const NAMED_WAIT = 2
 
 /**
  * Leader: returns the learners that could serve as relays. Voters come first, because observers may
- * leave sooner.
+ * leave sooner. Leaves out replicas that have lost durable state (`demoted`), and those of dead
+ * tabs that another tab runs (`adopted`).
  */
 function relaysOf(peer: Peer, role: Leading): ReplicaId[] {
   const config = configOf(peer.history)
@@ -72,6 +78,7 @@ export const needsObservers = (peer: Peer, role: Leading): boolean => 1 + role.l
 export function observersToCall(peer: Peer, role: Leading): readonly ReplicaId[] {
   const { voterChange, learners } = role
   if (voterChange === null) return fromOtherBrowser(peer, role)
+  // No `tag`: the leader began this change itself, among the learners that it already has.
   if (voterChange.tag === null) return []
   return voterChange.voters.filter((id) => id !== peer.options.id && !learners.has(id)).slice(0, NAMED_MAX)
 }
@@ -92,6 +99,7 @@ function fromOtherBrowser({ links, options }: Peer, { learners }: Leading): read
 export function learnerOnRedirect(peer: Peer, role: Following, message: Redirect, orders: Order[]): void {
   mark(orders, 'redirected')
   const { search } = peer
+  // A redirect from a relay continues the current search; one from the leader begins a new search.
   const continues = search?.leader === message.leader && role.leader !== message.leader
   const untried = continues ? search.untried : message.to
   peer.search = {
@@ -131,6 +139,7 @@ export function moveToLeader(peer: Peer, role: Following, orders: Order[]): void
   const leader = wantedBy(peer, role)
   if (leader === null || !peer.links.has(leader)) return
   mark(orders, 'goes-up')
+  // A search without relays goes straight to the leader (see `continueSearch`).
   peer.search = { leader, untried: [], until: peer.now }
   stepDown(peer, 'the leader wants observers of its own', orders)
 }
@@ -198,6 +207,8 @@ export function takeOffer(peer: Peer, role: Looking, orders: Order[]): void {
   if (role.relayOffers.size === 0 || votes) return
   // A leader that has redirected this replica has already replied.
   const mayAnswer = (leader: ReplicaId): boolean => peer.links.has(leader) && !searchesElsewhere(peer, leader)
+  // A relay with room is `free` once the leader has had time to reply. One without room counts as
+  // `full`, the last resort, only if there is no link to its leader.
   const free: ReplicaId[] = []
   const full: ReplicaId[] = []
   for (const [id, { leader, room, at }] of role.relayOffers) {

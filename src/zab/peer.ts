@@ -1,6 +1,10 @@
 // The state of one Zab peer, as plain data: `Peer`, and one type for each role. `step.ts` changes
 // it in response to *facts* (input events) and returns *orders* (commands for the host, which does
 // all I/O). A *learner* is a follower or an observer; a *relay* is a learner that serves observers.
+//
+// A leader is *established* once a quorum has its history (phase `broadcast`). A *joint* record
+// lists both the old and the new voters while they change. A *digest* is a hash of the whole tree.
+// A *sync* is a client's `sync` request, not the synchronization of a learner's log.
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
 import { type DurableProgress, readProgress } from './durable-progress.ts'
@@ -32,6 +36,7 @@ export interface Staged {
   readonly lineage: Lineage
   readonly config: Entry | null
   readonly chunks: Uint8Array[]
+  /** False while chunks of a snapshot are still to come. */
   complete: boolean
   readonly entries: Entry[]
 }
@@ -39,7 +44,7 @@ export interface Staged {
 /** A change of voters that the leader has in progress. */
 export interface VoterChange {
   readonly voters: readonly ReplicaId[]
-  /** The tag of the request `keeper.reconfig`. Null: the autopilot began the change. */
+  /** The tag of the request `keeper.reconfig`. Null: the leader began the change by itself. */
   readonly tag: number | null
   readonly startedAt: number
   /**
@@ -97,6 +102,7 @@ export interface Looking {
    * observer.
    */
   readonly relayOffers: Map<ReplicaId, { readonly leader: ReplicaId; readonly room: boolean; readonly at: number }>
+  /** When the vote is sent again, and the current backoff in milliseconds. */
   resendAt: number
   resendPause: number
   /** True if the last announcement stated that this replica stands for election. */
@@ -117,6 +123,7 @@ export interface Following {
   /** The leader of the epoch, as LeaderInfo named it. Null: not known yet. */
   epochLeader: ReplicaId | null
   readonly link: LinkId
+  /** Identifies this attempt to follow (a *learner session*). All its messages carry the number. */
   readonly nonce: number
   /** An observer receives only committed entries, and acknowledges none. */
   mode: 'follower' | 'observer'
@@ -125,18 +132,23 @@ export interface Following {
    * durable, so are the unsynced writes before it, and the replica may acknowledge.
    */
   ackBarrier: number
-  /** The zxid of its last Ack, and that of the leader's last early Commit. */
+  /**
+   * The zxid of its last Ack, and that of the leader's last *early* Commit: one that takes effect
+   * only as far as this follower has acknowledged, because the two are a quorum.
+   */
   acked: Zxid
   earlyUpTo: Zxid
   phase: 'discovery' | 'synchronization' | 'awaitingUpToDate' | 'broadcast'
   epoch: number
   staged: Staged | null
   heardAt: number
+  /** When the handshake or the synchronization last advanced. */
   progressAt: number
   /** When `Peer.patience` was last reviewed. */
   patienceReviewedAt: number
   /** For how many milliseconds the leader had been silent at the last tick. */
   silentFor: number
+  /** Client requests that wait to be forwarded to the leader. */
   readonly requests: Uint8Array[]
   /** The leader's digest, until this replica has applied as much and can compare. */
   expectedDigest: { readonly zxid: Zxid; readonly digest: string } | null
@@ -172,6 +184,7 @@ export interface Leading {
    * promises its epoch has a more recent log.
    */
   readonly initialVote: Vote
+  /** The new epoch, or 0 until it is chosen. `epochPromised` is true once it is on this disk. */
   epoch: number
   epochPromised: boolean
   /** The last epoch that each voter had promised when it reported. */
@@ -191,7 +204,7 @@ export interface Leading {
   /** Batches that are proposed and not committed yet, and their size in bytes. */
   readonly inFlight: { readonly last: Zxid; readonly bytes: number }[]
   inFlightBytes: number
-  /** The zxid of its last early Commit. */
+  /** The zxid of its last early Commit (see `Following.acked`). */
   earlyUpTo: Zxid
   /** The zxid of the request that the host is turning into a txn. */
   preparing: Zxid | null
@@ -207,6 +220,9 @@ export interface Leading {
   digest: Omit<Digest, 'kind' | 'nonce'> | null
   /** When the first digest of this role was sent. */
   firstDigestAt: number
+  /**
+   * The syncs that wait until a quorum confirms this leader. `link` is null for its own clients.
+   */
   readonly syncs: {
     readonly tag: number
     readonly from: ReplicaId
@@ -248,6 +264,7 @@ export interface PendingWrite {
   readonly acceptedEpoch: number
   readonly currentEpoch: number
   readonly after: AfterWrite
+  /** The snapshot that replaces the tree once this write is durable, if any. */
   readonly restore: { readonly zxid: Zxid; readonly chunks: readonly Uint8Array[] } | null
 }
 
@@ -271,7 +288,9 @@ export interface Peer {
   /** What is known to be on the disk. */
   durable: { acceptedEpoch: number; currentEpoch: number; zxid: Zxid }
   committed: Zxid
+  /** The last zxid that was passed to the host to be applied to the tree. */
   delivered: Zxid
+  /** The id of the next write, and the writes that are issued but not yet durable. */
   nextWrite: number
   readonly pending: PendingWrite[]
   readonly links: Map<ReplicaId, LinkState>
@@ -348,6 +367,10 @@ export interface Peer {
    * proves slow, and shrinks again over time (liveness.ts).
    */
   patience: number
+  /**
+   * True once the replica has stopped permanently, after a storage failure or an unknown log
+   * format.
+   */
   halted: boolean
   /**
    * True if this replica is about to shut down, as reported by `stepDownRequested`. It gives up its
@@ -358,6 +381,7 @@ export interface Peer {
   reportedRole: ReportedRole | null
   /** Whether this replica's own page is hidden, and since when. */
   visibility: Visibility
+  /** The backoff between this replica's voluntary hand-overs of the lead. */
   yieldPause: YieldPause | null
   /**
    * After a hand-over: this replica's next vote is for this successor and not for itself, if it

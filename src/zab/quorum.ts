@@ -28,6 +28,7 @@ export const quorumConfig = ({ history, openChange }: Readonly<Peer>): Config | 
 export const hasQuorum = (config: Config, has: (id: ReplicaId) => boolean): boolean =>
   hasMajority(config.voters, has) && (config.oldVoters === null || hasMajority(config.oldVoters, has))
 
+/** Returns the highest value that a majority of these voters has reached. */
 function reachedByMajority<T extends number>(voters: readonly ReplicaId[], by: (id: ReplicaId) => T): T {
   const sorted = voters.map(by).sort((a, b) => b - a)
   return sorted[majority(voters.length) - 1] as T

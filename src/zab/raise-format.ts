@@ -1,3 +1,7 @@
+// The *format* is the version of the log's contents. Tabs may run different versions of the
+// library, and `options.format` is the highest format that this one can read. A *learner* is a
+// follower or an observer.
+
 import type { ReplicaId } from '../base/ids.ts'
 import { proposeRecord } from './broadcast.ts'
 import type { Order } from './facts.ts'
@@ -18,6 +22,7 @@ const VOTERS_MIN = 2
  * that knows only an older format can still join it.
  */
 export function raiseFormat(peer: Peer, role: Leading, config: Config, orders: Order[]): void {
+  // No record may be proposed during a hand-over, or while a request is being turned into a txn.
   if (peer.options.format <= formatOf(config) || role.handingOver !== null || role.preparing !== null) return
   if (config.voters.length < Math.min(VOTERS, Math.max(VOTERS_MIN, peer.options.voters))) return
   const known = knownToAll(peer, role, config)

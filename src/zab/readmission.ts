@@ -4,6 +4,9 @@
  * its log and serves clients, but it neither votes nor counts in quorums. A leader readmits it once
  * a quorum without it has a new record on disk. See docs/protocol.md, "A store that went
  * backwards", and Viewstamped Replication Revisited, 4.3.
+ *
+ * A *learner* is a follower or an observer. A *promise* is an accepted epoch. `orders` collects
+ * commands for the host, the code that does all I/O; `mark` only counts an event for diagnostics.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import { proposeRecord, tryCommit } from './broadcast.ts'
@@ -26,6 +29,8 @@ import { write } from './writes.ts'
  *    Checks the claim first, because writes that were pending at the time may have completed since.
  */
 export function onRegressed(peer: Peer, from: ReplicaId, recorded: Regressed, orders: Order[]): void {
+  // With `standsIn` the message means something else: this leader lacks committed entries, and the
+  // sender offers to lead in its place.
   if (recorded.standsIn === true) return onStandIn(peer, from, orders)
   const { acceptedEpoch, currentEpoch, history } = peer
   if (peer.demoted || !hasLess({ acceptedEpoch, currentEpoch, zxid: lastZxid(history) }, recorded))
@@ -39,6 +44,8 @@ function demote(peer: Peer, reason: string, orders: Order[]): void {
   orders.push({ kind: 'notice', code: 'WentBackwards', reason })
   write(peer, [{ kind: 'demoted', demoted: true }], { kind: 'nothing' }, orders)
   if (peer.role.kind !== 'looking') return stepDown(peer, 'this store went backwards', orders)
+  // Already in an election: start it over without this replica's vote. The new `generation` cancels
+  // the next steps of pending writes.
   peer.generation++
   startLooking(peer, orders)
 }

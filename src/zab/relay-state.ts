@@ -1,3 +1,7 @@
+// The state with which a learner (a follower or an observer) serves observers of its own, and with
+// which an observer seeks such a relay. A *sync* is a client's `sync` request; its *tag* matches
+// the reply to the request.
+
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Learner } from './learner.ts'
@@ -12,7 +16,7 @@ export interface Relay {
    * The number of hops to the leader: 1 if this replica follows it directly, 0 if not yet known.
    */
   level: number
-  /** True once this observer has announced that it can serve as a relay (see `offerRoom`). */
+  /** True once this observer has announced to its peers that it can serve as a relay. */
   offered: boolean
   /** Counts the rounds of its own pings. */
   token: number

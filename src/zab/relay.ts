@@ -4,6 +4,13 @@
  * in the epoch in which it follows, and forwards their requests and syncs to the leader. It
  * promises and acknowledges nothing on their behalf. When it stops following, it drops them
  * immediately. In ZooKeeper: ObserverMaster.
+ *
+ * A *learner* is a follower or an observer. To *deliver* an entry is to apply it, once it is
+ * committed. A *learner session* is one attempt of an observer to follow, identified by its
+ * `nonce`. An observer's `stage` advances with the handshake: `info` (it asked to follow),
+ * `promising` (it was sent the epoch), `promised` (it accepted it), `syncing` (it was sent the
+ * history), `active`. `orders` collects commands for the host, the code that does all I/O; `mark`
+ * only counts an event for diagnostics.
  */
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import { epochOf, type Zxid } from '../base/zxid.ts'
@@ -63,6 +70,7 @@ export function relayOnFollowerInfo(
     isVoter(configOf(peer.history), from)
   )
     return refuse(learner, 'I cannot be your relay', orders)
+  // An observer `insists` if it has found no room anywhere else.
   if (isFull(peer, role) && !info.insists) {
     mark(orders, 'relay-full')
     return redirect(role, learner, orders)
@@ -97,6 +105,7 @@ export function relayOnMessage(
     case 'pong':
       if (message.token > role.relay.token) return mark(orders, 'pong-of-the-future')
       learner.pongToken = Math.max(learner.pongToken, message.token)
+      // `touched` lists live client sessions, which the leader must hear of.
       if (message.touched.length > 0) relayTouched(peer, role, message.touched, orders)
       return
     case 'request':
@@ -109,10 +118,12 @@ export function relayOnMessage(
       const tag = role.relay.nextTag++
       role.relay.syncs.set(tag, { to: learner.id, link: learner.link, nonce: learner.nonce, tag: message.tag })
       mark(orders, 'relay-sync-read')
+      // Send the queued writes first, so that the sync does not overtake them.
       forwardRequests(role, orders)
       return sendToLeader(role, { kind: 'syncRequest', nonce: role.nonce, tag }, orders)
     }
     case 'diverged':
+      // The hash of the observer's tree differs from this replica's.
       return recordContradiction(peer, learner, message, orders)
     case 'ack':
       return mark(orders, 'ack-out-of-turn')
@@ -184,6 +195,7 @@ function offerRoom(peer: Peer, role: Following, orders: Order[]): void {
   for (const [to, { link }] of peer.links) if (to !== role.leader) orders.push({ kind: 'send', to, link, message })
 }
 
+/** Sends the epoch to an observer that has asked to follow. */
 function admit(role: Following, learner: Learner, orders: Order[]): void {
   if (learner.promisedEpoch > role.epoch) {
     // This learner can follow only in a higher epoch, and only a leader can start one.
@@ -219,6 +231,7 @@ function synchronize(peer: Peer, role: Following, learner: Learner, orders: Orde
 export function relayOnTick(peer: Peer, role: Following, orders: Order[]): void {
   const { relay } = role
   const { heartbeat, steady } = peer.options.timing
+  // Make observers whose trees have differed for too long fetch a snapshot.
   quarantineContradicting(peer, relay.learners, orders)
   if (relay.learners.size === 0 || peer.now - relay.pingedAt < heartbeat) return
   relay.pingedAt = peer.now
@@ -226,6 +239,7 @@ export function relayOnTick(peer: Peer, role: Following, orders: Order[]): void 
   const asks = relay.wanted && peer.now - relay.askedAt >= steady
   relay.wanted = false
   if (asks) relay.askedAt = peer.now
+  // The index of the observer that is asked to move, or -1. It rotates with the ping round.
   let at = asks ? relay.token % relay.learners.size : -1
   for (const learner of relay.learners.values()) {
     const wanted = at-- === 0 || relay.named.includes(learner.id)

@@ -1,6 +1,10 @@
 /**
  * Starts and ends the roles of leader and learner. Each change increments `generation`, so that
  * work begun in an earlier role, such as a pending write's next step, has no effect.
+ *
+ * A *learner* is a follower or an observer; it asks to follow by sending FollowerInfo. `orders`
+ * collects commands for the host, the code that does all I/O; `mark` only counts an event for
+ * diagnostics. The fields of both roles are documented in peer.ts.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import { ZXID_NONE } from '../base/zxid.ts'
@@ -14,6 +18,9 @@ import { type Leading, mark, type Peer } from './peer.ts'
 import { relayStop } from './relay.ts'
 import { makeRelay } from './relay-state.ts'
 
+/**
+ * Becomes a prospective leader after an election, and begins to agree on a new epoch (discovery).
+ */
 export function startLeading(peer: Peer, orders: Order[]): void {
   peer.generation++
   const role: Leading = {
@@ -77,6 +84,7 @@ export function startFollowing(peer: Peer, leader: ReplicaId, orders: Order[], i
   // The new leader may complete a change of voters that this replica left unfinished, so this
   // replica may no longer ignore that change (leaving.ts).
   peer.openChange = null
+  // Turn away the replicas that asked to follow this one while it was still in the election.
   for (const [id, other] of peer.links) {
     const { link, earlyInfo } = other
     if (earlyInfo !== null) refuse({ id, link, nonce: earlyInfo.nonce }, 'I follow another replica', orders)
@@ -123,8 +131,9 @@ export function startFollowing(peer: Peer, leader: ReplicaId, orders: Order[], i
 }
 
 /**
- * Ends the role and looks for a leader again. A leader notifies its learners, so that they need not
- * wait for a timeout.
+ * Ends the role, of a leader or a learner, and looks for a leader again. Notifies the replicas that
+ * follow this one, so that they need not wait for a timeout. A leader also fails a pending
+ * `keeper.reconfig`, and stores what the voters have acknowledged.
  */
 export function stepDown(peer: Peer, reason: string, orders: Order[]): void {
   const role = peer.role

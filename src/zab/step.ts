@@ -3,6 +3,10 @@
  * to the peer, and returns *orders*: commands such as send, write and deliver, which the host
  * carries out. Stale messages, from an earlier link or an earlier attempt to follow, are dropped
  * here.
+ *
+ * The *host* is the code that does all I/O. A *learner* is a follower or an observer, and a *relay*
+ * is a learner that serves observers. `stepDown` ends the current role, also that of a learner, and
+ * looks for a leader again. `mark` only counts an event for diagnostics.
  */
 import { unreachable } from '../base/assert.ts'
 import type { LinkId, ReplicaId } from '../base/ids.ts'
@@ -78,6 +82,9 @@ export function step(peer: Peer, fact: Fact): Order[] {
       onReceived(peer, fact.from, fact.link, fact.message, orders)
       break
     case 'stored':
+      // Writes are durable. Take the steps that waited for them; then acknowledge or commit
+      // entries, send a sole voter's record that passes on its vote, and vote in an election,
+      // whichever is due.
       for (const then of stored(peer, fact.write, orders)) afterWrite(peer, then, orders)
       onAppendStored(peer, orders)
       goodbyeOnStored(peer, orders)
@@ -106,12 +113,15 @@ export function step(peer: Peer, fact: Fact): Order[] {
       onVisibilityChanged(peer, fact.hidden)
       break
     case 'stepDownRequested':
+      // `leaveWitness` handles the case that the only voter is a log at a signaling server.
       if (!leaveWitness(peer, fact.closes === true, orders)) onStepDownRequested(peer, fact.reason, orders, fact.closes)
       break
     case 'digested':
       onDigested(peer, fact.zxid, fact.digest, orders)
       break
     case 'turnEnded':
+      // The inbox is empty. Speed up the change of voters if a page is closing, then send the
+      // batches.
       hurryForClosing(peer, orders)
       onTurnEnded(peer, orders)
       break
@@ -176,6 +186,8 @@ function onReceived(peer: Peer, from: ReplicaId, link: LinkId, message: Message,
     case 'followerInfo':
       if (role.kind === 'leading') return leaderOnFollowerInfo(peer, role, from, link, message, orders)
       if (role.kind === 'following') return relayOnFollowerInfo(peer, role, from, link, message, orders)
+      // This replica is still in an election. Keep the request until that ends, and count it as a
+      // vote, unless one of the two has lost durable state (`demoted`) and may not vote.
       if (peer.demoted || message.demoted)
         return refuse({ id: from, link, nonce: message.nonce }, 'I look for a leader myself', orders)
       state.earlyInfo = message
@@ -235,7 +247,9 @@ function leaderOnPong(peer: Peer, role: Leading, learner: Learner, pong: Pong, o
   if (pong.token > role.token) return mark(orders, 'pong-of-the-future')
   learner.pongToken = Math.max(learner.pongToken, pong.token)
   recordPong(peer, learner, pong)
+  // A leader that was suspended continues once a quorum has answered its ping.
   resume(peer, role, orders)
+  // `touched` lists the client sessions that are alive, so that the host does not expire them.
   if (pong.touched.length > 0) orders.push({ kind: 'touch', sessions: pong.touched })
 }
 
@@ -262,6 +276,7 @@ function learnerOnMessage(peer: Peer, role: Following, message: FromLeader, orde
     case 'inform':
       return observerOnInform(peer, role, message.entries, orders)
     case 'candidate':
+      // The leader wants to make this observer a voter, so it must now acknowledge proposals.
       if (role.phase !== 'broadcast' || role.mode !== 'observer') return stepDown(peer, 'Candidate out of turn', orders)
       role.mode = 'follower'
       role.ackBarrier = peer.nextWrite
@@ -271,6 +286,7 @@ function learnerOnMessage(peer: Peer, role: Following, message: FromLeader, orde
     case 'ping':
       role.pingToken = message.token
       sendPongs(peer, role, orders)
+      // A ping may also ask observers to leave their relay and follow the leader directly.
       return learnerOnWanted(peer, role, message, orders)
     case 'syncReply':
       if (role.phase !== 'broadcast') return stepDown(peer, 'SyncReply out of turn', orders)

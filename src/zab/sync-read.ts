@@ -2,6 +2,11 @@
  * Implements a client's `sync` as a quorum round (ReadIndex; Raft thesis, 6.4). The leader records
  * what is committed, confirms that a quorum still follows it, and replies with the zxid up to which
  * the requesting replica must deliver. ZooKeeper replies without asking a quorum (ZOOKEEPER-1675).
+ *
+ * A *learner* is a follower or an observer, and a *relay* is a learner that serves observers. To
+ * *deliver* an entry is to apply it to the tree. A `tag` matches a reply to its request, and a
+ * `token` numbers a round of pings. `orders` collects commands for the host, the code that does all
+ * I/O.
  */
 import type { Zxid } from '../base/zxid.ts'
 import { forwardRequests } from './broadcast.ts'
@@ -28,7 +33,8 @@ export function onSyncRequested(peer: Peer, tag: number, orders: Order[]): void 
 
 /**
  * 2. Leader: records the highest zxid that any client can have seen. The reply waits for a round of
- *    pings that starts after this.
+ *    pings that starts after this; until then `token` is 0. `learner` is null for a client of the
+ *    leader itself.
  */
 export function leaderOnSync(peer: Peer, role: Leading, tag: number, learner: Learner | null): void {
   const { id: from, link, nonce } = learner ?? { id: peer.options.id, link: null, nonce: 0 }
@@ -42,6 +48,10 @@ function startRound(peer: Peer, role: Leading, orders: Order[]): void {
   for (const one of role.syncs) if (one.token === 0) one.token = role.token
 }
 
+/**
+ * Leader: starts a new round of pings, which is also its heartbeat. A ping may ask relays to send
+ * it observers that can become voters: any (`wanted`), or particular ones (`named`).
+ */
 export function pingAll(peer: Peer, role: Leading, orders: Order[]): void {
   role.token++
   role.pingedAt = peer.now

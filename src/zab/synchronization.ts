@@ -6,6 +6,11 @@
  * The learner gathers everything, and makes it durable together with the current epoch in one
  * write. Only then does it acknowledge NewLeader (ZOOKEEPER-3911, 4643, 4646). In ZooKeeper:
  * LearnerHandler, Learner.syncWithLeader.
+ *
+ * A *learner* is a follower or an observer. A *relay* is a learner that serves observers. A leader
+ * is *established* once a quorum has its history (phase `broadcast`). `stepDown` ends the current
+ * role, also that of a learner, and looks for a leader again. `orders` collects commands for the
+ * host, the code that does all I/O; `mark` only counts an event for diagnostics.
  */
 import { assert } from '../base/assert.ts'
 import { epochOf, type Zxid } from '../base/zxid.ts'
@@ -58,6 +63,9 @@ export function planSync(
   return { mode: from < learner.lastZxid ? 'trunc' : 'diff', from }
 }
 
+/**
+ * Leader, when phase 2 begins: synchronizes each learner that has accepted (`promised`) the epoch.
+ */
 export function leaderSyncAll(peer: Peer, role: Leading, orders: Order[]): void {
   for (const learner of role.learners.values())
     if (learner.stage === 'promised') leaderSyncLearner(peer, role, learner, orders)
@@ -68,8 +76,9 @@ export function leaderSyncAll(peer: Peer, role: Leading, orders: Order[]): void 
  * 1. Leader: sends the plan, the content and NewLeader, and registers the learner, all in one step,
  *    so that no proposal is lost in between (ZOOKEEPER-962, 3104). Observers and demoted learners
  *    (those that have lost durable state) wait until the leader is established. An observer gets
- *    only committed entries. If an early Commit (early-commit.ts) has put it ahead of the leader's
- *    commit point, it waits until the leader has caught up.
+ *    only committed entries. It may be ahead of the leader's commit point, because a follower can
+ *    learn of a commit first (early-commit.ts) and pass it on; it then waits until the leader has
+ *    caught up.
  */
 export function leaderSyncLearner(peer: Peer, role: Leading, learner: Learner, orders: Order[]): void {
   const observer = learner.mode === 'observer'
@@ -117,9 +126,10 @@ export function sendHistory(
   learner.epochEnds = []
 }
 
-/** 2. Learner: validates and stores the plan. Its log does not change yet. */
+/** 2. Learner: validates the plan and keeps it in `role.staged`. Its log does not change yet. */
 export function learnerOnSync(peer: Peer, role: Following, sync: Sync, orders: Order[]): void {
   if (role.phase !== 'synchronization' || role.staged !== null) return stepDown(peer, 'Sync out of turn', orders)
+  // DIFF must start at the end of this log, and TRUNC at an earlier entry of it.
   const fits =
     sync.mode === 'snap' ||
     (holdsZxid(peer.history, sync.from) && (sync.mode === 'trunc') === sync.from < lastZxid(peer.history))
@@ -130,9 +140,11 @@ export function learnerOnSync(peer: Peer, role: Following, sync: Sync, orders: O
   }
   if (epochOf(sync.from) > role.epoch || (sync.config !== null && !isConfigAt(sync.config, sync.from)))
     return stepDown(peer, 'Sync: an impossible snapshot', orders)
+  // Compare the *lineages*, which list who led each epoch. They reveal a leader that was restored
+  // from a backup; `partsFromLeader` then ends this attempt.
   if (partsFromLeader(peer, role, sync, orders)) return
-  // A snapshot may end before what this replica knows to be committed, because entries follow it.
-  // `learnerOnNewLeader` checks where those end.
+  // Refuse a plan that would remove committed entries. A snapshot may end before what this replica
+  // knows to be committed, because entries follow it. `learnerOnNewLeader` checks where those end.
   if (sync.mode !== 'snap' && sync.from < peer.committed) return refuseTakingBack(peer, role, orders)
   role.progressAt = peer.now
   // Take the mode from the leader, because this replica's own configuration may be outdated or
@@ -193,13 +205,15 @@ export function learnerOnNewLeader(peer: Peer, role: Following, message: NewLead
     changes.push({ kind: 'truncate', zxid: staged.from })
   }
   if (staged.entries.length > 0) changes.push({ kind: 'append', entries: staged.entries })
+  // This log becomes the leader's, so it takes over the lineage, which `takeProgressChange` stores.
   setLineage(peer, staged.lineage)
   changes.push({ kind: 'currentEpoch', epoch: role.epoch }, ...takeProgressChange(peer))
   role.phase = 'awaitingUpToDate'
   role.staged = null
   role.progressAt = peer.now
-  // Restart the timer of `isLastResort`. The voters get the same log, so if this leader has no vote
-  // and steps down, one of them must lead next, not another observer that has waited as long.
+  // Restart the timer after which even a replica without a vote stands for election
+  // (`isLastResort`). The voters get the same log, so if this leader has no vote and steps down,
+  // one of them must lead next, not another observer that has waited as long.
   peer.servedAt = peer.now
   write(
     peer,

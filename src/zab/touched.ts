@@ -1,6 +1,10 @@
 /**
  * How the leader learns which client sessions are alive. As in ZooKeeper, a learner reports them in
  * its reply to a ping, because separate messages would be most of an idle ensemble's traffic.
+ *
+ * A *learner* is a follower or an observer. The *host* is the code around this state machine, which
+ * tracks the sessions and carries out `orders`. A report (`sessions`) is an encoded list that only
+ * hosts read.
  */
 import { EMPTY } from '../base/bytes.ts'
 import type { Order } from './facts.ts'

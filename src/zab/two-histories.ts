@@ -5,6 +5,13 @@
  * restored leader has written nothing new, a replica with the lost entries *stands in* as leader.
  * Otherwise that replica *sets aside* its own data and rejoins. See docs/protocol.md, "Two
  * histories".
+ *
+ * A *learner* is a follower or an observer. `role.leader` is the replica that it follows, and
+ * `role.epochLeader` the real leader. A *demoted* replica has lost durable state, and does not
+ * count in quorums. A leader is *established* once a quorum has its history (phase `broadcast`). A
+ * *gateway* (`lasting`) is a replica in a server process. `stepDown` ends the current role, also
+ * that of a learner, and looks for a leader again. `orders` collects commands for the host, the
+ * code that does all I/O; `mark` only counts an event for diagnostics.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -29,6 +36,8 @@ import { write } from './writes.ts'
 export function partsFromLeader(peer: Peer, role: Following, sync: Sync, orders: Order[]): boolean {
   const { lineage, history, committed } = peer
   const theirs = sync.history
+  // `common` is the last zxid up to which the two logs can be equal. If it covers everything
+  // committed, there is no conflict, and at worst the plan must be replaced by a snapshot.
   const common = partingPoint({ lineage, last: lastZxid(history) }, theirs) as Zxid
   if (common >= committed) {
     if (sync.mode === 'snap' || sync.from <= common) return false
@@ -62,6 +71,7 @@ function setAside(peer: Peer, role: Following, orders: Order[]): void {
     reason: `the ensemble continued from an older copy of its log (replica ${leaderOf(role)} leads). What only this replica has is kept as a copy, and is not merged.`,
     peer: leaderOf(role),
   })
+  // Forget the metadata of the old history too. `takeProgressChange` stores that in the same write.
   peer.knownProgress.clear()
   setLineage(peer, [])
   write(peer, [{ kind: 'setAside' }, ...takeProgressChange(peer)], { kind: 'nothing' }, orders)
@@ -87,6 +97,7 @@ function leaderLacks(peer: Peer, role: Following, orders: Order[]): void {
     write(peer, [{ kind: 'currentEpoch', epoch }, ...takeProgressChange(peer)], { kind: 'nothing' }, orders)
   }
   const { acceptedEpoch } = peer
+  // Offer to stand in. The leader handles this message in `onStandIn`.
   const message = { kind: 'regressed', acceptedEpoch, currentEpoch: epoch, zxid: last, standsIn: true } as const
   orders.push({ kind: 'send', to: leader, link, message })
   peer.standsInUntil = peer.now + peer.options.timing.establish * peer.patience
@@ -121,6 +132,7 @@ export function onStandIn(peer: Peer, from: ReplicaId, orders: Order[]): void {
     reason: `this log has lost recent entries. Replica ${from} has what is missing, and this replica waits for it.`,
     peer: from,
   })
+  // Stay out of the election for a while, so that the learner wins it.
   peer.defersUntil = peer.now + peer.options.timing.evictAfter
   stepDown(peer, 'a learner has more than the leader', orders)
 }
@@ -133,6 +145,7 @@ export function onStandIn(peer: Peer, from: ReplicaId, orders: Order[]): void {
 export function standInForVoter(peer: Peer, from: ReplicaId, n: Notification, orders: Order[]): void {
   const config = configOf(peer.history)
   const isOnlyVoter = config !== null && !isVoter(config, peer.options.id) && hasQuorum(config, (id) => id === from)
+  // The voter does not stand for election (`observing`), and supports no other candidate.
   const waits = n.state === 'observing' && n.leader === from
   if (!isOnlyVoter || !waits || peer.demoted || peer.now < peer.standsInUntil || noWorse(n, ownVote(peer))) return
   mark(orders, 'stands-in-at-once')

@@ -1,6 +1,10 @@
 /**
  * Which replicas have a visible page. A browser may throttle, freeze or discard a hidden page, so
  * its replica should not lead where another one can. Learners report this in their pongs.
+ *
+ * A *learner* is a follower or an observer, and a *pong* is its reply to the leader's ping. A pong
+ * also reports whether the learner reaches a quorum without the leader (`alone`), whether it is
+ * closing (`leaves`), and which client sessions are alive (`touched`).
  */
 import type { ReplicaId } from '../base/ids.ts'
 import type { Learner } from './learner.ts'

@@ -1,6 +1,8 @@
 /**
  * Issues log writes as *orders* (commands to the host), and tracks them until the host reports them
  * durable with the *fact* (input event) `stored`.
+ *
+ * The *host* is the code around this state machine, which does all I/O and owns the tree.
  */
 import { assert } from '../base/assert.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -31,6 +33,7 @@ export function write(peer: Peer, changes: readonly DurableChange[], after: Afte
         peer.durable.zxid = Math.min(peer.durable.zxid, change.zxid) as Zxid
         break
       case 'install':
+        // Replace the log by a snapshot. None of the new log is durable until this write is.
         peer.history = makeHistory(change.zxid, change.config, [])
         peer.durable.zxid = 0 as Zxid
         peer.committed = Math.max(peer.committed, change.zxid) as Zxid
@@ -38,6 +41,7 @@ export function write(peer: Peer, changes: readonly DurableChange[], after: Afte
         restore = { zxid: change.zxid, chunks: change.chunks }
         break
       case 'setAside':
+        // Discard the whole log, because it conflicts with the ensemble's history.
         peer.history = makeHistory(0 as Zxid, null, [])
         peer.durable.zxid = 0 as Zxid
         peer.currentEpoch = 0
@@ -57,9 +61,11 @@ export function write(peer: Peer, changes: readonly DurableChange[], after: Afte
         peer.currentEpoch = change.epoch
         break
       case 'demoted':
+        // A demoted replica has lost durable state, and does not vote.
         peer.demoted = change.demoted
         break
       case 'remember':
+        // Metadata about other voters. The caller has already updated it in memory.
         break
     }
   }
@@ -72,6 +78,7 @@ export function write(peer: Peer, changes: readonly DurableChange[], after: Afte
     after,
     restore,
   })
+  // An observer's appends need no fsync (`relaxed`), because a quorum already has those entries.
   const relaxed =
     peer.role.kind === 'following' && peer.role.mode === 'observer' && changes.every((one) => one.kind === 'append')
   orders.push({ kind: 'write', write: id, changes, relaxed })
@@ -85,6 +92,7 @@ export function stored(peer: Peer, upTo: number, orders: Order[]): AfterWrite[] 
     peer.durable = { zxid: done.zxid, acceptedEpoch: done.acceptedEpoch, currentEpoch: done.currentEpoch }
     if (done.restore !== null) {
       if (done.restore.zxid > 0) mark(orders, 'snap-applied')
+      // The snapshot replaces the tree, so a tree that differed from the others' is repaired.
       peer.diverged = false
       orders.push({ kind: 'restore', ...done.restore })
     }
@@ -99,6 +107,7 @@ export function stored(peer: Peer, upTo: number, orders: Order[]): AfterWrite[] 
  */
 export const restoring = (peer: Peer): boolean => peer.pending.some((one) => one.restore !== null)
 
+/** Stops this replica permanently, and reports the reason to the host. */
 export function halt(peer: Peer, code: 'UpdateNeeded' | 'StorageFailed', reason: string, orders: Order[]): void {
   if (peer.halted) return
   peer.halted = true
