@@ -1,6 +1,7 @@
 // Matches ready tasks with workers, one batch at a time; DispatcherState calls it. An assignment
-// creates a *lease*, the znode that gives one attempt of a task to one worker. A *demand* is the
-// set of waiting tasks that can go to the same workers.
+// creates a *lease*, the znode that gives one attempt of a task to the worker with the id `wid`. A
+// *demand* is the set of waiting tasks that can go to the same workers. A *slot* is a worker's
+// capacity for one task, and TaskFacts is the in-memory summary of a task's record.
 import type { TaskFacts } from '../task-facts.ts'
 import { canDo, chooseWorker, distanceOf, type WorkerLoad } from './choose-worker.ts'
 import type { Forecast, Timeline } from './forecast.ts'
@@ -31,9 +32,11 @@ export interface Assign {
 export interface AssignParts {
   readonly tasks: TaskIndex
   readonly workers: WorkerIndex
+  /** Predicts when each busy worker will have a free slot. It has one Timeline per worker. */
   readonly forecast: Forecast
+  /** Keeps the last waiting tasks away from slow workers, if faster ones would finish sooner. */
   readonly tail: TailRule
-  /** How many speculative runs each worker has. */
+  /** How many speculative runs (duplicates of another worker's late run) each worker has. */
   readonly speculating: ReadonlyMap<string, number>
   readonly now: number
   /** Called with each assignment, before the next one is chosen. */
@@ -44,8 +47,10 @@ export interface AssignParts {
   readonly wakeAt: ((at: number) => void) | null
 }
 
+/** What differs between filling free slots (`assignToFree`) and assigning ahead (`prefetch`). */
 interface Strategy {
   readonly isPrefetched: boolean
+  /** True while some worker could take another task. */
   readonly hasRoom: () => boolean
   /**
    * Returns the id of the worker for the demand's first task, or null if the demand has to wait.
@@ -53,6 +58,7 @@ interface Strategy {
   readonly choose: (task: TaskFacts, demand: DemandQueue) => string | null
 }
 
+/** A demand and its first task, which competes with those of the other demands. */
 interface Candidate {
   readonly demand: DemandQueue
   readonly first: QueueHead
@@ -71,15 +77,17 @@ const ASSIGN_BATCH = 32
 const AVOID_FOR = 10_000
 
 /**
- * True if the worker's browser received the second copy of the task's files. The browser that added
- * the task also has them, but does not count here because it has tasks of its own.
+ * True if the worker's browser is the first in `near`, the list of browsers that store the task's
+ * files. That browser received the second copy. The browser that added the task also has the files,
+ * but does not count here because it has tasks of its own.
  */
 const hasFiles = (worker: WorkerLoad, { near }: TaskFacts): boolean => distanceOf(worker, near) === 0
 
 /**
- * Delay scheduling: returns true if a new task should wait for a busy worker that already has its
- * files. It waits for as long as a transfer to another worker would take. Otherwise that other
- * worker would in turn be busy when a task for its own files arrives.
+ * Delay scheduling: returns true if a new task should wait for a *holder*, a busy worker that
+ * already has its files. It waits until `nearUntil`, which is about as long as a transfer to
+ * another worker would take. Otherwise that other worker would in turn be busy when a task for its
+ * own files arrives.
  */
 function waitsForHolder({ workers, now, wakeAt }: AssignParts, task: TaskFacts, demand: DemandQueue): boolean {
   if (wakeAt === null || now >= task.nearUntil) return false
@@ -96,6 +104,7 @@ export function assignToFree(parts: AssignParts): readonly Assign[] {
   const { tasks, workers, tail, speculating, now } = parts
   const choose: Strategy['choose'] = (task, demand) => {
     const { affinity, near } = task
+    // `failedAt` is not a time, but the id of the worker on which the last attempt failed.
     const avoid = now < task.due + AVOID_FOR ? task.failedAt : ''
     const isSlow = (one: WorkerLoad): boolean => affinity === '' && avoid === '' && tail.isTooSlow(one, demand)
     const isBusy = (one: WorkerLoad): boolean => one.used + (speculating.get(one.wid) ?? 0) >= one.slots || isSlow(one)
@@ -104,6 +113,8 @@ export function assignToFree(parts: AssignParts): readonly Assign[] {
     // A speculative run loses its slot only if no other worker is free.
     const worker = chooseWithout(isBusy) ?? (speculating.size > 0 ? chooseWithout(isSlow) : null)
     if (worker !== null) return hasFiles(worker, task) || !waitsForHolder(parts, task, demand) ? worker.wid : null
+    // No worker takes the task now. If every worker with its handler and labels has declared itself
+    // *unfit* (unable to run it), the demand is *stranded*, which is reported once.
     if (demand.unfit.length > 0 && !demand.isStranded && ![...workers.all()].some((one) => canDo(one, demand))) {
       demand.isStranded = true
       tasks.ready.stranded.push(task)
@@ -116,13 +127,18 @@ export function assignToFree(parts: AssignParts): readonly Assign[] {
 /** Assigns waiting tasks to busy workers that will have a free slot soon. */
 export function prefetch(parts: AssignParts): readonly Assign[] {
   const { workers, forecast, tail } = parts
+  // Workers that must not prefetch, because an earlier task waits for their next free slot.
   const reserved = new Set<Timeline>()
   const choose: Strategy['choose'] = (task, demand) => {
+    // Choose among the workers that are about to be free: preferably one that has the task's files,
+    // and otherwise the first suitable one.
     let first: string | null = null
     for (const line of forecast.due) {
       const worker = workers.get(line.wid)
       if (worker === undefined || reserved.has(line) || !canDo(worker, demand)) continue
-      // Such a task needs a free slot, which it would never get if later tasks were prefetched.
+      // A task that must not be prefetched needs a free slot, which it would never get if later
+      // tasks were prefetched. Other tasks skip slow workers, and those whose last run of this
+      // handler failed (`row` counts consecutive failures).
       if (!task.mayPrefetch) reserved.add(line)
       else if (!worker.failures.get(demand.name)?.row && !tail.isTooSlow(worker, demand)) {
         if (task.near === undefined || hasFiles(worker, task)) return line.wid
@@ -162,6 +178,7 @@ function assignBatch({ tasks, workers, onAssign }: AssignParts, { isPrefetched, 
     }
     const worker = workers.get(choose(task, demand) ?? '')
     if (worker === undefined) continue
+    // Count the assignment as made, so that the next choice sees the slot and the task as taken.
     workers.serve(worker)
     ready.take(demand)
     tasks.setLeased(task.id, true)

@@ -3,11 +3,14 @@ import type { Labels } from '../names.ts'
 import { isUnfit, type UnfitWorker } from '../records/unfit.ts'
 import type { Failures } from './failures.ts'
 
-/** The properties of a worker that `chooseWorker` considers. `wid` is the worker's id. */
+/** The properties of a task worker that the dispatcher considers when it assigns a task. */
 export interface WorkerLoad {
+  /** The worker's id. */
   readonly wid: string
+  /** How many tasks it can run concurrently. */
   readonly slots: number
   readonly labels: Labels
+  /** The task names that it has handlers for. */
   readonly names: ReadonlySet<string>
   /** Incremented by the worker when it wants to retry tasks that it temporarily could not run. */
   readonly edition: number
@@ -16,7 +19,11 @@ export interface WorkerLoad {
   readonly used: number
   /** Its measured speed: 1 is the mean of all workers, 2 is twice as fast. */
   readonly speed: number
-  /** Recent failures by task name. Names without a failure have no entry. */
+  /**
+   * Recent failures by task name: `row` is the number of consecutive ones, and `restsUntil` the end
+   * of the resulting cooldown, or 0 if none began since the last success. Names without a failure
+   * have no entry.
+   */
   readonly failures: ReadonlyMap<string, Pick<Failures, 'row' | 'restsUntil'>>
   /**
    * The sequence number of its latest assignment. The worker that has waited longest has the
@@ -92,11 +99,14 @@ export function chooseWorker<W extends WorkerLoad>(
   open = workers,
 ): W | null {
   const failuresOf = ({ failures }: W) => failures.get(demand.name) ?? NO_FAILURES
+  // True for a worker that is only a last resort.
   const isLast = (worker: W): boolean => {
     const { restsUntil } = failuresOf(worker)
     // After a cooldown, the worker gets one task at a time until one succeeds.
     return worker.wid === avoid || restsUntil > now || (restsUntil > 0 && worker.used > 0)
   }
+  // One pass finds three candidates: `preferred` by rule 1, `best` by rules 2 and 3, and
+  // `lastResort` among the avoided and resting workers.
   let best: W | null = null
   let bestScore = 0
   let bestDistance = Number.POSITIVE_INFINITY
@@ -135,6 +145,7 @@ export function chooseWorker<W extends WorkerLoad>(
   }
   if (preferred !== null && preferred.used < preferred.slots) return preferred
   if (best !== null || lastResort === null) return best
+  // Only a last resort is free. Let the task wait if a better worker exists, even a busy one.
   for (const worker of workers) if (canDo(worker, demand) && !isLast(worker)) return null
   return lastResort
 }

@@ -7,10 +7,13 @@ import { Heap } from './heap.ts'
  */
 type EndingKind = 'Timeout' | 'Expired' | 'DependencyFailed' | 'Replaced'
 
-/** An order for the dispatcher to end the task `id`, or its current attempt. */
+/** A request for the dispatcher to end the task `id`, or its current attempt. */
 export interface Ending {
   readonly id: string
-  /** The lease to delete in the same transaction; null if the task is not running. */
+  /**
+   * The lease (the znode that assigns the attempt to a worker) to delete in the same transaction;
+   * null if the task is not running.
+   */
   readonly lease: TaskLease | null
   readonly kind: EndingKind
   /**
@@ -59,11 +62,13 @@ export class Deadlines {
     this.#isOpen = isOpen
   }
 
+  /** Adds the deadline of an attempt that times out at `at`. */
   timeout(lease: TaskLease, at: number): void {
     const { id, wid, attempt } = lease
     this.#put(`Timeout/${id}/${wid}/${attempt}/${at}`, at + TIMEOUT_GRACE, { id, lease, kind: 'Timeout', detail: '' })
   }
 
+  /** Adds the deadline of a task that must have ended by `at`. */
   expires(id: string, at: number): void {
     this.#put(`Expired/${id}/${at}`, at, { id, lease: null, kind: 'Expired', detail: '' })
   }
@@ -82,10 +87,12 @@ export class Deadlines {
     this.#heap.push({ key, at, ending })
   }
 
+  /** Schedules an ending again, because its transaction was not committed. */
   putBack(ending: Ending, at: number): void {
     this.#heap.push({ key: '', at, ending })
   }
 
+  /** Removes and returns the endings that are due. */
   take(now: number): readonly Ending[] {
     const taken: Ending[] = []
     for (let first = this.#heap.peek(); first !== undefined && first.at <= now; first = this.#heap.peek()) {

@@ -76,6 +76,11 @@ export class Dependencies {
     if (this.#users.has(id)) this.#missing.add(id)
   }
 
+  /**
+   * Decides whether a task may run. `stateOf` returns a dependency's stored state (`wait` for any
+   * that has not ended), or null if its record has not been read. With `onDepFail: 'run'`, a
+   * dependency that failed, was cancelled or is missing counts as ended.
+   */
   readiness(
     { after, onDepFail }: Pick<Waiter, 'after' | 'onDepFail'>,
     stateOf: (id: string) => RecordState | null,

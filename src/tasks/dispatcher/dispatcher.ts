@@ -6,6 +6,11 @@
  * I/O: it takes *facts* (changes of znodes, and the time) and returns *orders* (writes to make).
  * term.ts commits the orders with the transactions in ../transitions.ts.
  *
+ * A dispatcher normally runs in the process of the ensemble's leader. There it gets each change as
+ * soon as it is *prepared* (validated and ordered, but not yet committed), and reads the tree
+ * directly with `context.nodeAt`. With ZooKeeper servers it runs in a page instead: `nodeAt` is
+ * undefined, and `followPrepared` reports committed changes from a watch.
+ *
  * A new task arrives through `take` and is assigned within that call: prepared-facts.ts reports it
  * to state.ts, and `nextAssigns` returns the lease (the znode that assigns it) to create. The main
  * loop of QueueDispatcher does everything else, including delayed and refused assignments.
@@ -68,6 +73,7 @@ export class Dispatcher {
   readonly #context: DispatcherContext
   readonly #options: CheckedOptions
   readonly #queues = new Map<string, QueueDispatcher>()
+  /** Limits how many queues read their initial state concurrently. */
   readonly #loads: Loads
   readonly #stop = new AbortController()
   #resolveEnded: () => void = () => {}
@@ -100,6 +106,8 @@ export class Dispatcher {
     const { client, followPrepared } = this.#context
     const end = (): void => void this.stop().catch(this.#options.onProblem)
     client.onState(({ state }) => (state === 'lost' || state === 'closed' ? end() : undefined), { signal })
+    // The listener returns true if it has sent writes, which the leader then proposes together with
+    // these changes.
     const listener = (changes: readonly PreparedChange[] | null): boolean => {
       if (changes !== null) return this.#take(changes)
       // The replica no longer leads.
@@ -208,6 +216,10 @@ export class Dispatcher {
     for (const name of later) this.#queue(name)
   }
 
+  /**
+   * Returns the queue's QueueDispatcher, and starts one if there is none. Returns null for an
+   * invalid queue name, and after `stop`.
+   */
   #queue(name: string): QueueDispatcher | null {
     if (!isWord(name) || this.#stop.signal.aborted) return null
     let queue = this.#queues.get(name)

@@ -1,7 +1,10 @@
 import type { TaskFacts } from '../task-facts.ts'
 import { Heap } from './heap.ts'
 
-/** An ended task. `isLive` turns false once the task changes, which makes the entry stale. */
+/**
+ * An ended task. `facts` summarizes its record, whose `mtime` is when it ended. `isLive` turns
+ * false once the task changes, which makes the entry stale.
+ */
 export interface EndedEntry {
   readonly facts: TaskFacts
   readonly isLive: () => boolean
@@ -22,8 +25,9 @@ export interface Retention {
 
 /**
  * Decides which ended tasks to delete, oldest first. A task beyond the retention limits may still
- * be *needed*: another task uses its result, it has a lease, or its `keptUntil` is in the future.
- * Needed tasks are set aside, so they neither count towards the limits nor are checked repeatedly.
+ * be *needed*: another task uses its result, a worker still has a lease (an assignment) for it, or
+ * its `keptUntil` is in the future. Needed tasks are set aside, so they neither count towards the
+ * limits nor are checked repeatedly.
  */
 export class EndedTasks {
   readonly #inOrder = new Heap<EndedEntry>((a, b) => a.facts.mzxid < b.facts.mzxid)
@@ -31,6 +35,7 @@ export class EndedTasks {
   /** The tasks that are needed until their `keptUntil`. */
   readonly #kept = new Heap<TaskFacts>((a, b) => a.keptUntil < b.keptUntil)
   #count = 0
+  /** The total size of the records, without those that are set aside as needed. */
   #bytes = 0
 
   /** The number of tasks that count towards `Retention.keep`. */
@@ -73,6 +78,7 @@ export class EndedTasks {
     for (let first = this.#inOrder.peek(); first !== undefined; first = this.#inOrder.peek()) {
       const { facts } = first
       const isSurplus = this.size > keep && (facts.mtime < recent || this.#bytes > bytes)
+      // If the oldest task must stay, all later ones must stay too.
       if (first.isLive() && (facts.mtime > before || (!isSurplus && facts.mtime >= old))) return null
       this.#inOrder.pop()
       if (!first.isLive()) continue

@@ -35,6 +35,7 @@ export class Failures {
   restsUntil = 0
   /** The failure rate, as an exponential moving average. */
   #share = 0
+  /** The number of rests since the last success. */
   #rests = 0
 
   /**
@@ -48,6 +49,7 @@ export class Failures {
     // tasks' fault.
     const shares = elsewhere.flatMap((other) => (other === undefined ? 0 : other.restsUntil > 0 ? [] : other.#share))
     const usual = Math.max(SHARE_MIN, shares.reduce((sum, share) => sum + share, 0) / Math.max(1, shares.length))
+    // `usual ** row` is the probability of this many consecutive failures on a healthy worker.
     if (usual ** this.row * UNLIKELY < 1) this.restsUntil = now + backoff(REST, this.#rests++, REST_MAX)
   }
 

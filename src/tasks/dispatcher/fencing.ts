@@ -1,7 +1,11 @@
-// Election and fencing of a queue's dispatcher. The dispatcher in charge owns the ephemeral znode
-// `lead`. Each election increments the version of the znode `ctl`, and that version is the number
-// of the *term*. Every later transaction begins with the *fence*, a check of this version, so a
-// deposed dispatcher cannot write.
+// Election and fencing of a queue's dispatcher, which assigns tasks to workers. The dispatcher in
+// charge owns the ephemeral znode `lead`. Each election increments the version of the znode `ctl`,
+// and that version is the number of the *term*. Every later transaction begins with the *fence*, a
+// check of this version, so a deposed dispatcher cannot write.
+//
+// A dispatcher in the process of the ensemble's leader acts on changes as soon as they are
+// *prepared* (ordered, but not yet committed). It can also read the applied tree directly, with
+// `context.nodeAt`.
 import { equalBytes, utf8 } from '../../base/bytes.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { Op, ZnodeClient } from '../../client/api.ts'
@@ -34,10 +38,13 @@ export async function tryElect(
     return written?.op === 'setData' ? written.stat.version : null
   } catch (error) {
     if (hasCode(error, 'ConnectionLoss')) {
+      // Sync first, so that the read shows whether the election was applied.
       await settleOutcome(client, paths.ctl)
       const ctl = await readNode(client, paths.ctl)
       return ctl?.data != null && equalBytes(ctl.data, utf8(nonce)) ? ctl.stat.version : null
     }
+    // NodeExists: `lead` exists, and may be this session's own. NoNode with `depose`: there was no
+    // `lead` to delete, so run for a normal election.
     if (hasCode(error, 'NodeExists')) await resign(client, paths)
     else if (hasCode(error, 'NoNode') && depose) return tryElect(client, paths, nonce, false)
     else if (!hasCode(error, 'NoNode')) throw error
@@ -69,6 +76,7 @@ export async function resign(client: ZnodeClient, paths: QueuePaths): Promise<vo
  */
 export class TermOverError extends Error {}
 
+/** The clients for which `endWithConnection` has already installed its listener. */
 const endingClients = new WeakSet<ZnodeClient>()
 
 /**

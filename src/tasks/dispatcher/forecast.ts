@@ -1,3 +1,7 @@
+// Plans *prefetching*: the dispatcher creates a *lease* (the znode that assigns a task to the
+// worker `wid`) just before that worker has a free slot, so that the slot does not idle. The
+// prediction uses the *pace* that each worker publishes: its typical handler `duration`, and its
+// `lag`, the time for a write and file transfers.
 import type { TaskLease } from '../queue-paths.ts'
 import { gainsByPrefetch, PREFETCH_WAIT_MAX, type WorkerPace, type WorkerRecord } from '../records/worker-record.ts'
 import { Heap } from './heap.ts'
@@ -11,8 +15,9 @@ const MARGIN_MAX = 400
 /** The maximum number of leases that a worker holds beyond its slots. */
 const PREFETCHED_MAX = 256
 /**
- * The dispatcher recalls a prefetched lease after this many milliseconds plus the worker's lag. A
- * responsive worker has started or returned it by then.
+ * The dispatcher *recalls* (takes back) a prefetched lease after this many milliseconds plus the
+ * worker's lag. A responsive worker has started or returned it by then, because it lets a lease
+ * wait for at most PREFETCH_WAIT_MAX.
  */
 const RECALL_AFTER: number = PREFETCH_WAIT_MAX + 300
 
@@ -43,24 +48,25 @@ export interface Timeline {
 const rateOf = (pace: WorkerPace | undefined): number => (pace === undefined ? 0 : 1 / pace.duration)
 
 /**
- * Plans prefetching: assigning a task (as a *lease*) to a busy worker just before it has a free
- * slot. The prediction uses the *pace* that each worker publishes: its typical handler `duration`
- * and its `lag`, the time for a write and file transfers. All times are those at which the
- * dispatcher learns of an event, in milliseconds on the leader's clock.
+ * Tracks each worker's leases, and predicts when it needs the next one. All times are those at
+ * which the dispatcher learns of an event, in milliseconds on the leader's clock.
  */
 export class Forecast {
   /** The workers that should get a prefetched lease now, the longest-waiting first. */
   readonly due = new Set<Timeline>()
-  /** The workers that have opted in to speculative execution. */
+  /** The workers that have opted in to speculative execution (duplicating late runs). */
   readonly speculative = new Set<Timeline>()
   readonly #lines = new Map<string, Timeline>()
+  /** The workers that become due in the future. An entry is stale if `at` is no longer `dueAt`. */
   readonly #later = new Heap<{ readonly line: Timeline; readonly at: number }>((a, b) => a.at < b.at)
   /** The prefetched leases that have not started, by task, the oldest first. */
   readonly #prefetched = new Map<string, { readonly lease: TaskLease; readonly since: number }>()
+  /** The sum of `rateOf` over the workers that have published a pace. `#paced` is their number. */
   #rates = 0
   #paced = 0
   #now = 0
 
+  /** Advances the time, and adds the workers whose time has come to `due`. */
   tick(now: number): void {
     this.#now = now
     for (let first = this.#later.peek(); first !== undefined && first.at <= now; first = this.#later.peek()) {
@@ -89,6 +95,7 @@ export class Forecast {
     return line
   }
 
+  /** Adds a worker, or updates it from the record that it has published. */
   worker(wid: string, record: Timeline['record']): void {
     const line = this.#ensureLine(wid)
     this.#rates += rateOf(record.pace) - rateOf(line.record.pace)
@@ -140,6 +147,7 @@ export class Forecast {
     return this.#prefetched.keys()
   }
 
+  /** Recomputes when the worker needs its next lease, and files it under `due` or `#later`. */
   #plan(line: Timeline): void {
     const at = dueAt(line)
     if (at === line.dueAt && at > this.#now) return
@@ -179,14 +187,19 @@ export class Forecast {
  * for it.
  */
 function dueAt({ record: { slots, pace }, runs, isStalled }: Timeline): number {
+  // The number of leases that wait for a slot. Negative if a slot is free.
   const ahead = runs.size - slots
   if (pace === undefined || !gainsByPrefetch(pace) || isStalled) return NEVER
   if (slots === 0 || ahead < 0 || ahead >= PREFETCHED_MAX) return NEVER
   const { duration, lag } = pace
+  // `lead` is how early the lease must be sent. `queued` is the time that the full rounds of
+  // waiting leases take, one lease per slot in each round.
   const lead = lag + Math.min(MARGIN_MAX, MARGIN_SHARE * (duration + lag))
   const queued = Math.floor(ahead / slots) * duration
   // Even if its runs are overdue, a worker gets no more tasks than it can run within the lead time.
   if (queued > lead) return NEVER
+  // Slots become free in the order of their runs. The remaining waiting leases take the first
+  // `skip` of them, and the new lease gets the next.
   let skip = ahead % slots
   for (const { startsAt } of runs.values()) if (skip-- === 0) return Math.ceil(startsAt + duration + queued - lead)
   return NEVER

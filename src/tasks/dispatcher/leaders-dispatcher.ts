@@ -12,15 +12,18 @@ const RESTART_MS = 500
 /** The replica in the same process. */
 interface LeaderReplica {
   clientConnected(pipe: FramePipe, info: { readonly from: 'worker'; readonly address: '' }): boolean
+  /** Reports changes under `below` as they are prepared: ordered, but not yet committed. */
   followPrepared(below: string, listener: PreparedListener): void
+  /** Reads a node directly from the replica's tree. */
   nodeAt(path: string): AppliedNode | null
 }
 
 /**
  * Runs the task dispatcher in the process of the ensemble's leader: a page's Web Worker or a
- * gateway. The dispatcher sees each change as soon as the leader prepares it, so a task is assigned
- * in the same proposal that adds it. It writes as an ordinary client of the local replica. When
- * another replica becomes leader, the dispatcher in that process takes over.
+ * gateway (a replica in Node). The dispatcher sees each change before the leader proposes it to the
+ * other replicas, so a task is assigned in the same proposal that adds it. It writes as an ordinary
+ * client of the local replica. When another replica becomes leader, the dispatcher in that process
+ * takes over.
  */
 export class LeadersDispatcher {
   readonly #context: Omit<QueueContext, 'client' | 'page'>
@@ -34,6 +37,8 @@ export class LeadersDispatcher {
   start(replica: LeaderReplica): void {
     this.stop()
     const { clock, random } = this.#context
+    // Connect through an in-memory pipe. With `keptByHost`, the replica keeps the session alive, so
+    // the client sends no pings.
     const client = Client.connect(
       async () => {
         const [ownEnd, replicaEnd] = memoryPipe()
@@ -44,6 +49,7 @@ export class LeadersDispatcher {
     )
     const followPrepared = replica.followPrepared.bind(replica)
     const nodeAt = replica.nodeAt.bind(replica)
+    // `depose` takes over each queue without waiting for the previous dispatcher's session to end.
     const dispatcher = new Dispatcher({ ...this.#context, client, followPrepared, nodeAt }, { depose: true })
     const stop = async (): Promise<void> => {
       await dispatcher.stop()

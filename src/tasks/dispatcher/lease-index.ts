@@ -44,7 +44,10 @@ export class LeaseIndex {
     if (!isWorkerAlive) this.#orphans.add(lease.id)
   }
 
-  /** Records that a prefetched lease has started. Its timeout counts from now. */
+  /**
+   * Records that a prefetched lease (one assigned before the worker had a free slot) has started.
+   * Its timeout counts from now.
+   */
   started(id: string, now: number): void {
     this.#since.set(id, now)
   }
@@ -86,6 +89,7 @@ export class LeaseIndex {
     else if (hasEnded) this.#stops.add(lease.id)
   }
 
+  /** Returns the leases of dead workers, which must be revoked. Each is returned once. */
   takeOrphans(): readonly TaskLease[] {
     return this.#take(this.#orphans)
   }

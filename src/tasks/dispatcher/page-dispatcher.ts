@@ -38,6 +38,8 @@ export function dispatch(context: QueueContext): () => Promise<void> {
       try {
         if (place !== null) await untilGranted(client, place, signal)
         if (signal.aborted) return
+        // `watchQueues` feeds the dispatcher from a watch. `run` resolves when dispatching has
+        // ended.
         dispatcher = new Dispatcher(watchQueues(session))
         await dispatcher.run()
       } catch (error) {

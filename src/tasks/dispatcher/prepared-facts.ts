@@ -18,6 +18,10 @@ const HEADER_AT = 4
  * Translates a queue's znode changes, in order, into calls of DispatcherState (*facts*), with
  * almost no reads. In the leader's process the changes are *prepared*: ordered by the leader, but
  * not yet committed.
+ *
+ * A *record* is a task's znode, and `factsOf` returns its in-memory summary. A *lease* assigns one
+ * attempt to the worker `wid`, and lives under that worker's *mailbox* znode. A *speculation* asks
+ * a second worker to duplicate a late run.
  */
 export class PreparedFacts {
   readonly #paths: QueuePaths
@@ -27,7 +31,7 @@ export class PreparedFacts {
   /** The number of reads in progress. `#changedAt` is only filled while this is above 0. */
   #reading = 0
   #serial = 0
-  /** The latest deletion of a lease. */
+  /** The latest deletion of a lease, by which `#speculationGone` recognizes a winning run. */
   #consumed: PreparedChange | null = null
   /** The serial number of each path's latest change. */
   readonly #changedAt = new Map<string, number>()
@@ -57,6 +61,7 @@ export class PreparedFacts {
     return others
   }
 
+  /** Applies one change. `place` is the node's role in the queue. Returns false if not applied. */
   #takeChange(change: PreparedChange, place: QueuePlace): boolean {
     const isGone = change.kind === 'delete'
     switch (place.kind) {
@@ -68,6 +73,8 @@ export class PreparedFacts {
         this.#state.noRecord(place.id)
         return true
       case 'lease':
+        // A lease is deleted when its attempt ends. If the worker has no free slot yet, the lease
+        // is created as *prefetched*, and is written again when the run starts.
         if (isGone) {
           this.#consumed = change
           this.#state.leaseGone(place)
@@ -111,6 +118,7 @@ export class PreparedFacts {
     if (created === null) return false
     const { czxid, ctime } = created
     const stat = { czxid, ctime, mzxid: zxid, mtime: time, version, dataLength: data?.length ?? 0 }
+    // Fast path for a completion that directly follows the known version: skip the decoding.
     if (known !== null && known.version + 1 === version && isDone(data)) {
       this.#state.record(doneFacts(known, stat))
       return true

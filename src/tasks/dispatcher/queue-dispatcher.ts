@@ -25,10 +25,16 @@ const RETRY_AFTER = 5000
  * Dispatches one queue. It runs for election as the queue's dispatcher. During its *term*, the time
  * for which it is in charge, it feeds the queue's changes into a DispatcherState and commits the
  * *orders* (assignments and other writes) that the state returns.
+ *
+ * The winner owns the ephemeral znode `lead`, and the version of the znode `ctl` is the term's
+ * number. An assignment creates a *lease*, a znode under the *mailbox* znode of the worker `wid`.
+ * In the leader's process (where `context.nodeAt` is set), changes arrive as soon as they are
+ * *prepared*: ordered by the leader, but not yet committed.
  */
 export class QueueDispatcher {
   readonly #context: DispatcherContext
   readonly #paths: QueuePaths
+  /** How many ended tasks the queue keeps; null for the default. */
   readonly #keep: number | null
   readonly #report: (problem: unknown) => void
   readonly #loads: Loads
@@ -60,6 +66,7 @@ export class QueueDispatcher {
   #failure: { readonly error: unknown } | null = null
   /** The timer for the next timed orders. `at` is in milliseconds on the leader's clock. */
   #timer: { readonly at: number; readonly stop: () => void } | null = null
+  /** True if the election should take over from the dispatcher in charge. Cleared once elected. */
   #depose: boolean
   readonly #stopped = new AbortController()
   #running: Promise<void> | null = null
@@ -114,9 +121,13 @@ export class QueueDispatcher {
    */
   #dispatchPrepared(term: Term, changes: readonly PreparedChange[]): boolean {
     const { state } = term
+    // True if the wall clock has jumped.
     const isClockSet = this.#isClockSet()
-    // The forecast needs the time at which the changes arrive.
+    // Advance the time first: the state predicts when workers become free from the times at which
+    // their changes arrive.
     if (!isClockSet) state.tick(term.now())
+    // `learn` applies the changes of tasks, leases and workers, and returns the others. Those are
+    // noted here for the main loop.
     for (const { path, version, zxid } of term.learn(changes)) {
       const place = this.#paths.parse(path).kind
       if (place === 'config') state.configChanged(version)
@@ -128,6 +139,7 @@ export class QueueDispatcher {
     if (isClockSet) return false
     state.tick(term.now())
     const batches = this.#assign(term, state.nextAssigns())
+    // If a batch is refused, the main loop assigns its tasks again.
     for (const batch of batches) {
       batch.then((isDone) => {
         if (!isDone) this.#wakeSignal.wake()
@@ -168,6 +180,7 @@ export class QueueDispatcher {
     await this.#running
   }
 
+  /** Runs for election and dispatches, term after term, until `stop` or the end of the session. */
   async #run(): Promise<void> {
     const { client } = this.#context
     while (!this.#stopping) {
@@ -261,9 +274,12 @@ export class QueueDispatcher {
   }
 
   /**
-   * The main loop. Returns after `stop` or a jump of the wall clock. Throws when the term is over.
+   * The main loop: reads what has changed, commits the state's orders, publishes statistics, and
+   * sleeps until a change arrives or the next order is due. Returns after `stop` or a jump of the
+   * wall clock. Throws when the term is over.
    */
   async #runLoop(term: Term): Promise<void> {
+    // When the statistics were last written, and the zxid of the latest request that they answer.
     let published = Number.NEGATIVE_INFINITY
     let upTo = this.#poked
     while (!this.#stopping) {
@@ -272,6 +288,7 @@ export class QueueDispatcher {
       await this.#readChanged(term)
       await this.#repeatRefused()
       const orders = term.state.orders(term.now())
+      // A task is *stranded* if every worker with its handler has reported that it cannot run it.
       for (const { id, name, unfit } of orders.stranded) {
         const why = unfit.at(-1)?.why ?? ''
         warnOnce(`task ${id} waits, because no worker that is open can do ${name}: ${why}`)
@@ -303,7 +320,12 @@ export class QueueDispatcher {
     await Promise.all(places.map((place) => place.kind === 'schedule' && term.schedules.read(place.sid)))
   }
 
-  /** Commits the orders. Returns true if there were any. */
+  /**
+   * Commits the orders concurrently, and returns true if there were any. Besides assignments, they
+   * revoke the leases of dead workers, stop the runs of tasks that have ended, end tasks and
+   * attempts (after a timeout, for example), add scheduled tasks, and delete the mailboxes of dead
+   * workers and old ended tasks (`collects`).
+   */
   async #commitOrders(term: Term, first: Orders): Promise<boolean> {
     const { state } = term
     const { revokes, stops, emptyMailboxes, collects, endings, dueSchedules } = first
@@ -328,8 +350,9 @@ export class QueueDispatcher {
   }
 
   /**
-   * Commits batches of assignments, each in its own transaction. A promise resolves with false if
-   * its batch was refused.
+   * Commits the batch `first` and all further batches of assignments that the state has, each in
+   * its own transaction, and then the timed orders. A promise resolves with false if its batch was
+   * refused.
    */
   #assign(term: Term, first: readonly Assign[]): Promise<boolean>[] {
     const batches: Promise<boolean>[] = []
@@ -339,8 +362,12 @@ export class QueueDispatcher {
   }
 
   /**
-   * Commits the timed orders (prefetch recalls and speculative runs), and sets a timer for the next
-   * ones. The main loop would be late for them, because it waits for commits.
+   * Commits the timed orders, and sets a timer for the next ones. The main loop would be late for
+   * them, because it waits for commits.
+   *
+   * A *recall* takes back a lease that was assigned ahead of a free slot and has not started in
+   * time. A *speculation* asks an idle worker to duplicate a late run, and an *abort* withdraws
+   * that request.
    */
   #commitTimed(term: Term): void {
     const { recalls, speculations, aborts, nextAt } = term.state.timedOrders()

@@ -50,11 +50,14 @@ export class RateBook {
   /** Returns when this limit allows the next start, which is `now` if it allows one immediately. */
   readyAt(key: string, { limit, per }: Rate, now: number): number {
     const { starts = [], empty = 0 } = this.#shards.get(shardOf(key))?.get(key) ?? {}
+    // Count the starts that are still inside the window.
     let from = starts.findIndex(({ at }) => at + per > now)
     if (from < 0) from = starts.length
     let started = 0
     for (let i = from; i < starts.length; i++) started += (starts[i] as Starts).count
+    // Uncounted starts before `since` are treated like a token bucket that was empty at that time.
     const bucket = Math.max(empty, this.since)
+    // Let the starts leave the window one by one, oldest first, until another start fits.
     for (let at = now; ; from++) {
       // The next start needs room in the window, and enough tokens in an older version's bucket.
       const ready = started < limit ? Math.max(at, bucket + (per * (started + 1)) / limit) : Number.POSITIVE_INFINITY

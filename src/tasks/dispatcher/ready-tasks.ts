@@ -6,11 +6,13 @@ import { Heap } from './heap.ts'
 import { RateBook, WHOLE_QUEUE } from './rate-book.ts'
 
 /*
- * The tasks that are ready to run and only wait for a worker and for their group's turn.
+ * The tasks that are ready to run and only wait for a worker and for their group's turn. A *group*
+ * is a set of tasks, chosen by the application, with its own fair share and limits.
  *
- * All tasks that can go to the same workers are in one DemandQueue. It has a GroupQueue for each
- * task group, and a heap of their *heads* (first tasks). So adding or taking a task costs O(log n),
- * and never scans all tasks or groups.
+ * All tasks that can go to the same workers form a *demand*, and are in one DemandQueue. It has a
+ * GroupQueue for each task group, and a heap of their *heads* (first tasks). To *rank* a GroupQueue
+ * is to put its current head into that heap. So adding or taking a task costs O(log n), and never
+ * scans all tasks or groups.
  *
  * Groups take turns by stride scheduling: the group with the lowest `pass` is next, and each start
  * adds 1 / weight to its pass. A group that has reached its concurrency or rate limit is *held*:
@@ -19,7 +21,10 @@ import { RateBook, WHOLE_QUEUE } from './rate-book.ts'
  * The heaps use lazy deletion: a stale entry or head is dropped when it reaches the top.
  */
 
-/** A task in a heap. `isLive` turns false once the task changes, which makes the entry stale. */
+/**
+ * A task in a heap. `facts` is the summary of its record. `isLive` turns false once the task
+ * changes, which makes the entry stale.
+ */
 export interface Entry {
   readonly facts: TaskFacts
   readonly isLive: () => boolean
@@ -78,6 +83,7 @@ class GroupQueue {
   }
 }
 
+/** Orders by priority, then by creating transaction, then by the order of the `add` calls. */
 const compareTasks = (a: TaskFacts, b: TaskFacts): number =>
   a.priority - b.priority || a.czxid - b.czxid || a.call - b.call || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0)
 
@@ -97,9 +103,9 @@ export const isBefore = (a: QueueHead, b: QueueHead): boolean =>
 
 /**
  * All waiting tasks that can go to the same workers. They need the same handler (`name`) and
- * labels, have the same unfit workers, and last failed on the same worker, if at all. Tasks that
- * have had an attempt are kept apart from new ones, so that an ordered group can run its retries
- * first.
+ * labels, have the same *unfit* workers (which reported that they cannot run the task), and last
+ * failed on the same worker (`failedAt`), if at all. Tasks that have had an attempt are kept apart
+ * from new ones, so that an ordered group can run its retries first.
  */
 export class DemandQueue {
   readonly key: string
@@ -141,10 +147,12 @@ function demandKey({ name, requires, attempt, unfit, failedAt }: TaskFacts): str
   return JSON.stringify([name, labels, failedAt, unfit.map(({ worker }) => worker).sort()])
 }
 
+/** The scheduling state and the limits of one task group, across all demands. */
 class Group {
   readonly name: string
   pass = 0
   weight = 1
+  /** The maximum number of its tasks that may run concurrently. */
   cap = Number.POSITIVE_INFINITY
   rate: Rate | null = null
   running = 0
@@ -200,12 +208,14 @@ class Group {
   }
 }
 
+/** Chooses which ready task of a queue starts next, within the limits of queue and groups. */
 export class ReadyTasks {
   /**
    * Tasks that cannot run because every suitable worker has declared itself unfit: the first task
    * of each such demand. The reader empties this list.
    */
   readonly stranded: TaskFacts[] = []
+  /** Counts recent starts, for the rate limits of the queue and its groups. */
   readonly rates = new RateBook()
   readonly #groups = new Map<string, Group>()
   readonly #demands = new Map<string, DemandQueue>()
@@ -231,6 +241,7 @@ export class ReadyTasks {
     }
   }
 
+  /** Copies the group's limits from the queue's configuration. */
   #limit(group: Group): void {
     const limits = limitsOf(this.#config, group.name)
     const { weight = 1, concurrency = Number.POSITIVE_INFINITY, rate = null, ordered = false } = limits
@@ -272,6 +283,7 @@ export class ReadyTasks {
     return group
   }
 
+  /** Adds a task that has become ready. */
   push(entry: Entry): void {
     const { group: groupName } = entry.facts
     const group = this.#group(groupName)
@@ -297,6 +309,7 @@ export class ReadyTasks {
   changeBetween(groupName: string, change: 1 | -1): void {
     const group = this.#group(groupName)
     group.between += change
+    // Rank again when the count leaves or reaches 0, which blocks or unblocks the new tasks.
     if (group.isOrdered && group.between === (change === 1 ? 1 : 0)) group.rankAll()
     this.#deleteIfIdle(group)
   }

@@ -16,7 +16,9 @@ const workersOf = ({ name, requires }: TaskRecord): string =>
   JSON.stringify([name, Object.entries(requires).sort(([a], [b]) => (a < b ? -1 : 1))])
 
 /**
- * Adds the due tasks of a queue's schedules during one dispatcher's term. `sid` is a schedule's id.
+ * Adds the due tasks of a queue's schedules (cron or interval) during one *term*, the time for
+ * which one dispatcher is in charge of the queue. `sid` is a schedule's id. Every write is fenced
+ * with the term's number, so it fails once another dispatcher is elected.
  */
 export class ScheduleRunner {
   readonly #term: Pick<Term, 'now' | 'start'>
@@ -51,6 +53,9 @@ export class ScheduleRunner {
     await this.#termClient.commitOptional(this.#writeOps(sid, node.stat.version, { ...schedule, next }, []))
   }
 
+  /**
+   * Returns the fenced transaction that stores the schedule and creates the tasks with these ids.
+   */
   #writeOps(sid: string, version: number, schedule: Schedule, tasks: readonly string[]): readonly Op[] {
     return transitions.fire(this.#paths, this.#termNumber, sid, version, schedule, tasks)
   }
@@ -72,22 +77,28 @@ export class ScheduleRunner {
    * twice.
    */
   async fire(sid: string): Promise<void> {
+    // The state may know changes that reads do not show yet. Wait until they do.
     await this.#termClient.untilApplied()
     const node = await this.#termClient.get(this.#paths.schedule(sid))
     const schedule = readSchedule(node?.data ?? null)
     if (node === null || schedule === null) return this.#state.scheduleGone(sid)
+    // How many tasks may be added: none while the queue is paused or has `maxPending` tasks.
     const room = this.#state.roomForSchedules
     if (room > 0) {
       const { due, next } = dueTimes(schedule, this.#term.now(), room)
+      // Reserve the room before any await, because other schedules fire concurrently.
       this.#state.reserve(due.length)
       const overlap = await this.#overlapOf(schedule)
       const tasks = overlap === 'skip' ? [] : await this.#newIds(sid, schedule, due)
+      // `last` remembers the newest task for the next overlap check. `after` is the advanced
+      // schedule, and `replaced` cancels the previous task if `#overlapOf` asked for that.
       const last = schedule.overlap === 'skip' ? (tasks.at(-1) ?? schedule.last) : undefined
       const after = { ...schedule, next, ...(last === undefined ? {} : { last }) }
       const replaced = overlap === 'skip' || tasks.length === 0 ? [] : overlap
       const buckets = await this.#createBuckets(tasks)
       await this.#termClient.commit([...buckets, ...this.#writeOps(sid, node.stat.version, after, tasks), ...replaced])
     }
+    // Whether or not the write succeeded, reading the schedule sets its next time in the state.
     await this.read(sid)
   }
 

@@ -21,16 +21,24 @@ const TRIES_MAX = 3
 
 /**
  * Speculative execution, as in MapReduce: picks late tasks for an idle worker (the *helper*) to run
- * a second time. The first result wins. Both workers must have opted in. A lease has at most one
- * speculative run at a time. That run does not count as a used slot, because the helper aborts it
- * when a regular task arrives.
+ * a second time. The first result wins. Both workers must have opted in.
+ *
+ * The *owner* is the worker that has the task's *lease*, the znode that assigns the attempt. A
+ * Speculation is a znode that asks the helper `wid` to run that lease's task too. A lease has at
+ * most one at a time. It does not count as a used slot, because the helper aborts the run when a
+ * regular task arrives.
+ *
+ * Lateness is judged by each worker's *pace*: its typical handler `duration`, and its `lag`, the
+ * time for a write and file transfers.
  */
 export class Speculations {
   readonly #tasks: TaskIndex
   readonly #workers: WorkerIndex
+  /** Has a Timeline for each worker: its pace, and its runs with their start times. */
   readonly #forecast: Forecast
   /** The speculative runs in progress, by task id. */
   readonly #active = new Map<string, Speculation>()
+  /** How many speculative runs each original run has had. */
   readonly #tries = new WeakMap<ForecastRun, number>()
   #obsolete: Speculation[] = []
   #searchAt = 0
@@ -113,7 +121,7 @@ export class Speculations {
 
   /**
    * Returns one entry for each free slot: the fastest workers first, and those with an unknown pace
-   * last.
+   * last. Stalled workers, which did not start the last task assigned ahead, are left out.
    */
   #idleWorkers(): Timeline[] {
     const used = this.byWorker()
@@ -145,6 +153,7 @@ function lateAt({ startsAt }: ForecastRun, owner: WorkerPace | undefined, helper
   // If the owner's pace is unknown, `startsAt` does not include its lag, so the helper's lag stands
   // in.
   if (owner === undefined) return startsAt + helper.lag + patience
+  // If even at its usual pace the owner would finish well after the helper, do not wait.
   const isKnownSlow = startsAt + owner.duration > now + helper.lag + patience + owner.lag
   return isKnownSlow ? now : startsAt + patience
 }

@@ -1,3 +1,12 @@
+// The dispatcher's decisions for one queue. Terms:
+//
+// - A *record* is a task's znode, and TaskFacts is its summary. The state `wait` means not ended.
+// - A *lease* is the znode that assigns one attempt of a task to the worker `wid`.
+// - A *prefetched* lease is assigned just before the worker has a free slot. It is *recalled*
+//   (taken back) if it does not start in time.
+// - A *speculative* run duplicates a late run on an idle worker. The first result wins.
+// - An *ending* is the dispatcher ending a task or attempt itself: after a timeout, an expiry, a
+//   failed dependency, or its replacement by a newer task with the same deduplication key.
 import { type Speculation, sameLease, type TaskLease } from '../queue-paths.ts'
 import { limitsStarts, type QueueConfig } from '../records/queue-config.ts'
 import type { WorkerRecord } from '../records/worker-record.ts'
@@ -122,13 +131,13 @@ export const COLLECT_AFTER = 10_000
 
 /**
  * The dispatcher's model of one queue: a pure state machine without clock or I/O. Callers report
- * *facts* (the time, and changes of tasks, workers and leases), and `orders` returns the writes to
- * commit. A *lease* is the znode that assigns one attempt of a task to the worker `wid`.
+ * the time and the changes of tasks, workers and leases, and `orders` returns the writes to commit.
  */
 export class DispatcherState {
   readonly #tasks = new TaskIndex()
   readonly #workers = new WorkerIndex()
   readonly #leases = new LeaseIndex()
+  /** Tracks prefetched leases, and predicts when each busy worker will have a free slot. */
   readonly #forecast = new Forecast()
   readonly speculations: Speculations = new Speculations(this.#tasks, this.#workers, this.#forecast)
   readonly #plansAhead: boolean
@@ -137,6 +146,7 @@ export class DispatcherState {
   readonly #deadlines = new Deadlines((ending) => this.#isOpen(ending))
   readonly #schedules = new ScheduleIndex()
   readonly #keep: number | null
+  /** Ids of tasks whose lease was deleted, and whose record has not been reported since. */
   readonly #toRead = new Set<string>()
   /**
    * Finished runs by task id, kept from the deletion of the lease until the record shows the
@@ -144,6 +154,7 @@ export class DispatcherState {
    */
   readonly #overRuns = new Map<string, Run>()
   #config: QueueConfig = {}
+  /** The version of `#config`, and the latest version that is known to exist. */
   readonly #configVersion = { known: 0, wanted: 0 }
   #now = 0
   #newest = 0
@@ -225,6 +236,7 @@ export class DispatcherState {
     return Math.max(0, maxPending - waiting - delayed - blocked - this.#reserved)
   }
 
+  /** Counts tasks that a schedule is about to add against `roomForSchedules`. */
   reserve(tasks: number): void {
     this.#reserved += tasks
   }
@@ -239,6 +251,7 @@ export class DispatcherState {
     this.#newest = Math.max(this.#newest, facts.czxid)
     this.#toRead.delete(facts.id)
     const lease = this.#leases.ofTask(facts.id)
+    // A higher attempt number in the record means that the lease's attempt is over.
     if (lease !== null && lease.attempt < facts.attempt) this.#dropLease(lease)
     this.#judgeRun(facts)
     this.#tasks.put(facts, this.#leases.ofTask(facts.id) !== null)
@@ -267,6 +280,7 @@ export class DispatcherState {
     this.#taskEnded(id)
   }
 
+  /** Orders the task's worker to stop, if there is one, and aborts any speculative run. */
   #taskEnded(id: string): void {
     this.#leases.ended(id)
     this.speculations.abort(id)
@@ -296,6 +310,7 @@ export class DispatcherState {
     this.#addTimeout(lease.id)
   }
 
+  /** Sets the deadline of the task's attempt. A prefetched lease has none until it starts. */
   #addTimeout(id: string): void {
     const lease = this.#forecast.isPrefetched(id) ? null : this.#leases.ofTask(id)
     const timeout = this.#tasks.get(id)?.timeout ?? 0
@@ -326,6 +341,9 @@ export class DispatcherState {
     }
   }
 
+  /**
+   * Forgets a lease whose attempt is over. The task cannot be assigned until its record is known.
+   */
   #dropLease(lease: TaskLease): void {
     this.#overRuns.set(lease.id, { wid: lease.wid, took: this.#now - this.#leases.since(lease.id) })
     this.#leases.remove(lease)
@@ -335,6 +353,7 @@ export class DispatcherState {
     this.#tasks.setUnknown(lease.id)
   }
 
+  /** Reports a worker's current znode. */
   worker(wid: string, record: WorkerRecord, version: number): void {
     this.#workers.put(wid, record, version, this.#leases.countOf(wid))
     this.#leases.workerAlive(wid)
@@ -429,6 +448,8 @@ export class DispatcherState {
     // Delete in batches, so that adding one task does not cost another transaction to delete one.
     if (this.#now < this.#collectAt && !this.#hasMoreToDelete) return []
     this.#collectAt = this.#now + COLLECT_EVERY
+    // Tasks that ended before `old` are deleted regardless of `keep`, and those that ended after
+    // `before` always stay.
     const all = { old: this.#now - keepFor, before: this.#now - COLLECT_AFTER, bytes: RECENT_BYTES }
     // A configured `keep` is exact: recent tasks are not kept in addition.
     const recent = keep === null ? this.#now - RECENT : this.#now
@@ -443,6 +464,10 @@ export class DispatcherState {
     return taken
   }
 
+  /**
+   * Returns the endings that are due: first for the tasks that can never run (`takeHopeless`: a
+   * dependency has failed, or the task was replaced), then for timeouts and expiries.
+   */
   #endings(): readonly Ending[] {
     const endings: Ending[] = this.#tasks.takeHopeless().map((one) => ({ ...one, lease: null }))
     for (const ending of this.#deadlines.take(this.#now)) {
@@ -474,7 +499,9 @@ export class DispatcherState {
   nextAssigns(): readonly Assign[] {
     if (!this.#isConfigKnown) return []
     const [tasks, workers, forecast, now] = [this.#tasks, this.#workers, this.#forecast, this.#now]
+    // The tail rule keeps the last waiting tasks away from slow workers.
     const tail = new TailRule(workers, forecast, tasks.waiting, now)
+    // The earliest time at which a task stops waiting for a busy worker that holds its files.
     let holderAt = Number.POSITIVE_INFINITY
     const wakeAt = (at: number): void => {
       holderAt = Math.min(holderAt, at)
@@ -506,11 +533,18 @@ export class DispatcherState {
     return this.#configVersion.known >= this.#configVersion.wanted
   }
 
+  /**
+   * True if prefetching and speculation are allowed. A pause, or any limit on starts, forbids them,
+   * because the dispatcher does not control when such runs start.
+   */
   get #mayPlanAhead(): boolean {
     return this.#plansAhead && this.#isConfigKnown && !limitsStarts(this.#config)
   }
 
-  /** To be called after `nextAssigns` has returned an empty batch. */
+  /**
+   * Returns the recalls, speculative runs and aborts that are due, and when to ask again. To be
+   * called after `nextAssigns` has returned an empty batch.
+   */
   timedOrders(): TimedOrders {
     const { leases, nextAt: recallAt } = this.#forecast.takeRecalls()
     const search = this.#mayPlanAhead ? this.speculations.search(this.#now) : null

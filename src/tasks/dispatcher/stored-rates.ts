@@ -7,8 +7,9 @@ import { parseObject, type RateBook } from './rate-book.ts'
 
 /**
  * Persists the RateBook (the usage of a queue's rate limits), so that the limits hold when the
- * dispatcher changes. The queue's znode `r` stores the number of the term that maintains the book,
- * and its children are the shards.
+ * dispatcher changes. A *term* is the time for which one dispatcher is in charge, and terms are
+ * numbered consecutively. The queue's znode `r` stores the number of the term that maintains the
+ * book. Its children are the *shards*, each with the counters of some of the task groups.
  */
 export class StoredRates {
   readonly #client: ZnodeClient
@@ -41,6 +42,8 @@ export class StoredRates {
     const read = (path: string) => readNode(this.#client, path)
     const root = await read(this.#root)
     const { term, since } = parseObject(root?.data ?? null)
+    // `since` is the time before which starts may be uncounted. The stored value is valid only if
+    // no term has passed without maintaining the book.
     const isKnown = typeof term === 'number' && term >= this.#term - 1 && typeof since === 'number'
     this.#book.since = isKnown ? Math.min(since, now) : uncountedUntil
     const shards = root === null ? [] : await childrenOf(this.#client, this.#root)

@@ -10,8 +10,11 @@ const SLOW_FACTOR = 2
 const SLACK = 100
 
 /**
- * Avoids stragglers: keeps the last waiting tasks away from a slow worker if faster workers would
- * finish them sooner. One instance serves one batch of assignments.
+ * Avoids stragglers: keeps the *tail*, the last waiting tasks of a queue, away from a slow worker
+ * if faster workers would finish them sooner. One instance serves one batch of assignments.
+ *
+ * The Forecast has each worker's current runs and its *pace*: its typical handler `duration`, and
+ * its `lag`, the time for a write and file transfers. Both are in milliseconds.
  */
 export class TailRule {
   /** When a skipped worker must be considered again. */
@@ -34,12 +37,16 @@ export class TailRule {
 
   /**
    * True if faster workers will finish all waiting tasks before this worker would finish one.
-   * Workers with overdue runs are ignored, so a task never waits long for a faster worker.
+   * `demand` is the handler and labels that the task needs. Workers with overdue runs are ignored,
+   * so a task never waits long for a faster worker.
    */
   isTooSlow(worker: WorkerLoad, demand: Demand): boolean {
     const { meanRate } = this.#forecast
     const duration = this.#forecast.lineOf(worker.wid)?.record.pace?.duration ?? 0
+    // `meanRate` is 1 / duration averaged over all workers, so the product is this one's slowdown.
     if (duration <= SLACK || duration * meanRate <= SLOW_FACTOR) return false
+    // Over the faster workers so far: their total tasks per millisecond, their longest time for one
+    // task, and the earliest time at which one of them would be overdue.
     let rate = 0
     let latency = 0
     let until = Number.POSITIVE_INFINITY
@@ -47,6 +54,7 @@ export class TailRule {
       const line = this.#forecast.lineOf(other.wid)
       const pace = line?.record.pace
       if (line === undefined || pace === undefined || pace.duration * SLOW_FACTOR > duration) continue
+      // Skip workers whose last run of this handler failed (`row` counts consecutive failures).
       if (!canDo(other, demand) || (other.failures.get(demand.name)?.row ?? 0) > 0) continue
       const [oldest] = line.runs.values()
       const overdueAt = (oldest?.startsAt ?? this.#now) + SLOW_FACTOR * pace.duration + SLACK

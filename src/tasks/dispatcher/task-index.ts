@@ -7,8 +7,10 @@ import { Heap } from './heap.ts'
 import { ReadyTasks } from './ready-tasks.ts'
 
 /**
- * The state of a task as the dispatcher sees it. `unknown` means that its record must be read
- * first.
+ * The state of a task as the dispatcher sees it. A `waiting` task needs only a worker, a `delayed`
+ * one waits for its start time, and a `blocked` one for its dependencies. A `running` task has a
+ * *lease*, the znode that assigns it to a worker. `unknown` means that its record must be read
+ * first. In the stored record (`facts.state`), all five are `wait`.
  */
 type TaskStage = 'waiting' | 'delayed' | 'blocked' | 'running' | 'unknown' | 'done' | 'failed' | 'cancelled'
 
@@ -17,7 +19,10 @@ interface Task {
   stage: TaskStage
   /** Incremented with each stage change, which marks the task's older heap entries as stale. */
   stamp: number
-  /** True between two attempts. */
+  /**
+   * True between two attempts. An *ordered* group (one that runs its tasks strictly one after
+   * another) starts no new task meanwhile.
+   */
   isBetween: boolean
   /** For a blocked task, the id of one dependency that has not ended. */
   blockedBy?: string
@@ -56,6 +61,7 @@ const COLLECTED_MIN = 2048
  * task.
  */
 export class TaskIndex {
+  /** The `waiting` tasks, in the order in which they should start. */
   readonly ready = new ReadyTasks()
   readonly #tasks = new Map<string, Task>()
   readonly #dependencies = new Dependencies()
@@ -90,6 +96,7 @@ export class TaskIndex {
   #hopeless = new Map<string, Hopeless>()
   #now = 0
 
+  /** Returns the collection for the retention class of this ended task. */
   #endedLike({ state, keepsFiles }: TaskFacts): EndedTasks {
     return this.#ended[state === 'failed' ? state : keepsFiles ? 'withFiles' : 'others']
   }
@@ -98,6 +105,7 @@ export class TaskIndex {
     return this.#tasks.get(id)?.facts ?? null
   }
 
+  /** Adds or updates a task, and re-evaluates its dependents. Outdated facts are ignored. */
   put(facts: TaskFacts, hasLease: boolean): void {
     const known = this.#tasks.get(facts.id)
     if (known !== undefined && known.facts.czxid === facts.czxid && known.facts.mzxid > facts.mzxid) return
@@ -107,14 +115,17 @@ export class TaskIndex {
       this.#collected.delete(facts.id)
       this.#count.unknown++
     }
+    // Leave the old stage while the old facts are still in place, so that its counts are undone.
     this.#setStage(task, 'unknown')
     const isRevived = task.facts.state !== 'wait' && facts.state === 'wait'
     task.facts = facts
+    // Register the task's dependencies or, if it has ended, let go of them.
     this.#release(this.#dependencies.put(facts))
     this.#place(task, hasLease)
     if (facts.state !== 'wait' || isRevived) this.#recheckWaiting(facts.id, isRevived)
   }
 
+  /** Forgets a task that does not exist. Its dependents stop waiting for it. */
   remove(id: string): void {
     const task = this.#tasks.get(id)
     if (task !== undefined) {
@@ -171,6 +182,7 @@ export class TaskIndex {
     return task !== undefined && task.facts.state !== 'wait'
   }
 
+  /** Moves the task to a stage, and updates the counts of the stages and of the task's group. */
   #setStage(task: Task, stage: TaskStage): void {
     const { facts } = task
     const hasBegun = facts.state === 'wait' && (facts.attempt > 0 || task.stage === 'running')
@@ -179,6 +191,7 @@ export class TaskIndex {
     // start.
     if (isBetween && !task.isBetween) this.ready.changeBetween(facts.group, 1)
     if (task.stage === 'running') this.ready.stopped(facts.group)
+    // The stage equals the stored state only for an ended task, which now leaves its collection.
     if (task.stage === facts.state) this.#endedLike(facts).remove(facts)
     this.#count[task.stage]--
     this.#count[stage]++
@@ -189,6 +202,10 @@ export class TaskIndex {
     task.isBetween = isBetween
   }
 
+  /**
+   * Derives the task's stage from its facts, lease, dependencies and due time, and puts it into the
+   * matching collection.
+   */
   #place(task: Task, hasLease: boolean): void {
     const { facts } = task
     if (facts.state !== 'wait') {
@@ -250,6 +267,7 @@ export class TaskIndex {
     return this.#delayed.peek()?.facts.due ?? null
   }
 
+  /** Returns the ids of the dependencies whose records must be read. Each is returned once. */
   takeReads(): readonly string[] {
     const reads = [...this.#reads].filter((id) => !this.#tasks.has(id))
     this.#reads = new Set()

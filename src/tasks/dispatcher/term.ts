@@ -27,18 +27,27 @@ const LOAD_BATCH_SIZE = 256
 
 /**
  * The I/O of one dispatcher's *term*: the time for which it is in charge of a queue. It loads the
- * queue's znodes into the DispatcherState, and commits the orders that the state returns. Each
- * transaction begins with the *fence*, a version check of the znode `ctl` that fails once another
- * dispatcher is elected. A *lease* is the znode, in a worker's *mailbox*, that assigns it one
- * attempt.
+ * queue's znodes into the DispatcherState, and commits the *orders* (writes) that the state
+ * returns. Each transaction begins with the *fence*, a version check of the znode `ctl` that fails
+ * once another dispatcher is elected. A *record* is a task's znode. A *lease* is the znode that
+ * assigns one attempt to the worker `wid`, and lives under that worker's *mailbox* znode.
+ *
+ * In the leader's process (where `context.nodeAt` reads the tree directly), the state learns of
+ * changes when they are *prepared*: ordered, but not yet committed. It is then ahead of reads, so a
+ * read that must be current follows `untilApplied`.
  */
 export class Term {
   readonly #context: DispatcherContext
   readonly #paths: QueuePaths
   readonly #number: number
   readonly state: DispatcherState
+  /** Stores the usage of the rate limits, in the same transactions as the assignments. */
   readonly #rates: StoredRates
   readonly #failed: (error: unknown) => void
+  /**
+   * Its `commit` resolves with null on success, or with the index of the refused operation.
+   * `commitOptional` resolves with true on success, and tolerates quota and permission errors.
+   */
   readonly #termClient: TermClient
   readonly schedules: ScheduleRunner
   /**
@@ -46,8 +55,9 @@ export class Term {
    * in any transaction.
    */
   #leaderAhead = Number.NEGATIVE_INFINITY
+  /** Translates znode changes into calls of the state. */
   readonly #facts: PreparedFacts
-  /** Set by `load`. */
+  /** The zxid and time of this term's election. Set by `load`. */
   start: TermStart = { zxid: ZXID_NONE, at: 0 }
 
   /** `failed` is called with an error that ends the term, where no caller waits for it. */
@@ -77,6 +87,7 @@ export class Term {
     const others: PreparedChange[] = []
     for (const change of this.#facts.learn(changes)) {
       const place = this.#paths.parse(change.path)
+      // A record's change is returned only if it cannot be applied without reading the record.
       if (place.kind === 'record') this.readTask(place.id).catch(this.#failed)
       else others.push(change)
     }
@@ -118,6 +129,7 @@ export class Term {
     for (const wid of mailboxes) if (!alive.has(wid)) this.state.workerGone(wid)
     const schedules = await this.#termClient.childrenOf(this.#paths.schedules)
     await Promise.all(schedules.map((sid) => this.schedules.read(sid)))
+    // Records are spread over hash-sharded parent znodes, the *buckets*.
     const buckets = await this.#termClient.childrenOf(this.#paths.tasks)
     const inBuckets = await Promise.all(
       buckets.map((bucket) => this.#termClient.childrenOf(`${this.#paths.tasks}/${bucket}`)),
@@ -204,6 +216,7 @@ export class Term {
     if (node === null) return this.state.noRecord(id)
     const record = readRecord(node.data)
     if (record === null) return this.state.noRecord(id)
+    // Cap the times from before this term, which another leader's clock may have put in the future.
     const stat = inTerm(this.start, node.stat)
     this.#sawTime(stat.mtime)
     this.state.record(factsOf(id, record, stat))
@@ -219,8 +232,10 @@ export class Term {
     const refused = await this.#termClient.commit([...ops, ...this.#rates.changes(this.now())])
     if (refused === null) return true
     for (const assign of assigns) this.state.notAssigned(assign)
+    // `at` is the assignment whose operation was refused.
     const { at, isLeaseRefused } = transitions.refusedAssign(assigns, refused)
     if (this.#rates.isOpen || isLeaseRefused) await this.#termClient.untilApplied()
+    // The transaction may also have been meant to create znodes for rate counters.
     await this.#rates.readShards()
     // A worker without a mailbox cannot get tasks.
     if (at !== undefined && isLeaseRefused && (await this.#termClient.get(this.#paths.mailbox(at.wid))) === null)
@@ -230,7 +245,8 @@ export class Term {
 
   /**
    * Deletes the lease of a dead worker. Its task waits again, or fails if it has exceeded
-   * `maxCrashes`. A prefetched lease that has not started does not count as a crash.
+   * `maxCrashes`. A *prefetched* lease (assigned before a slot was free) that has not started does
+   * not count as a crash.
    */
   async revoke(lease: TaskLease): Promise<void> {
     await this.#termClient.untilApplied()
@@ -259,6 +275,7 @@ export class Term {
     )
   }
 
+  /** Creates the znode that asks an idle worker to duplicate another worker's late run. */
   async speculate(speculation: Speculation): Promise<void> {
     const isCreated = await this.#termClient.commitOptional(
       transitions.speculate(this.#paths, this.#number, speculation),
@@ -266,11 +283,13 @@ export class Term {
     if (!isCreated) this.state.speculations.gone(speculation)
   }
 
+  /** Deletes the znode of a speculative run, which makes its worker abort it. */
   async abort(speculation: Speculation): Promise<void> {
     const path = this.#paths.speculation(speculation)
     await this.#termClient.commitOptional([transitions.fence(this.#paths, this.#number), { op: 'delete', path }])
   }
 
+  /** Writes a stop request into the lease of a task that has ended, such as a cancelled one. */
   stop(lease: TaskLease): Promise<void> {
     return this.#writeLease(lease, transitions.stop(this.#paths, this.#number, lease))
   }
@@ -283,6 +302,7 @@ export class Term {
     await this.#termClient.commit(transitions.deleteMailbox(this.#paths, this.#number, wid))
   }
 
+  /** Garbage-collects ended tasks, and then their deduplication keys. */
   async collect(ended: readonly TaskFacts[]): Promise<void> {
     const refused = await this.#termClient.commit(transitions.collect(this.#paths, this.#number, ended))
     if (refused !== null) await this.readTasks(ended.map(({ id }) => id))

@@ -7,9 +7,10 @@ import type { DispatcherContext, QueueContext, WatchHandlers } from '../queue-co
 import { QueuePaths, queueOf, recordOfLease } from '../queue-paths.ts'
 
 /**
- * Builds the context for a dispatcher outside the leader's process, as with ZooKeeper servers. It
- * emulates the leader's change feed with a recursive watch and a read of each changed node. The
- * dispatcher gets the same changes, but only after they are committed.
+ * Builds the context for a task dispatcher outside the leader's process, as with ZooKeeper servers.
+ * In that process, `followPrepared` reports each change with its data before it is committed. This
+ * emulates it with a recursive watch and a read of each changed node, so the dispatcher gets the
+ * same changes, but only after they are committed.
  */
 export const watchQueues = (context: QueueContext): DispatcherContext => ({
   ...context,
@@ -33,6 +34,7 @@ async function follow(
   }
   const listen = async (): Promise<void> => {
     for await (const { type, path, zxid } of notices) {
+      // `resync` means that events were missed, so the dispatcher must reload its queues.
       if (type === 'resync') missed()
       else if (type === 'lost' || type === 'resumed') continue
       // Events that arrive during a read are collected into the next batch.
@@ -53,8 +55,8 @@ const KINDS = {
 async function readChanges(client: ZnodeClient, events: readonly WatchEvent[]): Promise<readonly PreparedChange[]> {
   const latest = new Map(events.map((event) => [event.path, event]))
   for (const { type, path, zxid } of events) {
-    // When a lease is deleted, also read its task's record. It has the run's outcome, and may have
-    // changed in the same transaction.
+    // When a lease (the znode that assigns a task to a worker) is deleted, also read its task's
+    // record. It has the run's outcome, and may have changed in the same transaction.
     const record = type === 'NodeDeleted' ? recordOfLease(path) : null
     if (record !== null && !latest.has(record)) latest.set(record, { type: 'NodeDataChanged', path: record, zxid })
   }
@@ -68,6 +70,8 @@ async function readChanges(client: ZnodeClient, events: readonly WatchEvent[]): 
  */
 async function readChange(client: ZnodeClient, { type, path, zxid }: WatchEvent): Promise<PreparedChange | null> {
   const { kind } = new QueuePaths(queueOf(path) ?? '').parse(path)
+  // For other nodes, the path and the type of change suffice. (`poke` is the node that clients
+  // write to request fresh statistics.)
   const isRead = kind === 'record' || kind === 'worker' || kind === 'config' || kind === 'poke'
   if (type === 'NodeDeleted' || !isRead) return { kind: KINDS[type], path, data: null, version: 0, zxid, time: 0 }
   const node = await readNode(client, path).catch((error: unknown) => {

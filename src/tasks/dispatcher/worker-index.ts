@@ -9,11 +9,17 @@ interface Worker extends WorkerLoad {
   readonly offers: number
   labels: WorkerRecord['labels']
   names: ReadonlySet<string>
+  /** A counter that the worker increments to retry tasks that it temporarily could not run. */
   edition: number
+  /** Recent failures by task name. */
   readonly failures: Map<string, Failures>
+  /** The version of its znode. */
   version: number
+  /** The number of tasks assigned to it. */
   used: number
+  /** The sequence number of its latest assignment, which breaks ties between equal workers. */
   served: number
+  /** Its measured speed: 1 is the mean of all workers, 2 is twice as fast. */
   speed: number
   /**
    * False if the dispatcher had to end one of this worker's runs, and the worker has not written
@@ -75,6 +81,10 @@ export class WorkerIndex {
     return this.#open
   }
 
+  /**
+   * Adds a worker or updates it from its znode, keeping its measurements. An older version is
+   * ignored, and a newer one makes the worker responsive again.
+   */
   put(wid: string, record: WorkerRecord, version: number, used: number): void {
     const known = this.#workers.get(wid)
     if (known !== undefined && known.version > version) return
@@ -149,6 +159,8 @@ export class WorkerIndex {
   failed(wid: string, name: string, now: number): void {
     const worker = this.#workers.get(wid)
     if (worker === undefined) return
+    // Pass on the other workers' failures, which show whether this worker or the tasks are at
+    // fault.
     const elsewhere: (Failures | undefined)[] = []
     for (const other of this.#workers.values()) {
       if (other !== worker && other.names.has(name)) elsewhere.push(other.failures.get(name))
@@ -158,7 +170,10 @@ export class WorkerIndex {
     failures.add(elsewhere, now)
   }
 
-  /** Records a successful run of a task called `name` that took `duration` milliseconds. */
+  /**
+   * Records a successful run of a task called `name` that took `duration` milliseconds. It ends the
+   * worker's series of failures, and updates its speed relative to the mean for that name.
+   */
   succeeded(wid: string, name: string, duration: number): void {
     const worker = this.#workers.get(wid)
     if (worker === undefined) return
