@@ -37,6 +37,7 @@ export interface AttemptPlan {
    * batch by itself.
    */
   readonly hasSchema: (name: string) => boolean
+  /** Caches each job's `shared` value, which all its items receive besides their own input. */
   readonly sharedValues: SharedValues
   /**
    * Called after a successful run with its handler's duration and the time of its file transfers,
@@ -45,7 +46,10 @@ export interface AttemptPlan {
   readonly onResult: (duration: number, transfers: number) => void
 }
 
-/** The part of a handler's context that is derived from the lease. */
+/**
+ * The part of a handler's context that is derived from the lease, the znode that assigns this
+ * attempt to the worker.
+ */
 export type RunContext = Omit<TaskContext, 'checkpoint' | 'index' | 'shared' | 'after'>
 
 /** A task that waits for a job polls with a growing delay between these bounds, in milliseconds. */
@@ -54,8 +58,12 @@ const LOOK_AFTER_MAX = 3000
 const LOOK_GROWTH = 1.25
 
 /**
- * The part of a TaskRun that deals with values: it fetches the input, calls the handler, and stores
- * the result. The task may be a *batch*, which holds several items of a job (`queue.map`).
+ * The part of a task's run that deals with values: it fetches the input, calls the handler, and
+ * stores the result. It returns an *outcome*: a function that computes the task's new record, and
+ * further operations (`also`) for the same transaction.
+ *
+ * A *job* (`queue.map`) runs one handler over many inputs, its *items*. The task may be a *batch*,
+ * which holds several items and moves those that it does not finish into new tasks.
  */
 export class Attempt {
   readonly #run: { readonly queue: QueueContext; readonly paths: QueuePaths; readonly task: RunContext }
@@ -87,14 +95,20 @@ export class Attempt {
    */
   withoutHandler(): Promise<Outcome | null> | Outcome | null {
     const [range, record] = [this.#range, this.#record]
+    // An ordinary task has the revision label if, among other reasons, it depends on a job. The
+    // dispatcher cannot tell when a job has ended, so the worker checks.
     if (range === null) return record.after.length > 0 && hasRevisionLabel(record.requires) ? this.#checkJobs() : null
     if (range.count === 1 || record.fails + record.crashes === 0) return null
-    // The batch failed or crashed as a whole, and the faulty item is unknown. Split it into single
-    // items.
+    // The batch failed or crashed as a whole, and the faulty item is unknown. Complete it with no
+    // results, and add a task for each item (which is what the null duration asks for).
     const rest = passOnRest(this.#run, { range, record, by: this.#by }, { values: [] }, null)
     return this.#done(itemValue('[]'), rest, 0)
   }
 
+  /**
+   * Returns null if the jobs that the task depends on allow it to run. Otherwise the outcome fails
+   * the task or, if a job is still open, requeues it with a delay.
+   */
   async #checkJobs(): Promise<Outcome | null> {
     const why = await checkJobs(this.#run.queue, this.#run.paths, this.#record)
     if (why === null) return null
@@ -120,13 +134,16 @@ export class Attempt {
     const { valueLimit, sharedValues, onResult } = this.#plan
     const since = clock.now()
     const shared = range === null ? undefined : await sharedValues.of(run, range)
+    // An UnfetchedValue is an input with files, which may have to come from another browser.
     const given = input instanceof UnfetchedValue ? await fetchInput(run, input.value) : input
     const after = async (): Promise<unknown[]> => (range ? [] : resultsOfAfter(queue, paths, record, task.signal))
     const context = Object.assign(task, { checkpoint, shared, after, index: range?.first })
     const fetchedAt = clock.now()
     const items = range !== null && range.count > 1 ? await this.#runItems(handler, range, given, context) : null
+    // Serialize the result. Blobs and large binary data are split off as `sent.files`.
     const sent = toOutgoing('result', items?.values ?? (await handler(given, context)), valueLimit)
     const handledAt = clock.now()
+    // Operations that add new tasks for the items that the batch did not finish.
     const rest = range && items ? passOnRest(run, { range, record, by: this.#by }, items, handledAt - fetchedAt) : []
     const own = [...also, ...rest]
     if (sent.files.length === 0) {
@@ -134,6 +151,7 @@ export class Attempt {
       return this.#done(sent.value(), own, items?.values.length)
     }
     release()
+    // The last browser in `near` added the task, and preferably gets the second copy of the files.
     const { value, ops, mayBecomeUnreachable } = await storeResult(run, sent, record.near?.at(-1))
     onResult(handledAt - since, fetchedAt - since + clock.now() - handledAt)
     // Keep the input for a rerun only if there are no extra operations, which a rerun would commit
@@ -142,6 +160,10 @@ export class Attempt {
     return this.#done(value, [...own, ...ops], items?.values.length, keepsInput)
   }
 
+  /**
+   * Runs a batch's items on the guest, in a Web Worker or in the page, until one fails or the time
+   * budget is spent. The outcome has `failed` only if the item itself is to blame.
+   */
   async #runItems(
     handler: Handler<unknown, unknown>,
     range: ItemRange,
@@ -160,10 +182,12 @@ export class Attempt {
       : pool.runItems(name, items, context))
     const { values, failed } = outcome
     if (failed === undefined) return outcome
+    // True if the run was aborted, or the guest or Web Worker handed the task back.
     const isTakenBack = context.signal.aborted || isInstance(failed.error, GivenBackError)
     // Drop the failure, which splits the batch: an item that fails on a guest must not block the
     // others.
     if (guest !== undefined && !isTakenBack) return { values }
+    // `unfitOf` recognizes errors that mean this worker cannot run the task, such as missing code.
     const isOwn = isTakenBack || unfitOf(failed.error, value) !== null
     if (!isOwn) return outcome
     // The worker is at fault, not the item. The item moves to a new task or, if there are no

@@ -32,7 +32,9 @@ export function shareCores(id: string, signal: AbortSignal, onShare: (slots: num
     if (signal.aborted) return
     const names = held.flatMap(({ name = '', mode }) => (mode === 'exclusive' && name.startsWith(PREFIX) ? name : []))
     const all = [...new Set([own, ...names])].sort()
+    // Divide evenly. The remainder goes to the workers whose lock names sort first.
     onShare(Math.max(1, Math.ceil((cores - all.indexOf(own)) / all.length)))
+    // A shared request for another worker's lock is granted when that worker leaves. Then recount.
     for (const name of all) {
       if (watched.has(name)) continue
       watched.add(name)

@@ -25,6 +25,9 @@ import { UnfitError } from './unfit-error.ts'
  * If no open browser has an input file, the task should wait in the queue instead of occupying a
  * slot. So the worker returns the task with a delay. It does the same if its browser has no space
  * for the files. Neither case uses up a retry.
+ *
+ * A run's *lease* is the znode at `task.token.path` that assigns the attempt to this worker. The
+ * task's *record* is its own znode.
  */
 
 /** The run whose files are fetched or stored. */
@@ -39,7 +42,7 @@ export interface StoredResult {
   readonly value: Value
   /** Operations that must be committed together with the task's completion. */
   readonly ops: readonly Op[]
-  /** True if neither a gateway nor the browser that added the task has the files. */
+  /** True if neither an always-on gateway nor the browser that added the task has the files. */
   readonly mayBecomeUnreachable: boolean
 }
 
@@ -58,6 +61,7 @@ async function withoutBlame<T>(run: FileRun, files: Promise<T>): Promise<T> {
     }
     // Rethrow if the value itself is invalid, or the run has ended.
     if (hasCode(error, 'TooLarge', 'BadArguments', 'Unsupported') || run.task.signal.aborted) throw error
+    // This returns the task too, and keeps it away from this worker for a while (`true`).
     throw new UnfitError(`its files cannot be stored: ${(error as Error).message}`, true)
   }
 }
@@ -69,6 +73,8 @@ async function withoutBlame<T>(run: FileRun, files: Promise<T>): Promise<T> {
 export async function fetchInput(run: FileRun, value: Value): Promise<unknown> {
   if (!hasFiles(value)) return fromValue(value)
   let waiting = new AbortController()
+  // Called with the files that no open browser has. Each call restarts the countdown to returning
+  // the task, and an empty list cancels it.
   const onWaiting = ([missing]: readonly FilePart[]): void => {
     waiting.abort()
     waiting = new AbortController()
@@ -98,6 +104,8 @@ export async function storeResult(
   const owner = paths.record(task.id)
   const uploads: Upload[] = []
   const dropAll = (): Promise<unknown> => Promise.all(uploads.map((upload) => upload.drop()))
+  // Store each file in this browser, and copy it to a second one. Until the task's completion
+  // refers to an upload, an ephemeral znode (its *reservation*) protects it from cleanup.
   const storing = new FileSteps(sent.files).each(task.signal, async (at, { signal }) => {
     const upload = await Upload.store(parts, sent.files[at]?.content as Blob, { signal })
     uploads[at] = upload
@@ -145,6 +153,7 @@ const MISSING_FILE = 'FileAway'
 export const lacksFiles = ({ state, delay, failure }: TaskRecord): boolean =>
   state === 'wait' && delay > 0 && failure?.name === MISSING_FILE
 
+/** Returns the record of a task that is requeued with a backoff, with `message` as the reason. */
 function waitingRecord(record: TaskRecord, message: string): TaskRecord {
   const delay = lacksFiles(record) ? backoff(record.delay, 1, RETRY_AFTER_MAX) : RETRY_AFTER
   const returned = givenBackRecord(record, delay)
@@ -163,7 +172,7 @@ async function giveBackAfter(
   wait: number = WAIT_FOR_FILE,
 ): Promise<void> {
   const lease = paths.parse(token.path)
-  // A speculative run has no lease of its own to return.
+  // A speculative run, which duplicates another worker's run, has no lease of its own to return.
   if (lease.kind !== 'lease' || lease.wid !== worker) return
   for (let hasWaited = false; ; hasWaited = true) {
     const node = await readNode(client, paths.record(id))
@@ -174,6 +183,7 @@ async function giveBackAfter(
       // Act before the attempt times out, which would count as a failure.
       await sleep(clock, record.timeout > 0 ? Math.min(wait, record.timeout / 2) : wait, signal)
     }
+    // One transaction deletes the lease (operation 0) and writes the record.
     const returned = settleRun(paths, lease, node.stat.version, waitingRecord(record, why), [])
     try {
       // While disconnected, the transaction stays queued. If the file arrives meanwhile, the signal

@@ -8,6 +8,7 @@ interface Part {
   readonly reject: (error: unknown) => void
 }
 
+/** The dependencies of a GroupCommit. `nextTurn` calls `act` in a later turn of the event loop. */
 interface GroupCommitParts {
   readonly clock: Clock
   readonly nextTurn: (act: () => void) => void
@@ -72,6 +73,7 @@ export class GroupCommit {
     this.#isScheduled = false
     this.#stopLingering?.()
     this.#stopLingering = null
+    // Split the parts into transactions of at most PARTS_MAX parts and BYTES_MAX bytes.
     for (let from = 0; from < parts.length; ) {
       let to = from
       for (let bytes = 0; to < parts.length && to < from + PARTS_MAX; to++) {

@@ -1,7 +1,8 @@
 /*
- * The worker's support for jobs (`queue.map`) and for task dependencies (`after`). A job's items
- * are packed into *batches*: tasks that hold a range of items. A batch runs items until its time
- * budget is spent, and passes the remaining items on to new tasks.
+ * The worker's support for jobs and for task dependencies (`after`). A *job* (`queue.map`) runs one
+ * handler over many inputs, its *items*. They are packed into *batches*: tasks that hold a range of
+ * items. A batch runs items until its time budget is spent, and passes the remaining items on to
+ * new tasks.
  */
 import type { Op } from '../../client/api.ts'
 import { randomFraction } from '../../recipes/context.ts'
@@ -31,7 +32,7 @@ import { SHARED_KEPT } from './pool-message.ts'
 import type { ItemsOutcome } from './run-items.ts'
 import { CHECKPOINT_BYTES } from './run-journal.ts'
 
-/** An LRU cache of the jobs' `shared` values, which all items of a job receive. */
+/** An LRU cache of the jobs' `shared` values: the common input that all items of a job receive. */
 export class SharedValues {
   /** Keyed by the id prefix of the job's tasks, the most recently used last. */
   readonly #values = new Map<string, unknown>()
@@ -40,6 +41,7 @@ export class SharedValues {
     const values = this.#values
     let fetched = values.get(prefix)
     if (!values.has(prefix)) {
+      // The value is stored in the job's *head*, the task record that has the job's id.
       const head = readRecord((await readNode(run.queue.client, run.paths.record(job)))?.data ?? null)
       if (head === null) throw new NonRetryable(`the job ${job} was deleted`)
       fetched = await fetchInput(run, head.value)
@@ -68,9 +70,9 @@ const PARTS_MAX = 32
 export const budgetOf = ({ timeout }: TaskRecord): number => (timeout > 0 ? Math.min(BATCH_MS, timeout / 4) : BATCH_MS)
 
 /**
- * Returns the operations that add new tasks for the items of a batch that have no result. `took` is
- * the run's duration in milliseconds, or null if the batch failed or crashed as a whole. In that
- * case each item gets its own task.
+ * Returns the operations that add new tasks for the items of a batch that have no result. `by`
+ * identifies the run. `took` is its duration in milliseconds, or null if the batch failed or
+ * crashed as a whole. In that case each item gets its own task.
  */
 export function passOnRest(
   { queue: { client, random }, paths }: Pick<FileRun, 'queue' | 'paths'>,
@@ -80,9 +82,11 @@ export function passOnRest(
 ): readonly Op[] {
   const { range, record, by } = batch
   if (values.length === range.count) return []
+  // The record of a task with one item, as a template, and the serialized inputs of all items.
   const [single, texts] = [singleOf(record), itemTexts(record.value)]
   const ops: Op[] = []
   let at = values.length
+  // Adds a task for the next `count` items. `needBuckets` creates its parent znode if necessary.
   const add = (count: number, change = (part: TaskRecord): TaskRecord => part): void => {
     const [first, part] = [range.first + at, texts.slice(at, at + count)]
     const id = idOfRange({ prefix: range.prefix, first, count: part.length })
@@ -90,6 +94,7 @@ export function passOnRest(
     ops.push(...passOn(paths, id, change(recordOfItems(single, first, part))))
     at += part.length
   }
+  // The failed item gets its own task, which starts with that failure counted as an attempt.
   if (failed !== undefined) {
     const checkpoint = toJsonPart('checkpoint', failed.checkpoint, CHECKPOINT_BYTES)
     const { error } = failed
@@ -98,6 +103,7 @@ export function passOnRest(
     )
   }
   const rest = range.count - at
+  // How many items fit into one time budget, at the speed of this run.
   const fitting = took === null ? 1 : Math.max(rest / PARTS_MAX, (budgetOf(record) * at) / Math.max(took, 1))
   // After a failure, split into at least two parts, so that many failures need only a few rounds.
   const size = Math.max(1, Math.floor(Math.min(fitting, failed === undefined ? rest : Math.ceil(rest / 2))))
@@ -156,6 +162,7 @@ export async function checkJobs(
         isOpen ||= readRecord(node?.data ?? null)?.state === 'wait'
       },
     )
+    // Only if none of the last tasks is unfinished, read the progress of the whole job.
     if (isOpen) return waits
     const { total, open, done, inputs } = await job.progress()
     if (open > 0 || inputs === 'adding') return waits

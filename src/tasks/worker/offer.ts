@@ -17,8 +17,9 @@ const TRY_AGAIN_AFTER = 10_000
 const TRY_AGAIN_AFTER_MAX = 300_000
 
 /**
- * The capacity that a task worker currently offers to the dispatcher. Pausing, the Web Worker pool
- * and stuck handlers all affect it. It outlives sessions, as handlers and Web Workers do.
+ * The capacity that a task worker currently offers to the dispatcher, in *slots* (concurrent
+ * tasks). Pausing, the Web Worker pool and stuck handlers all affect it. It outlives sessions, as
+ * handlers and Web Workers do.
  */
 export class Offer {
   readonly #clock: Clock
@@ -39,6 +40,7 @@ export class Offer {
   edition = 0
   #tryAgainAfter = TRY_AGAIN_AFTER
   #editionSince = Number.NEGATIVE_INFINITY
+  /** True from `unfitForNow` until `edition` is incremented. */
   #isUnfit = false
   readonly #timers = new Set<() => void>()
   #isClosed = false
@@ -85,6 +87,7 @@ export class Offer {
     this.#changed()
   }
 
+  /** The configured slots, limited by the pool, minus those of stuck handlers. Ignores a pause. */
   get slots(): number {
     return Math.max(0, Math.min(this.#slots, this.#pool?.capacity ?? this.#slots) - this.#kept)
   }

@@ -42,6 +42,7 @@ export class PaceMeter {
    */
   ran(ms: number, transfers = 0): boolean {
     const files = Math.min(transfers, TRANSFERS_MAX)
+    // Both averages are exponential: each sample has a weight of 1/4.
     this.#transfers = this.#duration === null ? files : this.#transfers + (files - this.#transfers) / 4
     const mean = this.#duration ?? ms
     // The sample is capped, because one long task is a poor predictor of the next ones.

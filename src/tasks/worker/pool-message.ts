@@ -14,7 +14,10 @@ export const PROGRESS_DROPPED =
 /** A page and each of its Web Workers cache the `shared` values of this many jobs. */
 export const SHARED_KEPT = 4
 
-/** The job data for a run whose task is part of a job (`queue.map`). */
+/**
+ * The job data for a run whose task is part of a *job* (`queue.map`), which runs one handler over
+ * many items. `shared` is the common input of all items, and `index` the position of this item.
+ */
 export interface PoolJob {
   /**
    * The cache key of the job's `shared` value, which is sent only if the Web Worker does not have
@@ -41,14 +44,14 @@ export type ToPool =
       readonly worker?: string
       /** Set if the page accepts `files` with a result. Older versions do not. */
       readonly takesFiles?: true
-      /** Set if the page answers `after` requests. */
+      /** Set if the page answers `after` requests, which ask for the results of dependencies. */
       readonly knowsAfter?: true
       readonly token: FencingToken
       readonly checkpoint: unknown
       readonly job?: PoolJob | undefined
     }
   | { readonly kind: 'abort'; readonly code: RunEnd; readonly message: string }
-  /** The answer to `save` or `after`. */
+  /** The answer to the `save` (store a checkpoint) or `after` request with this `call` number. */
   | { readonly kind: 'saved'; readonly call: number; readonly failure: TaskFailure | null; readonly value?: unknown }
 
 /**
@@ -79,6 +82,7 @@ export type FromPool =
   | ({
       readonly kind: 'done'
       readonly output: unknown
+      /** Operations to commit in the same transaction as the result. */
       readonly also: readonly Op[]
       /** The Blobs and bytes of the output. Its text refers to them by number. */
       readonly files?: readonly unknown[]
@@ -89,6 +93,7 @@ export type FromPool =
 
 export interface PoolFailure {
   readonly failure: TaskFailure
+  /** True if the task must not be retried. */
   readonly isFinal?: boolean
 }
 

@@ -45,6 +45,7 @@ export function decode(value: unknown, isText = false, files: readonly unknown[]
   }
 }
 
+/** Creates the WorkerFailed error. `why` continues its sentence. */
 export const failed = (why: string): KeeperError =>
   new KeeperError('WorkerFailed', `a Worker with task handlers ${why}`)
 
@@ -61,13 +62,19 @@ export class PoolWorker {
    * The task names that the module has handlers for. Rejects with WorkerFailed if it does not load.
    */
   readonly names: Promise<readonly string[]>
+  /** Handles the Web Worker's messages: first while it loads, then for the current run. */
   #onMessage: (message: FromPool) => void = () => {}
+  /** Rejects what is pending: `names` while it loads, then the current run. */
   #fail: (error: Error) => void = () => {}
+  /**
+   * What the Web Worker's version supports: announcing that it closes itself, and (`#knowsJobs`)
+   * running the items of a *job*, which applies one handler to many inputs.
+   */
   #tellsEnd = false
   #knowsJobs = false
   /**
-   * The keys of the jobs' `shared` values that the Web Worker has cached, the most recently used
-   * last.
+   * The keys of the jobs' `shared` values (the common input of a job's items) that the Web Worker
+   * has cached, the most recently used last.
    */
   readonly #shared = new Set<string>()
   isLoaded = false
@@ -120,13 +127,15 @@ export class PoolWorker {
     worker.addEventListener('error', (event) => {
       event.preventDefault()
       const error = failed(`failed: ${event.message ?? 'its module could not be loaded'}`)
+      // Code left behind by an earlier run may be the cause, so only a first run is blamed.
       this.end(this.runs > 1 ? new GivenBackError(error.message) : error)
     })
   }
 
   /**
    * Handles a Web Worker that ended without an error. If it had earlier runs, code that they left
-   * behind may have closed it, so the task is simply requeued.
+   * behind may have closed it, so the task is simply requeued. During its first run, the task goes
+   * to other workers. If it had not loaded yet, loading fails.
    */
   #closed(why: string): void {
     const { message } = failed(why)
@@ -144,6 +153,11 @@ export class PoolWorker {
     this.#fail = () => {}
   }
 
+  /**
+   * Returns the job data for a `run` message, or undefined if the task is not part of a job. This
+   * side manages the Web Worker's LRU cache: it sends `shared` only on a miss, and names the key to
+   * evict in `forget`.
+   */
   #jobOf({ id, index, shared }: TaskContext, items: Items | undefined): PoolJob | undefined {
     if (index === undefined) return undefined
     if (!this.#knowsJobs) throw new UnfitError('its Web Worker runs the previous release, which has no jobs')
@@ -162,6 +176,11 @@ export class PoolWorker {
     if (failure !== undefined && breaksWorker(failure)) this.end(failed(`was terminated after ${failure.name}`))
   }
 
+  /**
+   * Runs a task, or a batch of a job's `items`, in the Web Worker. Resolves with its `done`
+   * message, and rejects with the handler's error or if the Web Worker ends. Meanwhile it forwards
+   * the abort signal, and serves the handler's calls on `context`.
+   */
   async run(name: string, input: unknown, context: TaskContext, items?: Items): Promise<RunDone> {
     const { id, attempt, worker, token, checkpoint, signal } = context
     const post = (message: ToPool): void => this.#worker.postMessage(message)
@@ -169,6 +188,7 @@ export class PoolWorker {
     const job = this.#jobOf(context, items)
     this.runs++
     return new Promise<RunDone>((resolve, reject) => {
+      // These cancel the timers for ABORT_GRACE and SILENT_MAX.
       let grace = (): void => {}
       let silence = (): void => {}
       const abort = (): void => {
@@ -179,6 +199,7 @@ export class PoolWorker {
           this.end(failed('was terminated: its run did not end after its signal had aborted')),
         )
       }
+      // Restarts the silence timer.
       const listen = (): void => {
         silence()
         if (!this.#tellsEnd) silence = this.#clock.after(SILENT_MAX, () => this.#closed('does not answer'))
@@ -239,6 +260,9 @@ export class PoolWorker {
     }
   }
 
+  /**
+   * Performs a request of the Web Worker, and posts its result or error under the `call` number.
+   */
   #answer(call: number, post: (message: ToPool) => void, act: () => Promise<unknown>): void {
     act()
       .then((value) => post({ kind: 'saved', call, failure: null, value }))

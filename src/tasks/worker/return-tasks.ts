@@ -27,14 +27,17 @@ export function returnTasks(
     const place = paths?.parse(path)
     if (paths === null || place?.kind !== 'worker') continue
     const { wid } = place
+    // The worker's mailbox znode has a *lease* for each attempt that is assigned to it.
     for (const child of read(paths.mailbox(wid))?.children ?? []) {
       const lease = parseLease(child)
       if (lease === null) continue
       const task = read(paths.record(lease.id))
       const record = readRecord(task?.data ?? null)
+      // A lease that is still marked as prefetched has not started, so it is not an attempt.
       const next = isPrefetched(read(paths.lease(wid, lease.id, lease.attempt))?.data)
         ? unstartedRecord
         : givenBackRecord
+      // Delete the lease. Unless the task has ended, also rewrite its record for the next attempt.
       transactions.push(
         task === null || record === null || isTerminal(record)
           ? dropLease(paths, { wid, ...lease })

@@ -12,8 +12,9 @@ const MESSAGES: Readonly<Record<RunEnd, string>> = {
 export const runEnded = (code: RunEnd): RunEndedError => new RunEndedError(code, MESSAGES[code])
 
 /**
- * Interrupts one run of a task on timeout, cancellation, loss of its lease or shutdown. It aborts
- * the handler's signal, and decides when the run stops waiting for the handler.
+ * Interrupts one run of a task on timeout, cancellation, loss of its lease (its assignment to this
+ * worker) or shutdown. It aborts the handler's signal, and decides when the run stops waiting for
+ * the handler.
  */
 export class RunEnding {
   readonly #clock: Clock

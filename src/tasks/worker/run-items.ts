@@ -38,6 +38,8 @@ export async function runItems(
     const index = first + values.length
     const also: Op[] = []
     let saved: unknown
+    // Each item gets its own context. Progress is ignored, and a checkpoint is only kept in memory,
+    // to be stored if the item fails. `CopiedInput` takes a snapshot of a value.
     const context: TaskContext = {
       id: prefix + index,
       index,

@@ -21,10 +21,11 @@ interface Moment {
 }
 
 /**
- * A worker's time-limited permission to start prefetched and speculative runs. The dispatcher does
- * not control when those start, so it cannot enforce a pause or a limit on them. A worker can get
- * the right only while the queue is not paused and has no start limits. Pages of the previous
- * release use the same znode to run their own short tasks.
+ * A worker's time-limited permission (its *right*) to start prefetched runs, which were assigned
+ * before a slot was free, and speculative runs, which duplicate another worker's late run. The
+ * dispatcher does not control when those start, so it cannot enforce a pause or a limit on them. A
+ * worker can get the right only while the queue is not paused and has no start limits. Pages of the
+ * previous release use the same znode to run their own short tasks.
  *
  * Three rules ensure that no such handler starts after `queue.pause()` has resolved:
  *
@@ -48,6 +49,7 @@ export class RunRight {
   #deletions = 0
   /** When the latest renewing write was sent, whether or not it has been acknowledged. */
   #lastSentAt = Number.NEGATIVE_INFINITY
+  /** The acquisition or renewal in progress, which concurrent callers share. */
   #asking: Promise<void> | null = null
   #refusedAt = Number.NEGATIVE_INFINITY
 
@@ -110,6 +112,7 @@ export class RunRight {
     return result
   }
 
+  /** Ends the right immediately, and deletes its znode in the background. */
   readonly #lose = (): void => {
     this.#losses++
     if (this.#proven === null) return
@@ -133,6 +136,10 @@ export class RunRight {
     }
   }
 
+  /**
+   * Watches the configuration (the data of the queue's root) and, if that has no pause or start
+   * limit, creates the right's znode. That write is the first proof.
+   */
   async #acquire(client: ZnodeClient): Promise<void> {
     const losses = this.#losses
     const config = await client.getData(this.#paths.root, { watch: this.#lose })
@@ -147,6 +154,7 @@ export class RunRight {
       return
     }
     this.#proven = sent
+    // The configuration changed, the connection was lost or `end` was called during the write.
     if (this.#losses !== losses || this.#unsubscribe.signal.aborted) this.#lose()
   }
 
@@ -173,6 +181,7 @@ export async function untilRightsEnd(
   const isOver = (right: NodeData | null): boolean => right === null || right.stat.czxid > since
   const untilOver = (path: string) =>
     untilTrue(client, async (watch) => isOver(await dataOrNull(client, path, { watch })), stop.signal)
+  // Lists the znodes of older rights. Each is under its worker's *mailbox* znode, `a/<worker id>`.
   const findAll = async (): Promise<readonly string[]> => {
     const wids = await untilAnswered(client, () => childrenOf(client, paths.mailboxes))
     const nodes = wids.map((wid) => paths.right(wid))

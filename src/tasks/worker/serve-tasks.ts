@@ -65,8 +65,11 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
   let calls = 0
   /** Requests that wait for the page's answer, by call number. */
   const waiting = new Map<number, { readonly isSave: boolean; readonly settle: (answer: Answer) => void }>()
+  // The common input of each recent job (`queue.map`). The page decides what to add and evict.
   const sharedValues = new Map<string, unknown>()
   let onRejection = (_: unknown): void => undefined
+  // Sends a request to the page and waits for the answer. It either saves a checkpoint (`isSave`)
+  // or asks for the results of the task's dependencies.
   const ask = <T>(isSave: boolean, send: (call: number) => void): Promise<T> => {
     const answered = new Promise<T>((resolve, reject) => {
       const call = calls++
@@ -101,6 +104,7 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
       const failure = { name: 'UnhandledRejection', message: failureOf(reason).message, cause: failureOf(reason) }
       scope.setTimeout(() => reports.count === count && finish({ kind: 'failed', failure }), STUCK_AFTER)
     }
+    // A page of an older version sends no `worker`, and expects values unencoded.
     const isText = request.worker !== undefined
     const encode = (argument: string, value: unknown, take?: TakeBinary): unknown =>
       isText ? toPageText(argument, value, take) : value
@@ -141,6 +145,7 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
     try {
       const handler = byName.get(name)
       if (handler === undefined) throw new Error(`this Worker has no handler for ${name}`)
+      // `job.items` is a batch of inputs, which run one after another until one fails.
       const batch = job?.items && (await runItems(handler, job.items, context, () => scope.performance.now()))
       const output = batch?.values ?? (await handler(input, context))
       const failed = batch?.failed && {
@@ -168,6 +173,7 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
     }
   })
   scope.addEventListener('unhandledrejection', ({ reason }) => onRejection(reason))
+  // The page gets no event when a Web Worker closes itself, so announce it.
   const { close } = scope
   scope.close = () => {
     scope.postMessage({ kind: 'closes' })

@@ -23,6 +23,7 @@ import { Slots } from './slots.ts'
 import { type RunOrder, type RunPlan, TaskRun } from './task-run.ts'
 import type { CloseOptions } from './task-worker.ts'
 
+/** The known options, each with wrong names that get a "did you mean" hint. */
 const CLOSE: WrongNames<CloseOptions> = { timeout: 'grace wait ms' }
 
 /** Validates the options of `close`, and returns their timeout. */
@@ -41,8 +42,10 @@ interface LeavingPage {
   watchLeaving?(signal: AbortSignal): () => Promise<void> | null
 }
 
+/** While the page is hidden: take tasks, take no new ones, or also return the running ones. */
 type WhenHidden = 'keep' | 'pause' | 'return'
 
+/** The worker's handlers and settings, which stay the same across sessions. */
 export interface WorkerPlan
   extends Pick<RunPlan, 'handlerOf' | 'hasSchema' | 'valueLimit' | 'pool' | 'guest' | 'offer'> {
   /** True if the worker's slots are a share of the machine's cores. */
@@ -55,6 +58,9 @@ export interface WorkerPlan
  * an ephemeral znode, and watches its *mailbox*, the znode under which the dispatcher creates a
  * *lease* for each assigned task. It starts a TaskRun for each lease. When the session ends, the
  * runs' signals abort, and `ended` rejects.
+ *
+ * A *prefetched* lease arrives before a slot is free, and waits for one. A *speculation* znode in
+ * the mailbox asks this worker to duplicate another worker's late run.
  */
 export class SessionWorker implements AsyncDisposable {
   readonly id: string
@@ -68,13 +74,20 @@ export class SessionWorker implements AsyncDisposable {
   readonly #record: WorkerRecord
   readonly #plan: WorkerPlan
   #offeredSlots: number
+  /**
+   * The published value of a counter. Raising it lets the dispatcher assign tasks again that this
+   * worker temporarily could not run.
+   */
   #offeredEdition: number
   #writingOffer: Promise<void> = Promise.resolve()
   readonly #runPlan: RunPlan
+  /**
+   * Measures the *pace* (handler duration and write latency), by which the dispatcher prefetches.
+   */
   readonly #meter: PaceMeter
   /**
-   * The zxid of the latest write to the mailbox znode, which marks that transaction's leases as
-   * prefetched.
+   * The zxid of the latest write to the mailbox znode. Watch events carry no lease data, so the
+   * dispatcher marks the leases of a transaction as prefetched by also writing the mailbox.
    */
   #prefetchZxid = ZXID_NONE
   /** Set while the worker takes a share of the machine's cores. */
@@ -101,6 +114,8 @@ export class SessionWorker implements AsyncDisposable {
     this.#offeredSlots = record.slots
     this.#offeredEdition = record.edition ?? 0
     const { clock, nextTurn = microtask } = context
+    // The *right* is a time-limited permission to start prefetched and speculative runs, which ends
+    // when the queue is paused. Every acknowledged write renews it, through `prove`.
     const right = new RunRight(context, paths, wid)
     this.#meter = new PaceMeter(clock)
     const multi = async (ops: readonly Op[]): Promise<readonly OpResult[]> => {
@@ -187,12 +202,14 @@ export class SessionWorker implements AsyncDisposable {
     if (!isSame) void this.#writeOffer()
   }
 
+  /** Aborts all runs, which return their tasks to the queue. Finished results are sent first. */
   #giveBackAll(): void {
     this.#givesBack = true
     this.#runPlan.commits.flush()
     for (const { run } of this.#runs.values()) run.end('Closing')
   }
 
+  /** Joins or leaves the division of the machine's cores among this browser's workers. */
   #shareCores(takesTasks: boolean): void {
     if (!takesTasks) {
       this.#sharing?.abort()
@@ -210,6 +227,10 @@ export class SessionWorker implements AsyncDisposable {
     this.#shareCores(false)
   }
 
+  /**
+   * Measures a successful run. If the pace has changed enough, publishes it and, if prefetched or
+   * speculative runs are likely, renews the right.
+   */
   #onResult(duration: number, transfers: number): void {
     const meter = this.#meter
     if (this.#offeredSlots === 0 || !meter.ran(duration, transfers) || meter.pace === undefined) return
@@ -294,6 +315,7 @@ export class SessionWorker implements AsyncDisposable {
       .catch(() => {})
   }
 
+  /** Handles the mailbox's watch events. `resync` means that some were missed. */
   async #followMailbox(notices: AsyncIterable<WatchNotice>): Promise<void> {
     try {
       for await (const notice of notices) {
@@ -309,13 +331,16 @@ export class SessionWorker implements AsyncDisposable {
     }
   }
 
+  /** Starts, ends or notifies the run that a watch event is about. */
   #onNotice(notice: WatchNotice): void {
     const { type, path, zxid } = notice
     const run = this.#runs.get(path)?.run
     if (run === undefined) {
+      // `broughtBy` returns the task's record if the server sent it along with the event.
       if (type === 'NodeCreated') this.#startRun(path, { leaseZxid: zxid, task: broughtBy(notice) })
       else if (type === 'NodeDataChanged' && path === this.#paths.mailbox(this.id)) this.#prefetchZxid = zxid
     } else if (type === 'NodeDeleted') {
+      // A run that is committing its outcome deletes the lease itself.
       if (!run.isSettling) run.end('LeaseLost')
     } else if (type === 'NodeDataChanged') run.leaseChanged(zxid)
   }
@@ -408,6 +433,8 @@ async function register(
       await client.multi(transitions.register(paths, wid, record))
       return clock.now() - sent
     } catch (error) {
+      // NoNode: the queue's znodes are missing. NodeExists: an earlier try may have succeeded, and
+      // its reply was lost.
       if (hasCode(error, 'NoNode') && ++repairs <= REPAIRS_MAX) await ensureQueue(client, paths)
       else if (hasCode(error, 'ConnectionLoss')) await untilConnected(client)
       else if (hasCode(error, 'NodeExists')) {

@@ -2,7 +2,11 @@ import type { Clock } from '../../client/clock.ts'
 import { PREFETCH_WAIT_MAX } from '../records/worker-record.ts'
 import type { RunRight } from './run-right.ts'
 
-/** A prefetched or speculative run that asks for a slot. It may arrive before one is free. */
+/**
+ * A run that asks for a slot, and may arrive before one is free. It is either *prefetched*
+ * (assigned early, so that the slot does not idle) or *speculative* (a duplicate of another
+ * worker's late run). Lower `priority` numbers go first.
+ */
 interface SlotRequest {
   readonly priority: number
   /** Called once: with true if the run gets a slot, or with false if it must return its task. */
@@ -18,12 +22,13 @@ interface Waiting {
 }
 
 /**
- * Counts a worker's busy slots, and queues prefetched and speculative runs until one is free. A
- * slot is free as soon as its handler has ended, before the outcome is committed.
+ * Counts a worker's busy *slots* (each runs one task), and queues prefetched and speculative runs
+ * until one is free. A slot is free as soon as its handler has ended, before the outcome is
+ * committed.
  *
- * Queued runs get slots by priority, and only while the worker has its RunRight (which it loses
- * when the queue is paused or limited). A run that has waited for PREFETCH_WAIT_MAX returns its
- * task to the queue, so that one long task does not hold up others.
+ * Queued runs get slots by priority, and only while the worker has its RunRight: a time-limited
+ * permission to start them, which it loses when the task queue is paused or limited. A run that has
+ * waited for PREFETCH_WAIT_MAX returns its task, so that one long task does not hold up others.
  */
 export class Slots {
   /** The speculative runs that have a slot. */
@@ -56,9 +61,9 @@ export class Slots {
   }
 
   /**
-   * Takes a slot for a regular lease, for which the dispatcher counted a free slot. If a
-   * speculative run occupies it, that run is preempted, and the returned promise resolves when it
-   * has left.
+   * Takes a slot for a regular run, for which the dispatcher counted a free slot. If a speculative
+   * run occupies it, that run is preempted, and the returned promise resolves when it has left.
+   * Otherwise returns null.
    */
   take(): Promise<void> | null {
     const [preempt] = this.#busy++ < this.#size ? [] : this.preemptible
@@ -67,6 +72,7 @@ export class Slots {
     return preempt()
   }
 
+  /** Queues a run by priority. `decide` may be called before this returns. */
   request(request: SlotRequest): void {
     if (this.#size === 0) return request.decide(false)
     const at = this.#waiting.findLastIndex((one) => one.request.priority <= request.priority) + 1
@@ -86,6 +92,7 @@ export class Slots {
     this.#next()
   }
 
+  /** Gives free slots to queued runs. If the right is not valid, it is requested first. */
   #next(): void {
     while (this.#waiting.length > 0 && this.#busy < this.#size) {
       if (!this.#right.isThere) return void this.#askForRight()

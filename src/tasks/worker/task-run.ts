@@ -1,3 +1,13 @@
+// A worker's execution of one attempt at a task. Terms:
+//
+// - The *record* is the task's znode. The *lease* is the znode that assigns the attempt to a
+//   worker. The dispatcher writes to the lease to request a stop, and deletes it to take the task.
+// - A *prefetched* run was assigned before a slot was free, and waits for one. It then writes to
+//   its lease (the *start marker*), so that the dispatcher no longer takes it back as unstarted.
+// - A *speculative* run duplicates a late run of another worker and competes for that run's lease.
+// - An *outcome* is what the run finally writes. GIVEN_BACK returns the task to the queue without
+//   using up a retry. UNSTARTED does the same, and does not count as an attempt.
+// - A worker is *unfit* if it cannot run the task although others may, as when its code is missing.
 import { hasCode } from '../../base/errors.ts'
 import { ZXID_NONE, type Zxid } from '../../base/zxid.ts'
 import type { Op, Stat } from '../../client/api.ts'
@@ -46,8 +56,11 @@ export interface RunPlan extends AttemptPlan {
   /** The worker's id. A run whose lease belongs to another worker is speculative. */
   readonly wid: string
   readonly slots: Slots
+  /** The time-limited permission to start prefetched and speculative runs. A pause ends it. */
   readonly right: RunRight
+  /** Merges the transactions of concurrent runs. */
   readonly commits: GroupCommit
+  /** Calls `act` in a later turn of the event loop. */
   readonly nextTurn: (act: () => void) => void
   /** Returns the handler for a task name, wrapped with its schema checks. */
   readonly handlerOf: (name: string) => Handler<unknown, unknown> | null
@@ -84,12 +97,8 @@ function readParts(record: TaskRecord): { readonly input: unknown; readonly chec
 }
 
 /**
- * One attempt at a task: reads the record, runs the handler, and commits the outcome in the
- * transaction that deletes the *lease*, the znode that assigns the attempt to a worker.
- *
- * A *prefetched* run was assigned before a slot was free, and waits for one. A *speculative* run
- * duplicates a late run of another worker and competes for that run's lease. A task that is *given
- * back* returns to the queue without using up a retry.
+ * One attempt at a task: reads the record, gets a slot, runs the handler, and commits the outcome
+ * in the transaction that deletes the lease.
  */
 export class TaskRun {
   readonly lease: TaskLease
@@ -100,6 +109,7 @@ export class TaskRun {
   readonly #paths: QueuePaths
   readonly #plan: RunPlan
   readonly #path: string
+  /** Owns the handler's abort signal and the attempt's timeout. */
   readonly #ending: RunEnding
   /**
    * True if the run found its lease deleted. The dispatcher may have done that after a timeout or
@@ -153,6 +163,7 @@ export class TaskRun {
     if (this.#startZxid === null) return this.end('Cancelled')
     const checking = this.#startZxid
       .then(async (own) => {
+        // If either zxid is unknown, only the lease's data can tell.
         if (own === ZXID_NONE || zxid <= ZXID_NONE) await this.endIfStopped()
         else if (zxid !== own) this.end('Cancelled')
       })
@@ -197,6 +208,7 @@ export class TaskRun {
   async #run(): Promise<boolean> {
     const { client, clock } = this.#context
     const { leaseZxid, task: brought, isPrefetched: isAnnounced = false } = this.#order
+    // Read the lease and the record, unless the watch event has already supplied them.
     const [lease, task] = await Promise.all([
       leaseZxid > ZXID_NONE ? { stat: { czxid: leaseZxid, version: 0 }, data: null } : readNode(client, this.#path),
       brought ?? readNode(client, this.#paths.record(this.lease.id)),
@@ -211,11 +223,15 @@ export class TaskRun {
     const slot = this.#needsRight ? this.#waitForSlot(record) : this.#takeSlot()
     if (slot !== null) await slot
     const { czxid, version } = lease.stat
+    // The lease's czxid and version form the handler's fencing token. A start marker sets the
+    // version to 1.
     const outcome = await this.#handle(record, { czxid, version: this.#startZxid === null ? version : 1 }, journal)
     await journal.stop()
     // A speculative run only writes a success. The original run decides whether the attempt has
     // failed.
     if (outcome === null || (isSpeculative && !outcome.isResult)) return false
+    // This retries until the outcome is written, the lease is gone or the task has ended otherwise.
+    // `failure` supplies the outcome to write instead if the result is refused.
     const left = await writeOutcome(this.#context, this.#paths, outcome, {
       lease: this.lease,
       record,
@@ -229,6 +245,9 @@ export class TaskRun {
     return left === 'written' || (left === 'lease lost' ? this.#loseLease() : this.#dropLease())
   }
 
+  /**
+   * Commits the outcome's transaction. A speculative run also deletes the znode that requested it.
+   */
   async #settle(ops: readonly Op[]): Promise<void> {
     const path = this.#speculation
     this.isSettling = true
@@ -282,6 +301,7 @@ export class TaskRun {
     })
   }
 
+  /** Fetches the input's files while the run waits for a slot. */
   async #fetchAhead(value: Value): Promise<void> {
     try {
       this.#fetched = { input: await fetchValue(this.#context, value, { signal: this.#ending.signal }) }
@@ -312,7 +332,7 @@ export class TaskRun {
     const write = () => commits.commit(transitions.start(this.#paths, this.lease))
     this.#startZxid = untilAnswered(this.#context.client, write).then(
       ([result]) => (result?.op === 'setData' ? result.stat.mzxid : ZXID_NONE),
-      // The lease was stopped or recalled, which the watch reports.
+      // The dispatcher has stopped the lease or taken it back, which the watch reports.
       () => ZXID_NONE,
     )
   }
@@ -341,6 +361,10 @@ export class TaskRun {
     }
   }
 
+  /**
+   * Calls the handler and waits until it ends or the run is interrupted. Returns the outcome to
+   * write, or null if the lease is lost.
+   */
   async #handle(
     record: TaskRecord,
     lease: Pick<Stat, 'czxid' | 'version'>,
@@ -348,6 +372,7 @@ export class TaskRun {
   ): Promise<Outcome | null> {
     const ending = this.#ending
     if (ending.ended === 'LeaseLost') return this.#outcomeOf(ending.ended)
+    // The run was aborted before it started, or was refused a slot.
     if (ending.aborted !== null || this.#releaseSlot === null) return UNSTARTED
     const also: Op[] = []
     const names = { id: this.lease.id, attempt: attemptOf(record), worker: this.#plan.wid }
@@ -355,6 +380,7 @@ export class TaskRun {
     const handling = this.#call(record, context, also)
     const ended = await Promise.race([handling, ending.interrupted])
     ending.stopTimer()
+    // A string is the code of an interruption. Anything else is the handler's outcome.
     if (typeof ended !== 'string') return ended
     if (ending.isHandling) await this.#leaveHandler(ended, handling)
     return this.#outcomeOf(ended)
@@ -374,6 +400,7 @@ export class TaskRun {
    */
   async #leaveHandler(ended: RunEnd, handling: Promise<unknown>): Promise<void> {
     const { offer, isOffered } = this.#plan
+    // After a cancellation, the run has already waited as long as it may, so the slot is freed.
     if (ended === 'Cancelled') return offer.giveUp(this.lease.id, handling)
     const keepSlot = async (): Promise<void> => {
       await Promise.race([handling, sleep(this.#context.clock, HANDLER_GRACE)])
@@ -399,9 +426,12 @@ export class TaskRun {
       if (handler === null) throw new UnfitError(`it has no handler for ${record.name}`)
       const { input, checkpoint } = readParts(record)
       const attempt = new Attempt(this.#context, this.#paths, this.#plan, context, record, this.#by)
+      // Some attempts skip the handler: a task may still have to wait for a job (`queue.map`), and
+      // a failed batch of a job's items is only split.
       const check = attempt.withoutHandler()
       const early = check && (await check)
       if (early !== null) return early
+      // Reserve a Web Worker. A task that has crashed a page before runs alone.
       if (pool) release = await pool.take(context, record.timeout > 0, record.crashes > 0)
       // The extra turn lets the worker process watch events that arrived with the reply.
       if (this.#needsRight && !right.isThere) await right.obtain().then(() => new Promise<void>(this.#plan.nextTurn))
@@ -410,6 +440,7 @@ export class TaskRun {
       if (this.#ending.aborted !== null || offer.isPaused || (this.#needsRight && !right.isThere)) return UNSTARTED
       if (record.timeout > 0) this.#ending.limit(record.timeout)
       this.#ending.isHandling = true
+      // The callback frees the Web Worker and the slot early, while the result's files are stored.
       return await attempt.call(handler, { input: this.#fetched?.input ?? input, checkpoint }, also, () => {
         release()
         release = () => {}
@@ -436,6 +467,8 @@ export class TaskRun {
       await this.#untilPageStays()
       return this.#failure(error)
     }
+    // The record lists unfit workers. For a temporary problem the entry includes the worker's
+    // *edition*, a counter that the worker increments after a backoff to get such tasks again.
     const worker = unfit?.isForNow ? thisEdition(wid, offer) : wid
     if (unfit?.isForNow) offer.unfitForNow()
     // The worker may have fewer slots now. Publish that first, or the dispatcher would fill them.
@@ -459,15 +492,17 @@ export class TaskRun {
     await (left < Number.POSITIVE_INFINITY ? Promise.race([staying, sleep(this.#context.clock, left)]) : staying)
   }
 
+  /** Identifies this run in the task's record. */
   get #by(): string {
     return `${this.#plan.wid}/${leaseName(this.lease.id, this.lease.attempt)}`
   }
 
+  /** Returns the outcome of a failed attempt: the task waits for a retry or fails permanently. */
   #failure(error: unknown): Outcome {
     const failure = failureOf(error)
     const { guest, wid: worker } = this.#plan
-    // An untrusted guest must not be able to fail a task, for example by stalling or by a result
-    // that cannot be stored.
+    // A guest (an untrusted page that runs this worker's handlers) must not be able to fail a task,
+    // for example by stalling or by a result that cannot be stored.
     if (guest !== undefined)
       return { ...GIVEN_BACK, record: (before) => transitions.unfitRecord(before, { worker, why: failure.message }) }
     const final = isFinal(error)

@@ -4,8 +4,9 @@
  * Start here. A TaskWorker lives until it is closed, and has one SessionWorker for each session
  * (session-worker.ts). The SessionWorker watches its *mailbox*, the znode under which the
  * dispatcher creates a *lease* for each assigned task, and starts a TaskRun for each (task-run.ts).
- * attempt.ts calls the handler. Prefetched leases wait in slots.ts. Handlers run in the page or in
- * Web Workers: worker-pool.ts starts those, and serve-tasks.ts is the code inside them.
+ * attempt.ts calls the handler. *Prefetched* leases, which arrive before a slot is free, wait in
+ * slots.ts. Handlers run in the page or in Web Workers: worker-pool.ts starts those, and
+ * serve-tasks.ts is the code inside them.
  */
 
 import { hasCode } from '../../base/errors.ts'
@@ -53,6 +54,7 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
    */
   readonly ended: Promise<void>
   #worker: SessionWorker
+  /** The capacity that the worker offers to the dispatcher. It outlives sessions. */
   readonly #offer: Offer
   readonly #stop = new AbortController()
 
@@ -66,6 +68,7 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
     super()
     this.#worker = first
     this.#offer = offer
+    // Called once for each session. `first` already serves the session `opened`.
     const runInSession = async (session: QueueContext): Promise<void> => {
       if (session.client !== opened.client) this.#worker = await open(session)
       if (this.#stop.signal.aborted) await this.#worker.close({ timeout: 0 })
@@ -88,7 +91,9 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
     record: WorkerRecord,
     plan: Omit<WorkerPlan, 'offer'>,
   ): Promise<TaskWorker> {
+    // A worker that shares the machine's cores starts with one slot, until it learns its share.
     const offer = new Offer(context.clock, plan.sharesCores ? 1 : record.slots, plan.pool)
+    // If a guest (an untrusted remote page) runs the handlers, its connection sets the slots.
     if (plan.guest !== undefined) plan.guest.onresize = (slots) => offer.resize(slots)
     const open = (session: QueueContext): Promise<SessionWorker> =>
       SessionWorker.open(session, paths, record, { ...plan, offer })

@@ -33,10 +33,12 @@ const NO_LIMITS: PoolLimits = { renewAfter: Number.POSITIVE_INFINITY, loadTimeou
  * A pool of Web Workers that run the task handlers of one module. Each runs one task at a time and
  * is reused. A handler that ignores its abort signal is stopped by terminating its Web Worker.
  *
- * Problems of the pool do not count as failures of a task: GivenBackError returns the task to the
- * queue, and UnfitError also keeps it away from this worker.
+ * The pool belongs to one *task worker*, to which the queue's dispatcher assigns tasks. Problems of
+ * the pool do not count as failures of a task: GivenBackError returns the task to the queue, and
+ * UnfitError also keeps it away from this task worker.
  */
 export class WorkerPool {
+  /** The task names that the module has handlers for. */
   readonly names: readonly string[]
   readonly #module: HandlerModule
   readonly #limits: PoolLimits
@@ -48,7 +50,10 @@ export class WorkerPool {
   /** The idle Web Workers, the most recently used last. */
   readonly #idle: PoolWorker[]
   readonly #all: Set<PoolWorker>
-  /** The Web Workers that run an attempt, by the path of the attempt's lease. */
+  /**
+   * The Web Workers that run an attempt, by `token.path`: the path of the attempt's *lease*, the
+   * znode that assigns it.
+   */
   readonly #taken = new Map<string, PoolWorker>()
   /** Web Workers that are still loading although their attempt has stopped waiting. */
   readonly #loading = new Set<PoolWorker>()
@@ -102,7 +107,10 @@ export class WorkerPool {
     }
   }
 
-  /** How many tasks the pool can currently run concurrently. */
+  /**
+   * How many tasks the pool can currently run concurrently. Normally Infinity. While loading is
+   * slow or has failed, it is the loaded Web Workers plus those that may still be started.
+   */
   get capacity(): number {
     if (this.#alone !== null) return 1
     const more = this.#loading.size > 0 ? 0 : this.#loadsMax
@@ -112,6 +120,7 @@ export class WorkerPool {
     return loaded + more
   }
 
+  /** Allows one more load after a failure. The task worker calls this after a backoff. */
   tryAgain(): void {
     this.#loadsMax = Math.max(this.#loadsMax, 1)
   }
@@ -119,8 +128,11 @@ export class WorkerPool {
   /**
    * Reserves a loaded Web Worker for an attempt, until the returned function is called. Rejects
    * with UnfitError if none can be loaded. Rejects with GivenBackError if loading is slow: it
-   * should not count as part of the attempt, so the task returns to the queue, and this worker
+   * should not count as part of the attempt, so the task returns to the queue, and the task worker
    * offers fewer slots until loading is done.
+   *
+   * With `hasCrashed` (an earlier attempt lost its page), the task runs alone, and other tasks are
+   * given back meanwhile.
    */
   async take(
     run: Pick<TaskContext, 'id' | 'token' | 'signal'>,
@@ -177,7 +189,7 @@ export class WorkerPool {
     return async (input, context) => (await this.#run(name, input, context)).value
   }
 
-  /** Runs a batch of a job's items in the Web Worker that `take` reserved. */
+  /** Runs a batch of inputs of one job (`queue.map`) in the Web Worker that `take` reserved. */
   async runItems(name: string, items: Items, context: TaskContext): Promise<ItemsOutcome> {
     const { value, failed } = await this.#run(name, undefined, context, items)
     const values = value as readonly unknown[]
@@ -194,6 +206,7 @@ export class WorkerPool {
     this.#suspects.delete(id)
     try {
       const { output, isText, files, also, failed } = await poolWorker.run(name, input, context, items)
+      // The handler's extra operations are committed with the result.
       context.alsoCommit(also)
       return { value: decode(output, isText, files), failed }
     } catch (error) {
@@ -227,6 +240,7 @@ export class WorkerPool {
     }
   }
 
+  /** Records a load failure, and returns a temporary UnfitError for the attempt. */
   #notLoaded(error: unknown): UnfitError {
     this.#loadsMax = 0
     this.onFailure()
@@ -234,6 +248,10 @@ export class WorkerPool {
     return new UnfitError(failureOf(error).message, true)
   }
 
+  /**
+   * Waits a limited time for the Web Worker to load. If that takes longer, throws GivenBackError,
+   * and the Web Worker joins the idle ones once it has loaded.
+   */
   async #untilLoaded(poolWorker: PoolWorker, hasTimeout: boolean): Promise<void> {
     const loading = poolWorker.names.then(
       () => {
@@ -260,6 +278,7 @@ export class WorkerPool {
     throw new GivenBackError()
   }
 
+  /** Makes a Web Worker idle, or discards it if it has died or reached `renewAfter`. */
   #release(poolWorker: PoolWorker): void {
     if (poolWorker.runs >= this.#limits.renewAfter) poolWorker.end(failed('was terminated: it is renewed'))
     if (poolWorker.isDead) {

@@ -28,6 +28,7 @@ export interface Outcome {
   readonly isGivenBack?: boolean
 }
 
+/** Returns the task to the queue without using up a retry. */
 export const GIVEN_BACK: Outcome = { record: transitions.givenBackRecord, also: [], isResult: false, isGivenBack: true }
 
 /** Returns a task whose handler never started. This does not count as an attempt. */
@@ -44,14 +45,17 @@ const hasChanged = ({ index, code }: FailedOp): boolean =>
   index === 0 || (index === 1 && (code === 'BadVersion' || code === 'NoNode'))
 
 interface EndedRun {
+  /** The znode that assigns this attempt to the worker. */
   readonly lease: TaskLease
   /** The record as it was read last, and its version. */
   readonly record: TaskRecord
   readonly version: number
+  /** The handler's latest progress, checkpoint and log, which are written with the outcome. */
   readonly journal: RunJournal
   /** Returns the outcome to write if the result is refused, or null to write nothing. */
   readonly failure: (error: unknown) => Outcome | null
   readonly commit: (ops: readonly Op[]) => Promise<void>
+  /** True if the run was interrupted because the worker closes, or its page is hidden or frozen. */
   readonly mustGiveBack: () => boolean
   /** True if the worker is closing, and so cannot wait for a quota or permission error to clear. */
   readonly isClosing: () => boolean
@@ -77,6 +81,8 @@ export async function writeOutcome(
     let refused: FailedOp | null
     try {
       const next = outcome.record(isWithoutJournal ? record : journal.into(record))
+      // The transaction deletes the lease, writes the record, and then has the operations of
+      // `also`.
       await run.commit(transitions.settleRun(paths, lease, version, next, outcome.also))
       return 'written'
     } catch (thrown) {
@@ -90,7 +96,8 @@ export async function writeOutcome(
       if (refused === null || !hasChanged(refused)) {
         if (sessionIsOver(error)) throw error
         // The result or one of the handler's operations was refused, which fails the attempt. But
-        // if a file's reservation has expired, the task is not at fault and is given back.
+        // if a result file's *reservation* (the ephemeral znode that protects it until now) has
+        // expired, the task is not at fault and is given back. `also` starts at operation 2.
         if (outcome.also[(refused?.index ?? 0) - 2]?.path.startsWith(`${FILES}/`) && refused?.code === 'NoNode') {
           if (run.failure(error) === null) return 'lease lost'
           outcome = GIVEN_BACK
@@ -113,6 +120,7 @@ export async function writeOutcome(
     // The lease is gone. Either another transaction deleted it, or this run's own did and the reply
     // was lost. In both cases nothing is left to write.
     if (refused?.index === 0) return 'lease lost'
+    // The record may have changed, so read it again before the next try.
     const task = await readNode(client, paths.record(lease.id))
     const now = readRecord(task?.data ?? null)
     if (task === null || now === null || isTerminal(now)) return 'task ended'
