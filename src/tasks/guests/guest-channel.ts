@@ -5,7 +5,7 @@ import type { FramePipe } from '../../base/frame-pipe.ts'
 import { binaryOf, isBlob, tagOf } from '../values/binary.ts'
 import type { Binary } from '../values/copier.ts'
 
-/** An encoded value. `text` refers to the binary `parts` by number. */
+/** An encoded value, sent along with a message. `text` refers to the binary `parts` by number. */
 export interface Parcel {
   readonly text: string
   readonly parts: readonly Binary[]
@@ -13,6 +13,8 @@ export interface Parcel {
 
 /**
  * Messages from a member to a guest. `shared` and `run` come with a parcel. `tag` identifies a run.
+ * A *job* runs one handler over many items. `shared` sends their common input, which the guest
+ * caches under `key`, and names a cache entry to `forget`.
  */
 export type ToGuest =
   | { readonly kind: 'welcome'; readonly slots: number }
@@ -31,7 +33,10 @@ export type ToGuest =
   | { readonly kind: 'abort'; readonly tag: number }
   | { readonly kind: 'bye'; readonly reason: string; readonly ends?: 'revoked' | 'expired' | undefined }
 
-/** Messages from a well-behaved guest. `done` comes with a parcel that holds a list of results. */
+/**
+ * Messages from a well-behaved guest. `done` comes with a parcel that holds a list of results.
+ * `returned` hands a task back without a result or failure.
+ */
 export type FromGuest =
   | {
       readonly kind: 'hello'
@@ -59,6 +64,7 @@ export interface ChannelListener<Message> {
   closed(reason: string, isViolation: boolean): void
 }
 
+/** Describes one binary part of a parcel. `as` is its class, such as `Blob` or `Uint8Array`. */
 interface PartNote {
   readonly as: string
   readonly size: number
@@ -95,6 +101,7 @@ function noteOf(part: Binary): PartNote {
   return { as: tagOf(part), size: sizeOf(part), ...(isBlob(part) && { type, name, modified }) }
 }
 
+/** Rebuilds a binary part, as its original class, from the received bytes. */
 async function restore({ as, type = '', name = '', modified = 0 }: PartNote, content: Blob): Promise<Binary> {
   const [mime, title] = [type, name].map((text) => String(text).slice(0, 255)) as [string, string]
   if (as === 'File') return new File([content], title, { type: mime, lastModified: Math.max(0, Number(modified)) })
@@ -115,8 +122,12 @@ export class GuestChannel<In, Out> {
   #isOpen = true
   /** Set while a body is being sent. Later messages wait for it. */
   #sending: Promise<void> | null = null
+  /**
+   * Set while a received parcel is being restored. Later messages wait for it, to keep the order.
+   */
   #delivering: Promise<void> | null = null
   #unacknowledged = 0
+  /** Resumes `#sendBody` when it waits for an acknowledgement. */
   #wake = (): void => undefined
   /** The message whose body is arriving. */
   #arriving: { readonly head: Head<In>; missing: number; blobs: Blob[]; chunks: BlobPart[] } | null = null
@@ -138,6 +149,7 @@ export class GuestChannel<In, Out> {
   }
 
   send(message: Out, { text, parts }: Parcel = NO_PARCEL): void {
+    // A long text goes into the body, before the binary parts.
     const long = text.length > INLINE_LENGTH_MAX ? utf8(text) : null
     const head: Head<Out> = { message, text: long?.length ?? text, parts: parts.map(noteOf) }
     const body = long === null && parts.length === 0 ? null : new Blob([long ?? '', ...(parts as BlobPart[])])
@@ -197,6 +209,7 @@ export class GuestChannel<In, Out> {
     }
   }
 
+  /** Splits a frame into packets, and handles each. Throws if the peer breaks the protocol. */
   #split(frame: Uint8Array): void {
     const view = new DataView(frame.buffer, frame.byteOffset, frame.length)
     for (let at = 0; at < frame.length && this.#isOpen; ) {
@@ -210,6 +223,7 @@ export class GuestChannel<In, Out> {
     }
   }
 
+  /** Handles a head: lets the listener refuse its sizes, and then expects its body, if any. */
   #begin(head: Head<In>): void {
     const { message, text, parts } = head
     const sizes = [typeof text === 'string' ? 0 : text, ...parts.map(({ size }) => size)]
@@ -222,6 +236,7 @@ export class GuestChannel<In, Out> {
     if (missing === 0) this.#deliver(head, [])
   }
 
+  /** Appends a chunk to the arriving body, and delivers the message once it is complete. */
   #add(chunk: Uint8Array): void {
     const arriving = this.#arriving
     if (arriving === null || chunk.length !== Math.min(CHUNK_BYTES, arriving.missing))
@@ -235,6 +250,7 @@ export class GuestChannel<In, Out> {
     this.#deliver(arriving.head, [...arriving.blobs, ...arriving.chunks])
   }
 
+  /** Cuts the body into the text and the binary parts, and passes the message to the listener. */
   #deliver({ message, text, parts }: Head<In>, pieces: BlobPart[]): void {
     if (typeof text === 'string' && parts.length === 0 && this.#delivering === null)
       return this.#listener.received(message, { text, parts: [] })

@@ -16,12 +16,17 @@ import type { GuestInfo, GuestTerms } from './guest-types.ts'
 export interface GuestLink {
   readonly id: string
   /**
-   * 32 random bytes in base64, from which the link's signaling topic and signaling key are derived.
+   * 32 random bytes in base64. Guests and serving pages find each other through a signaling server,
+   * under a topic (a channel name) and with a key that are both derived from this.
    */
   readonly key: string
+  /** The id of the ensemble that created the link. The link is valid only there. */
   readonly ensemble: string
+  /** The task names that guests may run. */
   readonly tasks: readonly string[]
+  /** How many tasks the link's guests may run concurrently at each serving page. */
   readonly slots: number
+  /** Milliseconds after which a guest that still holds a task is dropped. */
   readonly timeout: number
   readonly labels: Labels
   /** When the link expires, in milliseconds since 1970; null for never. */
@@ -69,6 +74,7 @@ async function readJson(client: ZnodeClient, path: string): Promise<unknown> {
   }
 }
 
+/** Reads a link's znode. Returns null if it is missing or invalid. */
 export async function readLink(client: ZnodeClient, path: string): Promise<GuestLink | null> {
   const link = Object(await readJson(client, path)) as GuestLink
   const { id, key, tasks, slots, timeout, labels } = link

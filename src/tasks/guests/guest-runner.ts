@@ -21,17 +21,20 @@ export interface GuestRunnerParts {
   readonly device?: string | undefined
   /** Calls `act` in a later task of the event loop. */
   readonly nextTurn: (act: () => void) => void
+  /** Called when the member has accepted this guest. */
   readonly welcomed: () => void
   /** Called after a run with the number of results sent, or with the error message if it failed. */
   readonly ran: (outcome: number | string) => void
 }
 
-/** Why a connection ended. `ends` is set if the guest's link is permanently invalid. */
+/** Why a connection ended. `ends` is set if the guest's invitation link is permanently invalid. */
 export type Goodbye = Pick<Extract<ToGuest, { readonly kind: 'bye' }>, 'reason' | 'ends'>
 
 interface Run {
+  /** The member's request. Its `tag` identifies the run in all later messages. */
   readonly order: Extract<ToGuest, { readonly kind: 'run' }>
   readonly inputs: readonly unknown[]
+  /** For items of a *job* (one handler over many inputs), the input that they have in common. */
   readonly shared: unknown
   readonly since: number
   readonly abort: AbortController
@@ -63,9 +66,14 @@ export class GuestRunner {
    * connection.
    */
   readonly #connection = ++connections
+  /** The common inputs of recent jobs, by key. The member decides what to add and evict. */
   readonly #shared = new Map<number | undefined, unknown>()
+  /**
+   * Runs that wait for a slot, by tag. The member sends tasks ahead to hide the network latency.
+   */
   readonly #waiting = new Map<number, Run>()
   readonly #running = new Map<number, Run>()
+  /** How many tasks may run concurrently; 0 until the member's `welcome`. */
   #slots = 0
   #resolve: (goodbye: Goodbye) => void = () => undefined
   #stopTimer = (): void => undefined
@@ -98,6 +106,7 @@ export class GuestRunner {
     for (const { abort } of this.#running.values()) abort.abort(new RunEndedError('Closing', goodbye.reason))
   }
 
+  /** Periodically checks for silence and late tasks. `silent` counts the ticks without a frame. */
   #tick(silent: number): void {
     if (silent > SILENT_TICKS_MAX) return this.close({ reason: 'the serving page is silent' })
     this.#channel.wasHeard = false
@@ -105,7 +114,7 @@ export class GuestRunner {
     this.#stopTimer = this.#parts.clock.after(TICK_MS, () => this.#tick(this.#channel.wasHeard ? 0 : silent + 1))
   }
 
-  /** Returns prefetched tasks that have waited too long, so that idle workers can take them. */
+  /** Hands back tasks that have waited too long for a slot, so that idle workers can take them. */
   #returnLate(): void {
     const deadline = this.#parts.clock.now() - PREFETCH_WAIT_MAX
     for (const [tag, { since }] of this.#waiting) if (since <= deadline) this.#return(tag)
@@ -146,12 +155,15 @@ export class GuestRunner {
     }
   }
 
+  /** Runs a task, and sends its results, its failure, or `returned` if it was interrupted. */
   async #answer(run: Run): Promise<void> {
     const { clock, ran } = this.#parts
     const { tag } = run.order
     const began = clock.now()
     try {
       const { values, failed } = await this.#call(run)
+      // If a batch fails midway, only the results so far are sent, and the member requeues the
+      // rest.
       if (failed !== undefined && values.length === 0) throw failed.error
       const now = clock.now()
       this.#channel.send({ kind: 'done', tag, busy: now - began, held: now - run.since }, packResults(values))
@@ -174,6 +186,8 @@ export class GuestRunner {
     const context = contextOf(run, prefix + order.tag)
     const release = await pool?.take(context, false)
     try {
+      // With a time `budget`, the inputs are a batch of a job's items. Otherwise there is one
+      // input.
       if (order.job?.budget === undefined) return { values: [await handler(inputs[0], context)] }
       const items = { inputs, prefix, first: order.job.index, budget: order.job.budget }
       return await (pool?.runItems(order.name, items, context) ?? runItems(handler, items, context, () => clock.now()))

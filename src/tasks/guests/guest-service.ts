@@ -22,12 +22,16 @@ export interface GuestServiceParts extends Pick<ServedGuestParts, 'resultBytesMa
 // Times are in milliseconds.
 const REPORT_EVERY = 1000
 /**
- * A link's signaling topic stays open this long after the link ends, so that `bye` messages can
- * still be sent.
+ * After a link ends, this page keeps listening for it this long, so that the `bye` messages to its
+ * guests can still be sent.
  */
 const LINGER = 600
+/** How many disconnected guests the report still lists. */
 const GONE_KEPT = 20
-/** The maximum number of guests in this page's report, which must fit into one znode. */
+/**
+ * The maximum number of guests in this page's *report*: its list of guests for `queue.guests`,
+ * which must fit into one znode.
+ */
 const REPORTED_MAX = 1000
 
 /**
@@ -41,6 +45,7 @@ export class GuestService extends Opaque implements AsyncDisposable {
   /** Resolves after `close`. Rejects with the error if the service stops by itself. */
   readonly ended: Promise<void>
   readonly #parts: GuestServiceParts
+  /** The znode whose children are the queue's invitation links and the pages' reports. */
   readonly #parent: string
   readonly #report: string
   readonly #stop = new AbortController()
@@ -85,6 +90,9 @@ export class GuestService extends Opaque implements AsyncDisposable {
     }
   }
 
+  /**
+   * Keeps serving exactly the links that have a znode, across sessions, until the service stops.
+   */
   async #followLinks(started: () => void): Promise<void> {
     const { context } = this.#parts
     const { signal } = this.#stop
@@ -105,6 +113,8 @@ export class GuestService extends Opaque implements AsyncDisposable {
       const links = await Promise.all(added.map((name) => readLink(client, `${this.#parent}/${name}`)))
       return { value: { names: new Set(names), links }, zxid: stat.pzxid }
     }
+    // Yields the links now and after each change. The third argument sets the watch, and returns
+    // false if the children have already changed since `read`.
     const changes = valuesAcrossSessions(
       context,
       read,
@@ -124,6 +134,7 @@ export class GuestService extends Opaque implements AsyncDisposable {
     }
   }
 
+  /** Accepts the guests of a link until it is revoked or expires, or the service stops. */
   #open(link: GuestLink): void {
     const { context, network } = this.#parts
     const { clock } = context
@@ -141,10 +152,12 @@ export class GuestService extends Opaque implements AsyncDisposable {
       // If the deletion fails, the next page that serves the queue tries again.
       deleteNode(context.client, `${this.#parent}/${LINK}${link.id}`).catch(() => undefined)
     }
+    // Milliseconds until the link expires. A link that another ensemble created counts as expired.
     const left = link.ensemble === network.ensemble ? (link.until ?? Number.POSITIVE_INFINITY) - context.wallTime() : 0
     const stopTimer = left > 0 && Number.isFinite(left) ? after(clock, left, expire) : () => undefined
     this.#links.set(LINK + link.id, end)
     if (!(left > 0)) return expire()
+    // All guests of the link take their slots from this one counter.
     const free = { slots: link.slots }
     const accept = (pipe: FramePipe): void => {
       if (isOver) return pipe.close()
@@ -154,6 +167,7 @@ export class GuestService extends Opaque implements AsyncDisposable {
     network.listen(link, accept, closed.signal)
   }
 
+  /** Schedules a write of the report. Changes within REPORT_EVERY share one write. */
   readonly #changed = (): void => {
     if (this.#stopReporting !== null || this.#stop.signal.aborted) return
     this.#stopReporting = this.#parts.context.clock.after(REPORT_EVERY, () => {
@@ -166,6 +180,8 @@ export class GuestService extends Opaque implements AsyncDisposable {
 
   async #writeReport(): Promise<void> {
     const gone = [...this.#guests].filter(({ info }) => info.ended !== null)
+    // Forget the guests that left without ever being accepted (they have no slots), and all but the
+    // latest GONE_KEPT of the other disconnected ones.
     const forgotten = [
       ...gone.filter(({ info }) => info.slots === 0),
       ...gone.filter(({ info }) => info.slots > 0).slice(0, -GONE_KEPT),

@@ -28,7 +28,9 @@ export interface ServedGuestParts {
   readonly free: { slots: number }
   readonly resultBytesMax: number
   readonly openWorker: OpenGuestWorker
+  /** The application's check of a result. A falsy value or an exception refuses it. */
   readonly check: (result: GuestResult) => unknown
+  /** Called when `info` has changed. */
   readonly changed: () => void
 }
 
@@ -40,13 +42,14 @@ interface Sent {
   readonly resolve: (results: readonly unknown[]) => void
   readonly reject: (error: Error) => void
   readonly stopTimer: () => void
+  /** `answering` from the moment an answer is announced, so that a second answer is refused. */
   state: 'waiting' | 'answering'
   /** True if the run has ended on this side while the guest is still working on it. */
   isAbandoned: boolean
 }
 
 const SLOTS_MAX = 16
-/** The maximum number of prefetched tasks for each of a guest's slots. */
+/** The maximum number of tasks that are sent ahead (*prefetched*) for each of a guest's slots. */
 const PREFETCH_MAX = 3
 // Times are in milliseconds.
 const HELLO_WITHIN = 10_000
@@ -60,26 +63,33 @@ const CLOSE_AFTER = 500
  */
 const PENALTY = 5000
 
+/** Clamps an untrusted value to a number from 0 to `most`. */
 const inRange = (value: unknown, most: number): number => Math.min(most, Math.max(0, Number(value) || 0))
 
 /**
  * The serving page's proxy for one *guest*, an untrusted page that joined through an invitation
  * *link* and only runs tasks. It registers an ordinary worker whose handlers send the input to the
  * guest and check the answer. A guest can only answer a task that it was sent, and only once.
+ *
+ * Nothing that a guest does fails a task: GivenBackError returns the task to the queue, and
+ * UnfitError also keeps it away from this guest.
  */
 export class ServedGuest implements GuestPlan {
   readonly info: { -readonly [Field in keyof GuestInfo]: GuestInfo[Field] }
+  /** Set by the worker. Called with the number of tasks that the guest can now take. */
   onresize: (slots: number) => void = () => undefined
   readonly #parts: ServedGuestParts
   readonly #pipe: FramePipe
   readonly #channel: GuestChannel<FromGuest, ToGuest>
+  /** The unanswered tasks by *tag*, the number that identifies a run in messages. */
   readonly #sent = new Map<unknown, Sent>()
   /**
-   * Maps the jobs whose `shared` value the guest has cached to their keys, the most recently used
-   * last.
+   * A *job* runs one handler over many items, which have a common `shared` input. This maps the
+   * jobs whose `shared` value the guest has cached to their keys, the most recently used last.
    */
   readonly #jobs = new Map<string, number>()
   #tags = 0
+  /** Moving averages of the guest's handler duration and network round trip, in milliseconds. */
   #pace: { duration: number; lag: number } | null = null
   #worker: Promise<TaskWorker | null> | null = null
   #stopTimer: () => void
@@ -129,6 +139,7 @@ export class ServedGuest implements GuestPlan {
     await (await this.#worker)?.close({ timeout: 0 }).catch(() => undefined)
   }
 
+  /** Runs a batch of a job's items on the guest. */
   async runItems(name: string, { inputs, budget }: Items, context: TaskContext): Promise<ItemsOutcome> {
     try {
       return { values: await this.#run(name, inputs, context, budget) }
@@ -141,6 +152,10 @@ export class ServedGuest implements GuestPlan {
     void this.drop(reason, undefined, PENALTY)
   }
 
+  /**
+   * Vets a message before its body is read. Throws, which drops the guest, unless it is the first
+   * `hello` or an answer to a pending task within the size limits.
+   */
   #announced(message: FromGuest, textBytes: number, bytes: number): void {
     if (message.kind === 'hello' && this.#worker === null && bytes === 0) return
     const sent = 'tag' in message ? this.#sent.get(message.tag) : undefined
@@ -171,8 +186,10 @@ export class ServedGuest implements GuestPlan {
     sent.reject(new UnfitError(`its guest has failed: ${why}`))
   }
 
+  /** Answers `hello`: grants slots, registers the guest's worker and starts the pings. */
   #welcome({ names, slots: asked, device }: Extract<FromGuest, { readonly kind: 'hello' }>): void {
     const { clock, link, free, openWorker, changed } = this.#parts
+    // The task names that the link allows and the guest has handlers for.
     const common = link.tasks.filter((name) => Array.isArray(names) && names.includes(name))
     const slots = Math.min(free.slots, Math.floor(inRange(asked, SLOTS_MAX)))
     if (common.length === 0) return void this.drop(`it has no handler for ${link.tasks.join(' or ')}`)
@@ -230,6 +247,10 @@ export class ServedGuest implements GuestPlan {
     return results
   }
 
+  /**
+   * Sends a task to the guest, and resolves with its unchecked results. If the run is aborted, the
+   * guest is asked to stop, but the task keeps its slot until the guest answers.
+   */
   #ask(name: string, inputs: readonly unknown[], context: TaskContext, budget?: number): Promise<readonly unknown[]> {
     const { clock, link } = this.#parts
     const { signal, attempt, index } = context
@@ -279,6 +300,7 @@ export class ServedGuest implements GuestPlan {
     return key
   }
 
+  /** Removes a pending task and stops its timeout. */
   #take(tag: unknown): Sent {
     const sent = this.#sent.get(tag) as Sent
     this.#sent.delete(tag)
@@ -287,8 +309,9 @@ export class ServedGuest implements GuestPlan {
   }
 
   /**
-   * Updates the guest's pace. The times are clamped, so a lying guest gains at most the largest
-   * prefetch.
+   * Updates `#pace` from an answer that took `elapsed` milliseconds. The guest reports its
+   * handler's time (`busy`) and how long it had the task (`held`). Both are clamped, so a lying
+   * guest gains at most the largest prefetch.
    */
   #measure(elapsed: number, { busy, held }: { readonly busy: number; readonly held: number }): void {
     const [duration, lag] = [Math.max(1, inRange(busy, elapsed)), elapsed - inRange(held, elapsed)]
