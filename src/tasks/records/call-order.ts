@@ -1,8 +1,8 @@
 /*
  * Keeps tasks in the order of their `add` calls. The dispatcher orders tasks by czxid, but tasks
  * that one transaction creates share a czxid. The sequence number of the call breaks the tie. It is
- * stored in the task's nonce, because older versions preserve that field when they rewrite a
- * record.
+ * stored in the task's nonce (a random string in its record), because older versions preserve that
+ * field when they rewrite a record.
  */
 
 /**

@@ -20,8 +20,8 @@ const VALUES_LABEL = 'tabkeeper:values'
 const FILES_LABEL = 'tabkeeper:files'
 
 /**
- * Workers of the previous release lack this label. A task requires it if it belongs to a job or
- * waits for one, or if its input is a text that is stored as a file.
+ * Workers of the previous release lack this label. A task requires it if it belongs to a job
+ * (`queue.map`) or waits for one, or if its input is a text that is stored as a file.
  */
 const REVISION_LABEL = 'tabkeeper:revision2'
 

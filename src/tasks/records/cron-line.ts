@@ -56,6 +56,7 @@ class CronLine {
     const isDate = cron.includes(':')
     this.#date = isDate ? new CronDate(cron, tz).getTime() : null
     this.#pattern = new CronPattern(isDate ? '* * * * *' : cron)
+    // Croner stores a 0 or 1 for each hour, so this is true if all 24 match.
     this.#isForEachHour = !this.#pattern.hour.includes(0)
   }
 
@@ -73,6 +74,7 @@ class CronLine {
       shown = Math.max(shown, changeBetween(from - DAY, from, tz) + dayBefore - SECOND)
     }
     for (;;) {
+      // The next matching local time, again as if it were UTC.
       const found = new CronDate(new Date(shown), 0).increment(this.#pattern, {}, false)?.getTime()
       if (found === undefined) return Number.POSITIVE_INFINITY
       // The offset may change several times before `found`. Only its last day matters.
@@ -83,6 +85,9 @@ class CronLine {
       const at = found - offset
       const offsetThen = offsetAt(at, tz)
       if (offsetThen === offset) return at
+      // The clocks change before that time. A fixed-time expression fires at its local time under
+      // the new offset, or at the change if that time was skipped. An hourly one searches again
+      // from the change.
       const change = changeBetween(from, at, tz)
       if (!this.#isForEachHour) return Math.max(change, found - offsetThen)
       from = change

@@ -108,6 +108,7 @@ export interface QueueConfig {
 const COUNT_MAX: number = Number.MAX_SAFE_INTEGER
 const YEAR: number = 366 * 24 * 3600 * 1000
 
+// These tables list the known options, each with wrong names that get a "did you mean" hint.
 const RATE: WrongNames<Rate> = { limit: 'max count', per: 'duration interval window' }
 const GROUP: WrongNames<GroupLimits> = {
   weight: 'share priority',
@@ -221,13 +222,17 @@ export function readConfig(bytes: Uint8Array | null): QueueConfig {
   }
 }
 
+/** Returns a group's own limits or, if it has none, those of `eachGroup`. */
 export const limitsOf = (config: QueueConfig, group: string): GroupLimits =>
   (Object.hasOwn(config.groups ?? {}, group) ? config.groups?.[group] : undefined) ?? config.eachGroup ?? {}
 
 /** True if the queue is paused, or limits which tasks may start or be added. */
 export const hasLimits = (config: QueueConfig): boolean => limitsStarts(config) || config.maxPending !== undefined
 
-/** True if only the dispatcher can decide when a task starts. Then nothing is prefetched. */
+/**
+ * True if the queue is paused or has limits, so that only the dispatcher can decide when a task
+ * starts. Then no task is prefetched (assigned before its worker has a free slot).
+ */
 export const limitsStarts = ({ paused, concurrency, rate, eachGroup, groups }: QueueConfig): boolean =>
   paused === true || [concurrency, rate, eachGroup, groups].some((limit) => limit !== undefined)
 

@@ -47,6 +47,7 @@ export interface BackoffOptions {
   readonly jitter?: number
 }
 
+// These tables list the known options, each with wrong names that get a "did you mean" hint.
 const RETRY: WrongNames<RetryOptions> = { max: 'attempts retries limit count', backoff: 'delay wait' }
 const BACKOFF: WrongNames<BackoffOptions> = {
   type: 'strategy kind',

@@ -1,5 +1,6 @@
 // Schedules add a task at recurring times. This file has their options, their stored format, and
-// the pure time calculations that pages and the dispatcher share.
+// the pure time calculations. Pages use those when they set a schedule, and so does the
+// *dispatcher*, the one process that adds a queue's due tasks.
 import { concat, fromUtf8, utf8 } from '../../base/bytes.ts'
 import { checkObject, refuse } from '../../client/arguments.ts'
 import { checkNumber } from '../names.ts'
@@ -108,6 +109,7 @@ export function newSchedule(
   }
   const schedule = { ...timesOf(times), ...rules, next: 0, template }
   const { cron, every, start } = schedule
+  // An interval schedule with a `start` begins there, even in the past: those times are missed.
   if (cron === '' && start > 0) {
     const backlog = Math.floor((now - start) / every)
     if (rules.missed === 'all' && backlog > BACKLOG_MAX) {
@@ -207,7 +209,9 @@ export function nextTime(schedule: Schedule, now: number): number {
   if (next !== 0 && next <= now) return next
   const first = firstAfter(schedule, now)
   if (next === 0 || first === 0) return Math.max(next, first)
+  // An interval without `start` has no fixed times, so it simply waits at most one interval.
   if (next <= first || (cron === '' && start === 0)) return Math.min(next, first)
+  // `next` is too far ahead. `last` is the time before it, whose task has already been added.
   const last = cron === '' ? next - every : cronBefore(cron, tz, next)
   return isServed(schedule, last, now) ? next : first
 }
@@ -242,6 +246,7 @@ export function dueTimes(schedule: Schedule, now: number, room: number = TASKS_M
     for (; next !== 0 && next <= now && due.length < most; next = firstAfter(schedule, next)) due.push(next)
     return { due, next }
   }
+  // With `once` and `skip`, only the latest time that has passed can get a task.
   const latest = cron === '' ? next + Math.floor((now - next) / every) * every : cronBefore(cron, tz, now + 1)
   const time = Math.max(next, latest)
   return { due: missed === 'skip' && time < now - LATE_MAX ? [] : [time], next: firstAfter(schedule, time) }

@@ -49,6 +49,7 @@ export interface TaskFailure {
 /** Everything that is stored about a task. It stays in one znode until the task is deleted. */
 export interface TaskRecord {
   readonly state: RecordState
+  /** The name of the handler that runs the task. */
   readonly name: string
   /**
    * A random string from the page that adds the task, by which that page recognizes its own record
@@ -68,8 +69,9 @@ export interface TaskRecord {
    */
   readonly attempt: number
   /**
-   * How many leases ended before their handler started. Omitted if 0. The previous release drops
-   * this field when it writes the record.
+   * How many leases ended before their handler started, as when a task was assigned ahead to a busy
+   * worker and taken back. Omitted if 0. The previous release drops this field when it writes the
+   * record.
    */
   readonly unstarted?: number | undefined
   /**
@@ -85,6 +87,7 @@ export interface TaskRecord {
   readonly maxCrashes: number
   /** The time limit of one attempt in milliseconds; 0 for no limit. */
   readonly timeout: number
+  /** The labels that a worker must have to get the task. */
   readonly requires: Labels
   /** Fair scheduling, concurrency limits and rate limits apply per group. '' is also a group. */
   readonly group: string
@@ -153,8 +156,8 @@ export const isTerminal = (record: { readonly state: RecordState }): boolean => 
 export const attemptOf = ({ attempt, unstarted = 0 }: TaskRecord): number => attempt - unstarted
 
 /**
- * JSON input is stored as readable text, because a file is kept only while the record contains its
- * id.
+ * Encodes the `input` field for the header. JSON input is stored as readable text, because a file
+ * that it refers to is kept only while the record contains the file's id.
  */
 const inputAsJson = ({ kind, bytes }: Value): object => ({
   kind,
@@ -171,6 +174,8 @@ function readInput(fields: Fields): Value {
  */
 export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
   const { value, after, log } = record
+  // If the input or the checkpoint is not plain JSON, require a label that only workers which can
+  // decode it have.
   const isInputBeyond = record.state !== 'done' && isBeyondJson(value)
   const requires = requireValuesLabel(record.requires, isInputBeyond || storedText(record.checkpoint) !== null)
   // Fields are listed one by one, because object spread is much slower. Fields are omitted if every

@@ -15,7 +15,7 @@ export interface WorkerRecord {
    * because its code did not load. Omitted if 0.
    */
   readonly edition?: number
-  /** If omitted, as by the previous release, the worker gets no prefetched tasks. */
+  /** If omitted, as by the previous release, the worker gets tasks only when it has a free slot. */
   readonly pace?: WorkerPace | undefined
   /** Its handlers are idempotent, so two such workers may run one attempt concurrently. */
   readonly speculative?: boolean
@@ -41,8 +41,9 @@ export interface WorkerPace {
 export const PREFETCH_WAIT_MAX = 1000
 
 /**
- * How long a worker's RunRight (its permission to start prefetched tasks) stays valid after an
- * acknowledged write, in milliseconds from when the write was sent.
+ * How long a worker's RunRight stays valid after an acknowledged write, in milliseconds from when
+ * the write was sent. The RunRight is its permission to start prefetched tasks. It expires so that
+ * a worker that has missed a pause of the queue cannot start them for long.
  */
 export const RIGHT_PROVEN_FOR = 1000
 
