@@ -1,5 +1,9 @@
-// Creates and repairs the znodes of a queue. Task records and deduplication keys are spread over
-// 256 parent nodes each, called buckets, so that no node has too many children.
+// Creates and repairs the znodes of a task queue. A queue's *fixed nodes* are its root and the
+// children that always exist, such as the parents of its tasks and workers. Task records (one znode
+// per task) and deduplication keys are spread over 256 parent nodes each, called *buckets*, so that
+// no node has too many children.
+//
+// `untilAnswered` retries a request after each connection loss.
 import { hasCode } from '../base/errors.ts'
 import { parentOf } from '../base/paths.ts'
 import type { Op, ZnodeClient } from '../client/api.ts'
@@ -38,9 +42,9 @@ export async function ensureQueue(client: ZnodeClient, paths: QueuePaths, signal
 }
 
 /**
- * The path of an ephemeral node that belongs to the dispatcher in the leader's process. The node is
- * missing on ZooKeeper servers, and until the ensemble has a queue. The path is fixed because the
- * previous release reads it.
+ * The path of an ephemeral node that announces a dispatcher (the code that assigns tasks to
+ * workers) in the leader's process. The node is missing on ZooKeeper servers, and until the
+ * ensemble has a queue. The path must not change, because pages of the previous release read it.
  */
 export const LEADERS_DISPATCHER = '/tk/adds-buckets'
 
@@ -67,6 +71,7 @@ export async function findBuckets(client: ZnodeClient, paths: QueuePaths): Promi
   const nodes = knownTo(client)
   if (nodes.has(paths.root)) return
   for (const path of await bucketsOf(client, paths)) nodes.add(path)
+  // The root is no bucket. Its entry marks that this queue's buckets have been listed.
   nodes.add(paths.root)
 }
 

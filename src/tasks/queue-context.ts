@@ -48,7 +48,10 @@ export interface AppliedNode extends NodeData {
   readonly children: Iterable<string>
 }
 
-/** Callbacks for when a watch fails to report every change. The leader's feed never misses one. */
+/**
+ * Callbacks for when `followPrepared` fails to report every change. In the leader's process, it
+ * never misses one.
+ */
 export interface WatchHandlers {
   readonly signal: AbortSignal
   /** Called when changes may have been missed, so that the queues must be read again. */
@@ -61,8 +64,9 @@ export interface WatchHandlers {
 export interface DispatcherContext extends QueueContext {
   /**
    * Calls the listener with the changes below a path, in order. In the leader's process, changes
-   * are reported as the leader prepares them, before they are committed, and `client` must be a
-   * session with that same replica. Elsewhere they are reported when committed: see `watchQueues`.
+   * are reported as soon as they are *prepared* (validated and ordered, but not yet committed), and
+   * `client` must be a session with that same replica. Elsewhere they come from a recursive watch,
+   * after they are committed.
    */
   readonly followPrepared: (below: string, listener: PreparedListener, handlers: WatchHandlers) => void | Promise<void>
   /**

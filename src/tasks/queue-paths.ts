@@ -1,3 +1,6 @@
+// The layout of a task queue's znodes. A task's *record* is its znode. The *dispatcher* assigns a
+// task by creating a *lease* node in the worker's *mailbox*, a parent node that the worker watches.
+// `wid` is a worker's id, and `sid` a schedule's id.
 import { isWord } from './names.ts'
 
 /** The parent of all queues. */
@@ -58,7 +61,10 @@ export function bucketOf(id: string): string {
 
 const bucketName = (index: number): string => index.toString(16).padStart(2, '0')
 
-/** The node name of an attempt's lease. A name is never reused: see rule 2 in transitions.ts. */
+/**
+ * The node name of an attempt's lease. A name is never reused, so a run that has lost its lease
+ * cannot mistake a later one for its own.
+ */
 export const leaseName = (id: string, attempt: number): string => `${id}.${attempt}`
 
 /**
@@ -172,13 +178,18 @@ export class QueuePaths {
     return `${this.mailboxes}/${wid}/+${lease.wid}+${leaseName(lease.id, lease.attempt)}`
   }
 
-  /** Exists while the worker may start prefetched and speculative runs: see RunRight. */
+  /**
+   * The node that exists while the worker has the right to start runs by itself: *prefetched*
+   * tasks, which were assigned before it had a free slot, and speculative runs. Pausing the queue
+   * waits until these nodes are gone, or the rights have expired.
+   */
   right(wid: string): string {
     return `${this.mailboxes}/${wid}/own`
   }
 
   /** Classifies the node at a path of this queue. */
   parse(path: string): QueuePlace {
+    // The path is `/tk/q/<queue>/<part>/<first>/<second>`.
     const [, , , , part, first, second, ...more] = path.split('/')
     if (part === undefined && path === this.root) return { kind: 'config' }
     if (first === undefined && (part === 'lead' || part === 'poke')) return { kind: part }
@@ -190,6 +201,7 @@ export class QueuePaths {
     if (part === 's' && second === undefined && isWord(first)) return { kind: 'schedule', sid: first }
     if (part !== 'a') return { kind: 'other' }
     if (second === undefined) return { kind: 'mailbox', wid: first }
+    // A node in a mailbox. Only a speculation's name has an `owner`: the worker with the lease.
     const [, owner, name = second] = second.startsWith('+') ? second.split('+') : []
     const lease = parseLease(name)
     if (lease === null) return { kind: 'other' }

@@ -1,3 +1,6 @@
+// Derives what the *dispatcher*, which assigns tasks to workers, needs to know about a task (its
+// *facts*) from the task's *record*, the data of its znode. A *lease* is the assignment of one
+// attempt to one worker. The record's state is `wait` until the task has ended, even while it runs.
 import type { Zxid } from '../base/zxid.ts'
 import type { Stat } from '../client/api.ts'
 import type { Labels } from './names.ts'
@@ -18,7 +21,9 @@ export interface TaskFacts {
   readonly priority: number
   /** Orders the tasks of one transaction: a lower number means an earlier call of `add`. */
   readonly call: number
+  /** The group for fair scheduling and for limits. `''` is a group, too. */
   readonly group: string
+  /** Tasks with the same affinity go to the same worker if possible. `''` means none. */
   readonly affinity: string
   /** The browsers that store the task's files, the preferred one first. */
   readonly near?: readonly string[] | undefined
@@ -30,7 +35,9 @@ export interface TaskFacts {
   readonly after: readonly string[]
   /** The tasks whose results its attempts may read: its whole `after` list, until it has ended. */
   readonly uses: readonly string[]
+  /** Whether the task fails or runs anyway if a task in `after` ends without a result. */
   readonly onDepFail: OnDepFail
+  /** The deduplication key, or `''`. */
   readonly dedup: string
   readonly attempt: number
   /** How many of its attempts have failed. */
@@ -41,10 +48,14 @@ export interface TaskFacts {
   readonly mayPrefetch: boolean
   /** The workers that have reported that they cannot run the task. */
   readonly unfit: readonly UnfitWorker[]
+  /** When the next attempt may start. */
   readonly due: number
   /** When the task fails if it has not ended. 0 means never. */
   readonly expiresAt: number
-  /** The task is not deleted before this time, even if it has ended: see `throttle`. */
+  /**
+   * The task is not deleted before this time, even if it has ended. The record's `throttle` is this
+   * minimum retention.
+   */
   readonly keptUntil: number
   /** The time limit of an attempt, in milliseconds. 0 means no limit. */
   readonly timeout: number
@@ -68,8 +79,9 @@ export function dueAt(record: TaskRecord, stat: Pick<Stat, 'ctime' | 'mtime'>): 
 }
 
 /**
- * Returns the ids of the tasks that the next attempt waits for. Only the first attempt waits, and
- * the first attempt after a manual retry.
+ * Returns the ids of the tasks that the next attempt waits for. Only one attempt waits, number
+ * `waitsAt`: the first one, or the first after a manual retry. `after` lists all dependencies, and
+ * `waitsFor` those that a manual retry must still wait for.
  */
 export const awaited = ({ state, attempt, waitsAt = 0, after, waitsFor = after }: TaskRecord): readonly string[] =>
   state === 'wait' && attempt === waitsAt ? waitsFor : []
@@ -99,10 +111,12 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     name: record.name,
     requires: record.requires,
     priority: record.priority,
+    // The nonce contains the sequence number of the `add` call.
     call: callOf(record.nonce),
     group: record.group,
     affinity: record.affinity,
     near: record.near,
+    // Waiting for a worker that has the files pays off for about as long as copying them took.
     nearUntil: stat.ctime + Math.min(record.copyTime ?? 0, NEAR_WAIT_MAX),
     after: awaited(record),
     uses: record.state === 'wait' ? record.after : [],
@@ -110,6 +124,7 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     dedup: record.dedup,
     attempt: record.attempt,
     fails: record.fails,
+    // `by` names the last run, as `<worker id>/<lease name>`.
     failedAt: record.state === 'wait' && record.fails > 0 ? (record.by?.split('/', 1)[0] ?? '') : '',
     mayPrefetch: mayPrefetch(record),
     unfit: record.unfit ?? NONE,
@@ -140,8 +155,8 @@ export const doneFacts = (known: TaskFacts, { version, mzxid, mtime, dataLength:
 })
 
 /**
- * The start of a dispatcher's term: the zxid of its election, and the time in milliseconds on the
- * leader's clock.
+ * The start of a dispatcher's term (its time in office): the zxid of its election, and the time in
+ * milliseconds on the leader's clock.
  */
 export interface TermStart {
   readonly zxid: Zxid

@@ -1,11 +1,18 @@
 /*
- * The state transitions of a task, each as the operations of one atomic `multi`. The page that adds
- * a task (queue/), the dispatcher (dispatcher/) and the workers (worker/) change a queue through
- * them.
+ * The state transitions of a task, each as the operations of one atomic `multi`. Three parties
+ * change a queue through them: the page that adds a task (queue/), the *dispatcher*, which assigns
+ * tasks to workers (dispatcher/), and the workers (worker/).
  *
- * A task's *record* is its znode. A *lease* is a znode in a worker's *mailbox* that assigns one
- * attempt to that worker. A *prefetched* lease is granted before the worker has a free slot. The
- * stored formats are in records/ and values/.
+ * - A task's *record* is its znode. Its state is `wait` until the task has ended, even while it
+ *   runs.
+ * - A *lease* is a znode that assigns one attempt to a worker. It is a child of the worker's
+ *   *mailbox*, a znode that the worker watches. `wid` is the worker's id.
+ * - A *prefetched* lease is granted before the worker has a free slot. The dispatcher can *recall*
+ *   it (take it back) until the worker starts it.
+ * - A *speculative* run is a second, concurrent run of a slow task on another worker.
+ * - The *dead letters* are an index of the failed tasks, with one znode for each.
+ * - `term` identifies one election of a dispatcher (rule 4). A parameter `version` is the version
+ *   of the node from which the new data was derived (rule 3).
  *
  * A few changes are made elsewhere, but follow the same rules:
  *
@@ -143,6 +150,8 @@ export function refusedAssign(
 ): { readonly at: Assign | undefined; readonly isLeaseRefused: boolean } {
   const workers = oncePerWorker(assigns)
   const opsPerWorker = assigns[0]?.isPrefetched ? 2 : 1
+  // The layout is: the fence, the operations of each worker, and two operations for each task.
+  // `rest` is the position within the last part.
   const rest = index - 1 - workers.length * opsPerWorker
   if (rest < 0) {
     return { at: workers[Math.floor((index - 1) / opsPerWorker)], isLeaseRefused: (index - 1) % opsPerWorker === 1 }
@@ -163,11 +172,12 @@ const rewrite = (paths: QueuePaths, id: string, version: number, record: TaskRec
 ]
 
 /**
- * Adds a task for items of a job that a batch did not finish. The new task can be `failed` from the
- * start, if its item has already failed in the batch.
+ * Adds a task for items of a job (`queue.map`) that a batch, a task with several items, did not
+ * finish. The new task can be `failed` from the start, if its item has already failed in the batch.
  */
 export const passOn = (paths: QueuePaths, id: string, record: TaskRecord): readonly Op[] => [
   submit(paths, id, encodeRecord(record)),
+  // Only the dead letter, if there is one. `submit` has written the record.
   ...rewrite(paths, id, 0, record).slice(1),
 ]
 
@@ -321,6 +331,10 @@ export const collect = (paths: QueuePaths, term: number, ended: readonly TaskFac
 
 /* The functions below compute the records that the transitions write. */
 
+/**
+ * The record of a task that the run `by` has completed. With `keepsInput`, the task can be run
+ * again if the files of its result are lost.
+ */
 export const doneRecord = (record: TaskRecord, by: string, output: Value, keepsInput = false): TaskRecord => ({
   ...record,
   state: 'done',
@@ -354,6 +368,7 @@ export function failedRecord(
   final: boolean,
   random: number,
 ): TaskRecord {
+  // The handler has asked for a later attempt, in `code` milliseconds. That uses no retry.
   if (failure.name === 'RetryAfter' && typeof failure.code === 'number' && failure.code >= 0) {
     return postponedRecord(givenBackRecord(record), failure.code, failure)
   }

@@ -1,15 +1,16 @@
 /*
- * The stored format of a job (`queue.map`). A job consists of ordinary tasks, and uses only fields
- * that the previous release preserves when it rewrites a record:
+ * The stored format of a job (`queue.map`), which applies one handler to many inputs, its *items*.
+ * A job consists of ordinary tasks. It uses only those fields of a task's *record* (the data of its
+ * znode) that the previous release preserves when it rewrites one:
  *
  * - The *head* is a task with the job's id. It is `done` from the start. Its result is the job's
- *   `shared` value, and its `progress` field is a JobHead.
+ *   `shared` value, which the handlers of all items receive, and its `progress` field is a JobHead.
  * - Every other task holds one item, or a *batch* of consecutive items, and its id encodes their
- *   range. It has the head in its `after`, so the head is not deleted while the task is unfinished.
- *   Its `throttle` field sets how long its result is retained.
+ *   range. It has the head in its `after` (its dependencies), so the head is not deleted while the
+ *   task is unfinished. Its `throttle` field sets how long its result is retained.
  * - A batch that is done has the results of its first items, and their count as its `progress`. The
- *   transaction that completes it adds new tasks for its remaining items, so each item is in
- *   exactly one task.
+ *   transaction that completes it adds new tasks for its remaining items (the batch *splits*), so
+ *   each item is in exactly one task.
  *
  * job-writer.ts adds a job, job-tracker.ts reads it, and ../worker/attempt.ts runs its tasks.
  */
@@ -64,6 +65,7 @@ export function parseRange(id: string): ItemRange | null {
 
 /** Returns the items of a task, or null if it is not part of a job, whatever its id looks like. */
 export function rangeOf(id: string, record: TaskRecord): ItemRange | null {
+  // All tasks of jobs require this label, which keeps them from workers of the previous release.
   const range = hasRevisionLabel(record.requires) ? parseRange(id) : null
   return range !== null && range.job === record.after[0] ? range : null
 }
@@ -88,6 +90,7 @@ export const itemTexts = ({ bytes }: Value): readonly ItemText[] => JSON.parse(f
  * because its second attempt only splits it.
  */
 export function recordOfItems(single: TaskRecord, first: number, texts: readonly ItemText[]): TaskRecord {
+  // The job's random nonce, followed by `first`, which orders the tasks within a transaction.
   const nonce = markNonce(nonceOfCall(single.nonce.split('-', 1)[0] as string, first))
   if (texts.length === 1) return { ...single, nonce, value: itemValue(texts[0] as ItemText) }
   return { ...single, ...withSpare(single, 1), nonce, value: itemValue(JSON.stringify(texts)) }
@@ -110,6 +113,7 @@ export const singleOf = (batch: TaskRecord): TaskRecord => ({
   by: null,
 })
 
+/** Adds `spare` to the allowed numbers of retries and crashes. */
 const withSpare = ({ retry, maxCrashes }: TaskRecord, spare: number): Pick<TaskRecord, 'retry' | 'maxCrashes'> => ({
   retry: { ...retry, max: retry.max + spare },
   maxCrashes: maxCrashes + spare,

@@ -19,7 +19,10 @@ export const noJob = (id: string): KeeperError =>
     path: 'id',
   })
 
-/** The ids of all tasks of a queue that begin with `prefix`. */
+/**
+ * The ids of all tasks of a queue that begin with `prefix`. Tasks are spread over parent nodes, the
+ * buckets.
+ */
 export async function taskIds(client: ZnodeClient, paths: QueuePaths, prefix: string): Promise<string[]> {
   const buckets = await childrenOf(client, paths.tasks)
   const lists = await Promise.all(buckets.map((bucket) => childrenOf(client, `${paths.tasks}/${bucket}`)))
@@ -36,18 +39,21 @@ export interface JobTask {
 export type JobKey = Pick<ItemRange, 'job' | 'prefix'>
 
 /**
- * Reads the state of one job, once (`read`) or continuously (`follow`). A job is stored as a *head*
- * task with its metadata, and one task for each item or batch of items. A *writer* node exists
+ * Reads the state of one job, once (`read`) or continuously (`follow`). A job applies one handler
+ * to many inputs, its *items*. It is stored as a *head* task with its metadata, and one task for
+ * each item or batch of items. A task's *record* is the data of its znode. A *writer* node exists
  * while a page is adding inputs. A batch may *split*: it ends early, and adds new tasks for its
  * remaining items.
  */
 export class JobTracker {
   /** The job's tasks as they were last read, without their values. */
   readonly tasks = new Map<string, JobTask>()
+  /** The job's metadata. `total` is null until all inputs are stored. */
   head: JobHead = { name: '', total: null }
   readonly #paths: QueuePaths
   readonly #key: JobKey
   readonly #onEnd: (task: JobTask) => void
+  /** The number of items by the state of their task. `wait` includes running tasks. */
   readonly #items = { wait: 0, done: 0, failed: 0, cancelled: 0 }
   #isAdding = true
 
@@ -65,8 +71,8 @@ export class JobTracker {
     const found = open + done + failed + cancelled
     const total = Math.max(found, this.head.total ?? 0)
     const inputs = this.head.total !== null ? 'stored' : this.#isAdding ? 'adding' : 'incomplete'
-    // While tasks are unfinished, missing items may belong to a batch that is splitting, so they do
-    // not count as deleted.
+    // `collected` counts the items whose tasks the queue has deleted. While tasks are unfinished,
+    // missing items may belong to a batch that is splitting, so they do not count as deleted.
     const collected = open === 0 ? total - found : 0
     return { total, open: total - done - failed - cancelled - collected, done, failed, cancelled, collected, inputs }
   }
@@ -97,6 +103,11 @@ export class JobTracker {
     return acrossSessions(context, ({ client }) => this.#follow(client, signal, onChange), signal)
   }
 
+  /**
+   * Follows the job within one session. A recursive watch collects the ids of changed tasks, and
+   * the loop rereads those. It rereads everything at the start, when the head changes, when the
+   * writer node is gone, and when events may have been missed.
+   */
   async #follow(client: ZnodeClient, outer: AbortSignal, onChange: () => void): Promise<void> {
     const stop = new AbortController()
     const signal = AbortSignal.any([outer, stop.signal])
@@ -135,6 +146,7 @@ export class JobTracker {
         const ids = [...changed]
         changed.clear()
         await this.#readTasks(client, ids)
+        // Confirm an apparent end with a full read, because a split may have added tasks.
         if (mustReadAll || this.hasEnded) {
           mustReadAll = false
           await this.read(client)
@@ -163,6 +175,8 @@ export class JobTracker {
     const take = (at: number, node: NodeData | null): void => {
       const id = ids[at] as string
       const [known, range, record] = [this.tasks.get(id), parseRange(id), readRecord(node?.data ?? null)]
+      // Replace the task's contribution to the counts. `ownItems` leaves out the items that a split
+      // batch has moved into new tasks.
       if (known !== undefined) this.#items[known.record.state] -= ownItems(known.range, known.record)
       this.tasks.delete(id)
       if (range === null || record === null) return

@@ -1,3 +1,6 @@
+// Adds the inputs of a job (`queue.map`), which applies one handler to many inputs, its *items*. A
+// task's *record* is the data of its znode. An OutgoingValue is a serialized input whose files are
+// not stored yet.
 import { fromUtf8 } from '../../base/bytes.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
 import { sleep } from '../../recipes/deadline.ts'
@@ -27,6 +30,7 @@ export interface WriterParts {
   readonly context: QueueContext
   readonly lasting: QueueContext
   readonly paths: QueuePaths
+  /** Enforces the queue's `maxPending`, and caches its configuration. */
   readonly capacity: QueueCapacity
   readonly fileSubmitter: FileSubmitter
   readonly schemas: Schemas
@@ -55,7 +59,11 @@ const FILE_BYTES_MAX: number = 128 * 1024 * 1024
 /** The pause before a full queue is tried again, in milliseconds. */
 const FULL_PAUSE = 500
 
-/** Adds one task, unless it exists. Waits while the queue is full. */
+/**
+ * Adds one task, unless it exists. Waits while the queue is full. `value` is the task's input, or
+ * null if `record` already has it. `isItem` is false for the job's head, the task with its
+ * metadata.
+ */
 export async function write(
   { context, paths, capacity, fileSubmitter }: WriterParts,
   id: string,
@@ -81,6 +89,9 @@ export async function write(
     )
     return
   }
+  // Only workers that can fetch files may run the task. An item may start before its files are
+  // copied to a second browser. For the head, check first that it does not exist, to save an
+  // upload.
   const withLabel = { ...task, record: { ...record, requires: requireFilesLabel(record.requires) } }
   await fileSubmitter.submit(withLabel, value, { signal, hasConditions: !isItem, mayStartEarly: isItem })
 }
@@ -96,6 +107,7 @@ export class JobWriter {
   readonly #single: TaskRecord
   readonly #stop = new AbortController()
   readonly #signal: AbortSignal
+  /** Wakes the waiting loop when a write ends or the job fails. */
   readonly #written = new WakeSignal()
   #batches: boolean
   #writesMax = WRITES_MAX
@@ -106,6 +118,7 @@ export class JobWriter {
     bytes: number
     readonly stopTimer: () => void
   } | null = null
+  /** The writes in flight, and the bytes of their files. */
   #writes = 0
   #fileBytes = 0
   #failure: { readonly error: unknown } | null = null
@@ -114,6 +127,8 @@ export class JobWriter {
     this.#parts = parts
     this.#job = job
     this.#single = single
+    // A batch's results may exceed the size limit, so batches need large values to spill into
+    // files.
     this.#batches = batches && parts.valueLimit.spills
     this.#signal = signal === undefined ? this.#stop.signal : AbortSignal.any([signal, this.#stop.signal])
   }
@@ -121,6 +136,7 @@ export class JobWriter {
   /** Resolves when all inputs are stored, and their number is recorded in the head. */
   async run(inputs: Inputs): Promise<void> {
     const job = this.#job
+    // This only reads the head. If it has a `total`, an earlier call has stored all inputs.
     const before = await job.rewriteHead((head) => head)
     if (before.total !== null) return
     if (before.cancelled !== undefined) throw new TaskCancelledError(job.id, before.cancelled)
@@ -142,6 +158,7 @@ export class JobWriter {
     if (failure !== null) throw cancelled === undefined ? failure.error : new TaskCancelledError(job.id, cancelled)
   }
 
+  /** Watches the head, and rejects when the job is cancelled or deleted. */
   async #untilCancelled(): Promise<never> {
     const { context, paths } = this.#parts
     const { id } = this.#job
@@ -181,6 +198,8 @@ export class JobWriter {
           ? await unlessAborted(Promise.resolve(step), this.#signal)
           : (step as IteratorResult<unknown>)
         if (next.done === true) return index
+        // Skip an item that exists already. A batch must be consecutive, so the current one ends
+        // here.
         if (stored.has(index)) {
           this.#flush()
           continue
@@ -206,6 +225,10 @@ export class JobWriter {
     return new Set(ranges.flatMap(({ first, count }) => Array.from({ length: count }, (_, at) => first + at)))
   }
 
+  /**
+   * Appends an item to the pending batch. Files and raw bytes cannot be batched, and get a task of
+   * their own.
+   */
   #add(index: number, value: OutgoingValue, mayBatch: boolean): void {
     const plain = value.files.length === 0 ? value.value() : null
     if (!mayBatch || plain === null || plain.kind === 'bytes') {
@@ -226,6 +249,7 @@ export class JobWriter {
       this.#flush()
   }
 
+  /** Starts the write of the pending batch, if there is one. */
   #flush(): void {
     const pending = this.#pending
     this.#pending = null

@@ -23,8 +23,13 @@ import type { ItemFailure, ItemResult, Job, JobProgress } from './job-types.ts'
 const CHANGED_TOGETHER = 256
 
 /**
- * Implements the public Job. It holds no resources, so it needs no closing. A job is stored as a
- * *head* task with its metadata, and one task for each item or batch of items (job-records.ts).
+ * Implements the public Job, which applies one handler to many inputs, its *items*. It holds no
+ * resources, so it needs no closing.
+ *
+ * A job is stored as a *head* task with its metadata, and one task for each item or batch of items.
+ * The head's `total` is null until all inputs are stored. An ephemeral *writer* node exists while a
+ * page is adding them. A task's *record* is the data of its znode, and a JobTracker reads the
+ * records of all the job's tasks.
  */
 export class StoredJob<Out> extends Opaque implements Job<Out> {
   readonly id: string
@@ -69,6 +74,8 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   }
 
   get added(): Promise<void> {
+    // If another page adds the inputs, wait until its writer node is gone, and check that it
+    // finished.
     const wait = async ({ client }: QueueContext): Promise<void> => {
       await untilGone(client, writerPath(this.#paths.name, this.id))
       const { head } = await this.#readHead()
@@ -94,6 +101,10 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     return found.sort((a, b) => a.index - b.index).map(({ value }) => value)
   }
 
+  /**
+   * Passes each task to `onEnd` as it ends. At the end, it throws if inputs are missing, or if
+   * results were deleted (`collected`).
+   */
   readonly #follow: FollowTasks = async (onEnd, signal) => {
     const tracker = new JobTracker(this.#paths, this.key, ({ id, record, range }) =>
       onEnd({ id, record, first: range.first, isBatch: range.count > 1 }),
@@ -109,6 +120,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     throw new KeeperError('NoNode', `${collected} results of the job ${this.id} were deleted: see keepFor in queue.map`)
   }
 
+  /** The error for a job whose inputs were not all added. */
   #stopped({ cancelled }: JobHead): Error {
     return cancelled === undefined
       ? new JobIncompleteError(this.id, this.#cause)
@@ -147,6 +159,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     }
     following.then(finish, finish)
     try {
+      // Yield the latest progress whenever it differs from the last one yielded.
       for (let shown = JSON.stringify(latest); ; ) {
         const now = JSON.stringify(latest)
         if (now === shown && isOver) return await following
@@ -171,6 +184,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
 
   async cancel(reason = ''): Promise<void> {
     const cancelled = String(reason).slice(0, 2000)
+    // Mark the head, which stops the page that adds inputs. An earlier reason is kept.
     await this.rewriteHead((head) => ({ cancelled, ...head }))
     const tracker = new JobTracker(this.#paths, this.key)
     // Repeat until nothing is left, because a batch may move items into new tasks just before it is
@@ -184,9 +198,9 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   }
 
   /**
-   * Unlike elsewhere, a task may be deleted here while it has a lease, because its id is never
-   * reused. The head is deleted last, so that if this page crashes, the job can still be found and
-   * deleted.
+   * Cancels the job, and deletes its tasks. Unlike elsewhere, a task may be deleted here while it
+   * has a lease (is assigned to a worker), because its id is never reused. The head is deleted
+   * last, so that if this page crashes, the job can still be found and deleted.
    */
   async delete(): Promise<void> {
     const { client } = this.#context
@@ -194,6 +208,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     const deleteTasks = async (): Promise<void> =>
       forEachTask(await taskIds(client, paths, this.key.prefix), async (id) => {
         const remove = (path: string): Op => ({ op: 'delete', path })
+        // A failed task also has a node in the queue's index of dead letters.
         const isDead = (await untilAnswered(client, () => client.exists(paths.deadLetter(id)))) !== null
         await untilAnswered(client, () =>
           client.multi([paths.record(id), ...(isDead ? [paths.deadLetter(id)] : [])].map(remove)),
@@ -202,6 +217,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     try {
       await this.cancel('the job was deleted')
       await deleteTasks()
+      // This throws NoNode if the head is gone, or now belongs to a newer job with the same id.
       await this.#readHead()
       await deleteNode(client, paths.record(this.id))
     } catch (error) {
@@ -211,7 +227,12 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     await deleteTasks()
   }
 
-  /** @internal */
+  /**
+   * Updates the job's metadata with a compare-and-set loop, and returns the new value. The metadata
+   * is stored in the `progress` field of the head's record.
+   *
+   * @internal
+   */
   async rewriteHead(change: (head: JobHead) => JobHead): Promise<JobHead> {
     const { client } = this.#context
     for (;;) {

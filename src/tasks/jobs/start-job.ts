@@ -20,6 +20,7 @@ import type { Job, MapOptions } from './job-types.ts'
 
 import { type Inputs, JobWriter, type WriterParts, write } from './job-writer.ts'
 
+/** The options of `map`, each with wrong names that callers may try, for a warning. */
 const MAP: WrongNames<MapOptions> = {
   ...SIGNAL,
   id: 'jobId name',
@@ -38,9 +39,12 @@ const DAY = 86_400_000
 const ID_LENGTH_MAX = 96
 
 /**
- * Implements `TaskQueue.map`. It takes the job's writer node, so that only one call adds the
- * inputs, and writes the *head*, the task with the job's metadata and `shared`. It then returns the
- * job, while a JobWriter adds the inputs in the background.
+ * Implements `TaskQueue.map`, which starts a *job*: the handler `name` runs once for each input.
+ *
+ * It takes the job's *writer* node, an ephemeral lock, so that only one call adds the inputs. It
+ * then writes the *head*, a task with the job's metadata and with `shared`, the value that all
+ * handlers receive. It returns the job while a JobWriter adds the inputs in the background. If
+ * another call holds the lock, this one only waits for the head, and returns the same job.
  */
 export async function startJob<Out>(
   parts: WriterParts,
@@ -68,11 +72,15 @@ export async function startJob<Out>(
   const series = nonce(context.random)
   const id = options.id === undefined ? series : checkWord('id', options.id)
   if (id.length > ID_LENGTH_MAX) throw refuse('id', `may have at most ${ID_LENGTH_MAX} characters`)
+  // A task record's field `throttle` is its minimum retention.
   const throttle = checkNumber('keepFor', keepFor, 0, 3650 * DAY)
   const shared = toOutgoing('shared', options.shared, valueLimit)
   const given = Object.entries({ priority, retry, maxCrashes, timeout, requires, group }).filter(
     ([, value]) => value !== undefined,
   )
+  // `single` is the template record for a task with one input. It depends on the head, which keeps
+  // the head from being deleted. Its internal labels (`needs`) keep it from workers of the previous
+  // release and, if `shared` has files, from workers that cannot fetch files.
   const item = newRecord(name, NO_VALUE, series, { ...Object.fromEntries(given), after: [id] })
   const needs = requireRevisionLabel(shared.files.length > 0 ? requireFilesLabel(item.requires) : item.requires)
   const single = { ...item, nonce: `${series}-0`, throttle, requires: needs }
@@ -82,10 +90,12 @@ export async function startJob<Out>(
   const isWriter = await becomeWriter(parts, id, signal)
   const leave = (): Promise<void> => deleteEphemeral(client, writerPath(paths.name, id))
   try {
+    // The head is `done` from the start, so it never runs. Its `progress` field has the metadata.
     const progress = { name, total: null }
     const head = { ...newRecord(HEAD_NAME, NO_VALUE, series, {}), state: 'done', throttle, progress } as const
     if (isWriter) await write(parts, id, head, shared, { signal })
     const job = await untilFound<Out>(parts, id, signal)
+    // The writer has stopped without writing the head, or the job was deleted. Start over.
     if (job === null) {
       if (isWriter) await leave()
       return startJob(parts, name, source, options)
@@ -99,6 +109,7 @@ export async function startJob<Out>(
         await leave()
       }
     }
+    // This promise becomes `job.added`.
     if (isWriter) job.addsBy(add())
     return job
   } catch (error) {
@@ -124,6 +135,7 @@ async function becomeWriter(
     } catch (error) {
       if (hasCode(error, 'NoNode')) return ensureNode(client, WRITERS).then(create)
       if (!hasCode(error, 'NodeExists')) throw error
+      // The node is ours if it has our mark: the reply to an earlier try was lost.
       return fromUtf8((await readNode(client, path))?.data ?? new Uint8Array(0)) === mark
     }
   }
@@ -155,5 +167,6 @@ async function untilFound<Out>(
       (await dataOrNull(client, writerPath(paths.name, id), { watch })) === null,
     signal,
   )
+  // `lasting` is a context that continues in later sessions, unlike `context`.
   return StoredJob.find(parts.lasting, paths, id)
 }

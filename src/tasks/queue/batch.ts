@@ -1,5 +1,5 @@
 // Supports `queue.addAll`: builds the Batch that it returns, and sorts its items by their
-// dependencies.
+// dependencies. A task's *record* is its znode, whose state is `wait` until the task has ended.
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { CallOptions } from '../../client/api.ts'
 import { refuse } from '../../client/arguments.ts'
@@ -126,6 +126,7 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
     const overOf = signalsFor(signal === undefined ? stop.signal : AbortSignal.any([signal, stop.signal]))
     const wakeSignal = new WakeSignal()
     const states = [...(await readStates(signal))]
+    // Each unfinished task gets its own wait, which updates `states` and wakes the loop below.
     let failure: { readonly error: unknown } | null = null
     const follow = async (at: number): Promise<void> => {
       try {
@@ -150,6 +151,9 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
     }
   }
 
+  // The source for `results`: it passes each task to `onEnd` as it ends, with a null record if it
+  // was deleted. `isBatch` is false because each task has a single result, unlike some tasks of a
+  // job.
   const follow: FollowTasks = async (onEnd, signal) => {
     const signalOf = signalsFor(signal)
     const wait = async ({ id }: TaskHandle<Out>, first: number): Promise<void> => {
@@ -163,6 +167,7 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
   const results = (options: CallOptions = {}): AsyncGenerator<ItemResult<Out>, void, undefined> =>
     resultStream(context, paths, follow, checkWait(options, SIGNAL))
 
+  // Keeps unread results in memory, in case the queue deletes the tasks.
   saveResults(context, paths, handles)
   const more = { result, results, progress: async () => progressOf(await readStates()), events }
   const hidden = Object.entries(more).map(([name, value]) => [name, { value, enumerable: false }] as const)

@@ -30,7 +30,7 @@ interface Published {
   readonly version: number
 }
 
-/** Reads the statistics that the dispatcher has last written. */
+/** Reads the statistics that the dispatcher, which assigns tasks to workers, has last written. */
 export async function readStats(context: QueueContext, paths: QueuePaths): Promise<Published> {
   return publishedIn(await readNode(context.client, paths.stat))
 }
@@ -56,10 +56,13 @@ export class QueueCapacity {
   readonly #paths: QueuePaths
   /** The queue's configuration, as `admitTask` last read it. */
   config: QueueConfig = {}
+  /** The latest read of the configuration and the statistics. Null if it must be repeated. */
   #reading: Promise<void> | null = null
   #readAt = 0
   #max = Number.POSITIVE_INFINITY
+  /** The number of pending tasks in the latest statistics. */
   #pending = 0
+  /** The tasks that were admitted since those statistics were read. */
   #added = 0
   /** The version of the last statistics that were read. */
   #published: number | undefined
@@ -98,6 +101,7 @@ export class QueueCapacity {
     // Create the queue now. Otherwise the first writes would fail, and their retries could be
     // reordered.
     if (node === null) await ensureQueue(client, this.#paths)
+    // Learn which buckets (parent nodes of tasks) exist, so that writes need not create them.
     await findBuckets(client, this.#paths)
     this.config = readConfig(node?.data ?? null)
     const { maxPending } = this.config

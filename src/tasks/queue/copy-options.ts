@@ -20,7 +20,10 @@ function copyPart(part: unknown): unknown {
   return isPlain ? { ...part } : part
 }
 
-/** A copy of a task that was passed to `addAll` or `schedule`. */
+/**
+ * Copies a task that was passed to `addAll` or `schedule`. Its input becomes a CopiedInput, a deep
+ * snapshot.
+ */
 export function copyTask<T>(task: T): T {
   const copied = copyOptions(task)
   if (copied === task) return task

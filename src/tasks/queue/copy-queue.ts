@@ -1,7 +1,10 @@
 import { abortError } from '../../client/abort.ts'
 import { LARGE_FILE } from '../../files/limit-concurrency.ts'
 
-/** Two large files are copied at the same time, so that the uplink is not idle between two. */
+/**
+ * The limit for the total weight of concurrent copies. A copy weighs from 1 to LARGE_FILE, by its
+ * size. So two large files are copied at the same time, and the uplink is not idle between two.
+ */
 const WEIGHT_MAX: number = 2 * LARGE_FILE
 
 /**
@@ -19,8 +22,9 @@ interface Waiting {
 }
 
 /**
- * Limits how many tasks copy their files to a second browser concurrently. Tasks wait in FIFO
- * order.
+ * Limits how many tasks copy their files to a second browser concurrently. Normally a task is
+ * *written* (added to the task queue) only after that copy, so that its files survive the loss of
+ * this browser. Tasks wait in FIFO order.
  *
  * The task at the front gets a *head start* instead, if fewer tasks have one than this browser has
  * worker slots for it: it is written before its files are copied. So local workers need not wait
@@ -54,6 +58,7 @@ export class CopyQueue {
     })
   }
 
+  /** Grants permits from the front of the line, until one task has to wait. */
   #next(): void {
     for (const waiting of this.#waiting) {
       const isHeadStart = this.#headStarts < waiting.localSlots

@@ -1,6 +1,14 @@
 // Implements the option `dedup` of `add`. Each deduplication key has a znode with the id of the
 // latest task that used it, the key's *holder*. `planKey` reads both, and returns the operations
 // that guarded-submit.ts commits together with the new task.
+//
+// If the holder has not ended, the mode decides: `join` returns the holder instead of adding a
+// task, `reject` throws, `replace` cancels the holder, `debounce` does too but lets a running
+// attempt finish, and `rerun` runs the new task after the running one.
+//
+// A task's *record* is its znode. Its state is `wait` until the task has ended, even while it runs.
+// Only a *lease*, a separate znode that assigns an attempt to a worker, shows that it runs. The
+// *dispatcher* creates the leases, and its clock decides when a task is due.
 import { fromUtf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { Op, Stat, ZnodeClient } from '../../client/api.ts'
@@ -23,6 +31,7 @@ const MODES = ['join', 'reject', 'replace', 'debounce', 'rerun'] as const
 
 export interface DedupRule {
   readonly mode: (typeof MODES)[number]
+  /** Milliseconds for which a task keeps the key after it was added, even if it has ended. */
   readonly throttle: number
 }
 
@@ -130,9 +139,12 @@ export async function planKey(
   const found = named === '' ? null : await keyHolder(context, paths, record.dedup, named)
   if (found === null) return { ops: [writeKey], record }
   const { id: other, record: holder, stat } = found
+  // The remaining dependencies of the holder. While it has any, it cannot have started.
   const blockers = rule.mode === 'rerun' ? await blockersOf(context, paths, holder) : []
   const hasEnded = isTerminal(holder)
   const isDelayed = rule.mode === 'rerun' && holder.attempt === 0 && hasDelay(holder)
+  // Reading the dispatcher's time may cost a write, so do it only to check a throttle or a delay.
+  // `inTerm` caps timestamps that an earlier leader's clock may have set too far ahead.
   const time = (hasEnded ? rule.throttle > 0 : isDelayed) ? await dispatcherTime(context, paths) : null
   const choice = dedupChoice(rule, {
     hasEnded,
@@ -156,6 +168,7 @@ export async function planKey(
     if (after.length === 0) return { ops: [writeKey, cancel], record }
     return { ops: [writeKey, cancel, ...checksOf(blockers)], record: { ...record, after, onDepFail: holder.onDepFail } }
   }
+  // The choice is `reject` or `join`. A task with another name cannot be joined.
   if (choice === 'reject' || holder.name !== record.name) {
     throw new KeeperError('NodeExists', `task ${other} has the key ${record.dedup}`, { path: 'dedup.key' })
   }
@@ -181,12 +194,15 @@ async function overtake(
   const read = (id: string) => readTask(context.client, paths, id)
   const last = await read(latest)
   const earlier = [last, ...(await Promise.all(waitedFor(last).map(read)))]
+  // Reads the leases and the time on demand, once.
   const facts = new QueueFacts(context, paths)
   const ops: Op[] = []
   for (const one of earlier) {
     if (one === null || one.record.dedup !== dedup) continue
     const { id, record, stat } = one
     const continues = mode === 'debounce' && !isTerminal(record) && (await runs(one, facts))
+    // `marked` is a record that allows no further attempt, and `after` is the record to write, if
+    // any.
     const marked = continues || record.state === 'failed' ? withoutFurtherAttempts(record, newest) : null
     // Known race: an assignment does not write the record. So if the task is assigned between
     // `runs` and this transaction, it is cancelled although it is running.

@@ -15,9 +15,9 @@ const ROUNDS_MAX = 20
 const NAMED_MAX = 5
 
 /**
- * Deletes a queue and everything in it. Resolves with false if it did not exist. The fixed nodes
- * are deleted in one transaction, so a page that adds a task meanwhile finds the whole queue or
- * none.
+ * Deletes a queue and everything in it. Resolves with false if it did not exist. The contents go
+ * first. The empty parent nodes and the root are then deleted in one transaction, so a page that
+ * adds a task meanwhile finds the whole structure or none.
  *
  * Rejects with NotEmpty while workers are open, because they would never get a task again. The
  * message lists them.
@@ -37,7 +37,9 @@ export async function deleteQueue(context: QueueContext, paths: QueuePaths): Pro
       const message = `the queue ${paths.name} still has workers: ${places.join('; ')}. Call close() of each worker, or of the queue in its page, and then delete the queue`
       throw new KeeperError('NotEmpty', message, { path: 'name' })
     }
-    // Delete the schedules first, because they add tasks.
+    // Delete the schedules first, because they add tasks. The buckets are the parents of the tasks
+    // and deduplication keys, `dead` lists the failed tasks, and `rates` has the counters of rate
+    // limits. Each worker's mailbox has its leases (assigned tasks) as children.
     const buckets = await bucketsOf(client, paths)
     for (const parent of [paths.schedules, ...buckets, paths.dead, paths.mailboxes, paths.rates]) {
       const nodes = (await childrenOf(client, parent)).map((name) => `${parent}/${name}`)

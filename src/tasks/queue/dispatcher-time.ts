@@ -7,13 +7,18 @@ import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import type { TermStart } from '../task-facts.ts'
 
-/** A page's estimate of the time on the dispatcher's clock. */
+/**
+ * A page's estimate of the time on the clock of the dispatcher, which assigns tasks to workers and
+ * decides when they are due.
+ */
 interface DispatcherTime {
   /** Milliseconds since 1970. */
   readonly now: number
+  /** The zxid and the time of the current dispatcher's election. */
   readonly term: TermStart
 }
 
+/** One sample of the leader's clock: the zxid and the timestamp of a write. */
 interface Reading {
   readonly zxid: Zxid
   readonly time: number
@@ -39,6 +44,7 @@ const readings = new WeakMap<ZnodeClient, Reading>()
  */
 export async function dispatcherTime(context: QueueContext, paths: QueuePaths): Promise<DispatcherTime> {
   const { client, clock, wallTime } = context
+  // The node `ctl` is written at each election of a dispatcher.
   const ctl = await readNode(client, paths.ctl)
   const term = { zxid: ctl?.stat.mzxid ?? ZXID_NONE, at: ctl?.stat.mtime ?? 0 }
   const since = ({ at }: Reading): number => clock.now() - at

@@ -34,13 +34,19 @@ const ATTEMPTS = 3
 
 /**
  * Adds tasks whose input has files. It stores the files in this browser, copies them to a second
- * browser, and then writes the task. A task that a local worker can take may get a *head start*: it
- * is written first, and its files are copied afterwards, unless it is done by then.
+ * browser so that they survive the loss of this one, and then *writes* the task (creates its
+ * znode). A task that a local worker can take may get a *head start*: it is written first, and its
+ * files are copied afterwards, unless it is done by then.
+ *
+ * A file's *holders* are the browsers that store it. *Publishing* a file writes the znode that
+ * lists them. A task *joins* an existing task if it is a duplicate of it, and is then not added.
  */
 export class FileSubmitter {
   readonly #context: QueueContext
   readonly #paths: QueuePaths
+  /** Hands out the permits (`turn`) for copies and for head starts. */
   readonly #copies = new CopyQueue()
+  /** The cached reader of the queue's workers, and when it was created. */
   #facts: { readonly of: QueueFacts; readonly at: number } | null = null
 
   constructor(context: QueueContext, paths: QueuePaths) {
@@ -62,6 +68,7 @@ export class FileSubmitter {
     }
     const steps = new FileSteps(input.files, options.onProgress)
     for (let attempt = 1; ; attempt++) {
+      // Concurrent calls with the same Blob share its upload, which is reference-counted.
       const files = input.files.map(({ content }) => SharedFile.use(parts, content))
       try {
         return await this.#try({ task, input, files, steps }, options)
@@ -75,10 +82,14 @@ export class FileSubmitter {
     }
   }
 
+  /** One attempt: store, copy and write. Throws FilesGone if a file was deleted meanwhile. */
   async #try(adding: Adding, { signal, mayStartEarly, after }: FileTaskOptions): Promise<string> {
     const { task, files, steps } = adding
     const uploads = await eachFile(adding, signal, (file) => file.store())
     const workers = await unlessAborted(this.#workersFor(task.record), signal)
+    // Worker slots in this browser allow a head start. Only files without a second copy count
+    // towards `weight`, the cost of the copy. The copy should go to a browser that has a worker for
+    // the task.
     const here = workers.filter(({ browser }) => browser !== undefined && browser === this.#context.files?.browser)
     const localSlots = mayStartEarly ? here.reduce((sum, { slots }) => sum + slots, 0) : 0
     const weight = weightOf(uploads.reduce((sum, { ref, holders }) => sum + (holders.length > 1 ? 0 : ref.size), 0))
@@ -112,6 +123,9 @@ export class FileSubmitter {
     return this.#write(adding, uploads, signal)
   }
 
+  /**
+   * Publishes the files and writes the task. Resolves with its id, or that of the task it joined.
+   */
   async #write({ task, input, files }: Adding, uploads: readonly Upload[], signal?: AbortSignal): Promise<string> {
     await unlessAborted(Promise.all(files.map((file) => file.publish())), signal)
     if (signal?.aborted) throw abortError(signal)
@@ -123,9 +137,11 @@ export class FileSubmitter {
     const record = {
       ...task.record,
       value: input.value(refs, this.#context.device),
+      // Hints for the dispatcher: which browsers have the main file, and how long a copy takes.
       near: uploads[main]?.holders.toReversed(),
       copyTime: Math.round(files[main]?.copyTime ?? 0),
     }
+    // The same transaction registers the task as a user of each file, which keeps it from cleanup.
     const also = refs.map(({ id }) => useOp(id, this.#paths.record(task.id)))
     const id = await submitGuarded(this.#context, this.#paths, { ...task, record, also })
     // If the task has joined an existing one after all, the periodic file maintenance deletes the

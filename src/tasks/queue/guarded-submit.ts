@@ -11,11 +11,13 @@ import { type DedupRule, planKey } from './deduplication.ts'
 import type { Turn } from './write-order.ts'
 
 /**
- * A task that is added under conditions: other tasks must exist, its id or its deduplication key
- * must be free, or its files must be stored.
+ * A task that is added under conditions: its dependencies (`record.after`) must exist, its id or
+ * its deduplication key must be free, or its files must be stored. A task that duplicates an
+ * existing one may *join* it: nothing is added, and the caller gets the existing task's id.
  */
 export interface GuardedTask {
   readonly id: string
+  /** The data for the task's znode. Its `nonce` is unique to this call of `add`. */
   readonly record: TaskRecord
   readonly dedup: DedupRule | null
   /**
@@ -71,6 +73,8 @@ export async function submitGuarded(
   const { id, record, also = [] } = task
   const checks = record.after.map((dependency): Op => ({ op: 'check', path: paths.record(dependency), version: -1 }))
   for (let repairs = 0, isAgain = false; ; isAgain = true) {
+    // Read the deduplication key, if any. The plan is either a task to join, or version-checked
+    // operations on the key and its earlier task, together with the final record.
     const plan =
       task.dedup === null ? { ops: [], record } : await unlessAborted(planKey(context, paths, task, task.dedup), signal)
     if ('join' in plan) return plan.join
@@ -78,24 +82,29 @@ export async function submitGuarded(
     try {
       const ops = [...checks, submit(paths, id, encodeRecord(plan.record)), ...plan.ops, ...also]
       const write = () => {
+        // Creates missing parent nodes. These requests are executed before the `multi`.
         needBuckets(client, [paths.record(id), ...(task.dedup === null ? [] : [paths.key(record.dedup)])])
         return client.multi(ops)
       }
       await (turn === null || isAgain ? write() : turn.write(write, signal))
       return id
     } catch (error) {
+      // After this `sync`, a read shows whether the write was applied.
       if (hasCode(error, 'ConnectionLoss')) await settleOutcome(client, paths.root)
       failed = failedOp(error)
       if (failed === null && !hasCode(error, 'ConnectionLoss')) throw error
     }
     const node = await readNode(client, paths.record(id))
     const found = readRecord(node?.data ?? null)
+    // The nonce shows that an earlier try has added the task, and only its reply was lost.
     if (found?.nonce === record.nonce) return id
     if (failed === null) continue
     // The index of the failed operation identifies the condition, by the order of `ops` above.
     const { index, code } = failed
     if (index < checks.length && code === 'NoNode') throw noDependency(record.after[index] ?? '')
     if (index > checks.length + plan.ops.length && code === 'NoNode') throw new FilesGone()
+    // Any other NoNode means that a part of the queue is missing, which is recreated. BadVersion or
+    // NodeExists on a later operation means that the key or its task has changed, so plan again.
     if (index === checks.length && code === 'NodeExists') {
       if (found?.name === record.name && task.joinsSameId) return id
       if (node !== null) throw taken(id)

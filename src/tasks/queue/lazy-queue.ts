@@ -36,9 +36,10 @@ const laterMethods =
   }
 
 /**
- * A stand-in for a TaskQueue whose lazy chunk is still loading. Whatever a TaskQueue does
- * synchronously, such as throwing for invalid options, this does synchronously too. It forwards all
- * other calls in order, with copies of their inputs and options from the time of the call.
+ * A stand-in for a TaskQueue whose code, a dynamically imported chunk, is still loading. Whatever a
+ * TaskQueue does synchronously, such as throwing for invalid options, this does synchronously too.
+ * It forwards all other calls in order, with copies of their inputs (CopiedInput) and options from
+ * the time of the call. The base class Opaque keeps UI frameworks from wrapping it in a Proxy.
  */
 class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
   readonly name: string

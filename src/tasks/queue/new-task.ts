@@ -1,4 +1,5 @@
-// Validates the options of `add`, and builds the record of a new task.
+// Validates the options of `queue.add`, and builds the *record* of a new task: the data of its
+// znode. `refuse` creates a BadArguments error.
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames, warnOnce } from '../../client/known-options.ts'
 import { checkCallback, checkWait } from '../../recipes/arguments.ts'
@@ -113,10 +114,14 @@ export function checkTemplateOptions(options: AddOptions = {}): AddOptions {
 
 const DAYS_3650: number = 3650 * 24 * 3600 * 1000
 
-/** Builds the record of a new task. Throws BadArguments, which names the invalid option. */
+/**
+ * Builds the record of a new task. Throws BadArguments, which names the invalid option. `value` is
+ * the encoded input. By `nonce`, the page recognizes its own record after a lost reply.
+ */
 export const newRecord = (name: string, value: Value, nonce: string, options: AddOptions): TaskRecord => ({
   state: 'wait',
   name: checkTaskName('name', name),
+  // The mark tells workers that this page can read results other than plain JSON.
   nonce: markNonce(nonce),
   priority: checkInteger('priority', options.priority ?? 0, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
   delay: checkNumber('delay', options.delay ?? 0, 0, DAYS_3650),
@@ -139,6 +144,7 @@ export const newRecord = (name: string, value: Value, nonce: string, options: Ad
   checkpoint: undefined,
   log: [],
   failure: null,
+  // The run that last wrote the record: none yet.
   by: null,
   value,
 })

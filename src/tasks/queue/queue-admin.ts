@@ -1,3 +1,6 @@
+// The administrative half of TaskQueue. The *dispatcher* assigns tasks to workers, and publishes
+// the queue's statistics. A task's *record* is its znode. The *dead letters* are the tasks that
+// have failed permanently. `untilAnswered` retries a request after each connection loss.
 import { hasCode } from '../../base/errors.ts'
 import { Opaque } from '../../base/opaque.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
@@ -96,6 +99,9 @@ export abstract class QueueAdmin extends Opaque {
         // with BadVersion, and the loop writes the same configuration again.
         const write = () => client.setData(this.#paths.root, encodeConfig(next), { version })
         const { mzxid } = await untilAnswered(client, write)
+        // A worker may hold a short-lived right to start tasks without asking the dispatcher. Wait
+        // until those rights have ended, so that the new limits are in force when this call
+        // resolves.
         if (hasLimits(next)) await untilRightsEnd(this.#context, this.#paths, mzxid)
         return next
       } catch (error) {
@@ -137,6 +143,8 @@ export abstract class QueueAdmin extends Opaque {
     // the zxid of this write include all tasks that were added before it.
     const { mzxid } = await untilAnswered(client, (call) => client.setData(this.#paths.poke, null, call), wait.signal)
     for (let empty = false; !empty; ) {
+      // The callback reads the statistics with a watch, and returns true to wait for their next
+      // change.
       await untilChange(
         client,
         async (watch) => {
@@ -218,6 +226,7 @@ export abstract class QueueAdmin extends Opaque {
    */
   async retryDeadLetters(): Promise<number> {
     const letters = await this.#failed()
+    // For each deduplication key, the id of its newest dead letter.
     const latest = new Map(letters.map(({ id, record }) => [record.dedup, id]))
     const outcomes = new Map<string, Promise<RetryOutcome>>()
     for (const { id, record } of letters) {
@@ -228,6 +237,8 @@ export abstract class QueueAdmin extends Opaque {
         const outcome = outcomes.get(other)
         return outcome === undefined ? [] : [outcome.then((known) => ({ other, stays: known === 'stays' }))]
       })
+      // Retry the task after its dependencies, unless it is superseded or would fail with one of
+      // them.
       const retrying = Promise.all(before).then((known) => {
         const fails = record.onDepFail === 'fail' && known.some(({ stays }) => stays)
         return fails || !isLatest ? 'stays' : this.#retryLetter(id, new Set(known.map(({ other }) => other)))
@@ -253,6 +264,7 @@ export abstract class QueueAdmin extends Opaque {
     return [...letters.values()].sort((a, b) => a.czxid - b.czxid)
   }
 
+  /** Retries one task, which then waits for `others`, its dependencies in the same bulk retry. */
   async #retryLetter(id: string, others: ReadonlySet<string>): Promise<RetryOutcome> {
     try {
       return (await new StoredTask(this.#context, this.#paths, id).retryWith(others)) ? 'retried' : 'gone'

@@ -44,6 +44,7 @@ export async function* queueEvents(
 ): AsyncGenerator<QueueEvent, void, undefined> {
   const emitted = new Map<string, Emitted>()
   const { client } = context
+  // `eventsAcrossSessions` calls this once per session. Another client means a later session.
   const live = (session: QueueContext) => changes(session, paths, emitted, session.client !== client, signal)
   yield* eventsAcrossSessions(context, live, signal)
   if (signal?.aborted) throw abortError(signal)
@@ -51,7 +52,8 @@ export async function* queueEvents(
 
 /**
  * Yields the changes during one session. With `resync`, it starts with a `resync` event, because
- * changes before this session were missed.
+ * changes before this session were missed. For each watch event it reads the task's *record* (its
+ * znode), whose state is `wait` until the task has ended. `emitted` suppresses duplicates.
  */
 async function* changes(
   { client }: QueueContext,
@@ -84,10 +86,11 @@ async function* changes(
     if (node === null || record === null) continue
     const known = emitted.get(id)
     const { mzxid } = node.stat
-    // ZooKeeper servers before 3.9 send no zxid with a watch event.
+    // `isKnown`: the event has a zxid. ZooKeeper servers before 3.9 send none.
     const isKnown = zxid > 0
     if (known !== undefined && (isKnown ? zxid : mzxid) <= known.upTo) continue
     const { name, state, progress } = record
+    // The attempt number for users. `record.attempt` also counts assignments that never started.
     const attempt = attemptOf(record)
     if (isKnown && mzxid > zxid) {
       // The task has changed again, and a later watch event reports that. All that is known about
@@ -105,6 +108,7 @@ async function* changes(
       // A page of the previous release ran the task before adding it, so it was created as ended.
       yield { kind: 'waiting', id, name, attempt, progress: undefined }
     }
+    // A write within the same attempt is progress. A new attempt number means the task waits again.
     const continues = type === 'NodeDataChanged' && (known === undefined || known.attempt === record.attempt)
     yield {
       kind: state === 'wait' ? (continues ? 'progress' : 'waiting') : state,

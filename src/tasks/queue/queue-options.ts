@@ -13,6 +13,7 @@ const VALUE_BYTES_MAX: number = 256 * 1024
 
 type Unchecked = { readonly [K in keyof TaskQueueOptions<Record<string, never>>]?: unknown }
 
+/** The options, each with wrong names that callers may try, for a "did you mean" warning. */
 const QUEUE: WrongNames<Unchecked> = {
   names: 'tasks taskNames',
   valueBytesMax: 'maxBytes bytesMax',
@@ -33,6 +34,8 @@ export function checkQueueOptions(options: Unchecked): CheckedQueueOptions {
     names: checkNames(names),
     valueLimit: {
       bytes: checkInteger('valueBytesMax', valueBytesMax ?? VALUE_BYTES_DEFAULT, 1, VALUE_BYTES_MAX),
+      // Unless the caller sets a limit, a larger value "spills" into a file instead of being
+      // refused.
       spills: (valueBytesMax ?? null) === null,
     },
     schemas: checkSchemas(checkObject(schemas ?? {}, 'schemas')),

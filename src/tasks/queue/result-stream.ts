@@ -9,8 +9,8 @@ import { hasFiles } from '../values/value.ts'
 import { QueuedTask, resultOf } from './task-handle.ts'
 
 /**
- * A task that has ended. With `isBatch`, it holds several items of a job, and its result is the
- * array of their results.
+ * A task that has ended. `record` is the data of its znode. With `isBatch`, it holds several items
+ * of a job (`queue.map`), and its result is the array of their results.
  */
 export interface EndedTask {
   readonly id: string
@@ -42,13 +42,19 @@ export async function* resultStream<Out>(
   const stop = new AbortController()
   const signal = outer === undefined ? stop.signal : AbortSignal.any([outer, stop.signal])
   const news = new WakeSignal()
-  /** These sets serve as FIFO queues, because `shift` is slow on a long array. */
+  /**
+   * An ended task waits in `withFiles` if its result must be fetched first, and then in `ready`,
+   * where `read` returns the result or throws. The sets serve as FIFO queues, because `shift` is
+   * slow on a long array.
+   */
   const withFiles = new Set<EndedTask>()
   const ready = new Set<{ readonly task: EndedTask; readonly read: () => unknown }>()
   const yielded = new Set<number>()
   /** The errors by task id. An entry is removed if the task is manually retried and succeeds. */
   const failures = new Map<string, unknown>()
+  // How many results are being fetched, or have been fetched and not yet read.
   let fetching = 0
+  // Set once `follow` has settled, with its error if it failed.
   let end: { readonly error?: unknown } | null = null
   const add = (task: EndedTask, read: () => unknown): void => {
     ready.add({ task, read })
@@ -56,6 +62,8 @@ export async function* resultStream<Out>(
   }
   const onEnd = (task: EndedTask): void => {
     const { id, record } = task
+    // Only a result with files, or a deleted task, needs the handle. Others are read from the
+    // record.
     if (record !== null && (record.state !== 'done' || !hasFiles(record.value)))
       return add(task, () => resultOf(id, record))
     withFiles.add(task)

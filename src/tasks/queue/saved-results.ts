@@ -22,6 +22,7 @@ export function saveResults(context: QueueContext, paths: QueuePaths, batch: rea
   let left = SAVED_BYTES_MAX
   const save = async (handle: TaskHandle<unknown>): Promise<void> => {
     const { id } = handle
+    // Wait for the task's final record. `true` marks this as the library's own background wait.
     const record = await waitForEnd(context, paths.record(id), {}, () => noTask(id), true)
     const files = record.state === 'done' && hasFiles(record.value) ? partsOf(record.value) : null
     const bytes = (files ?? []).reduce((sum, { size }) => sum + size, RECORD_BYTES + record.value.bytes.length)
@@ -32,6 +33,7 @@ export function saveResults(context: QueueContext, paths: QueuePaths, batch: rea
     const fetched = files && (await handle.result())
     savedResults.set(handle, () => (files === null ? resultOf(id, own) : fetched))
   }
+  // The queue retains every ended task for at least COLLECT_AFTER milliseconds.
   context.clock.after(COLLECT_AFTER / 2, () => {
     // Errors are ignored here. The page gets them when it asks for the result.
     for (const handle of held.deref() ?? []) if (!readHandles.has(handle)) save(handle).catch(() => undefined)

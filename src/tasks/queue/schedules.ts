@@ -1,4 +1,5 @@
-// Creates, deletes and lists the schedules of a queue. The dispatcher runs them.
+// Creates, deletes and lists the schedules of a queue. A schedule is a znode. The *dispatcher*,
+// which assigns tasks to workers, adds the schedule's task at each of its times.
 import { hasCode } from '../../base/errors.ts'
 import { checkObject, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames, warn } from '../../client/known-options.ts'
@@ -23,6 +24,7 @@ import { dispatcherTime } from './dispatcher-time.ts'
 /** The longest schedule id, in characters. It leaves room for the `@<time>` in its tasks' ids. */
 const ID_MAX = 100
 
+/** The fields of `times`, each with wrong names that callers may try, for a warning. */
 const TIMES: WrongNames<AllTimes> = {
   cron: 'pattern expression rule',
   tz: 'zone',
@@ -44,7 +46,11 @@ export interface ScheduleInfo {
   readonly next: Date | null
 }
 
-/** Creates or replaces a schedule. */
+/**
+ * Creates or replaces a schedule. `template` is the record of the tasks that it adds. `missed`
+ * decides what happens to times that have passed without a task, and `overlap` what happens while
+ * the previous task has not ended.
+ */
 export async function putSchedule(
   context: QueueContext,
   paths: QueuePaths,
@@ -64,8 +70,8 @@ export async function putSchedule(
   newSchedule(times, missed, template, context.wallTime(), overlap)
   if (every !== undefined && (tz ?? timezone) !== undefined) warn('the option tz has no effect together with every')
   await ensureQueue(client, paths)
-  // A schedule's tasks may fall into any bucket, and a dispatcher of the previous release expects
-  // all of them to exist.
+  // Create all buckets (the parent nodes of tasks). A schedule's tasks may fall into any of them,
+  // and a dispatcher of the previous release expects them to exist.
   await completeQueue(client, paths)
   const { now } = await dispatcherTime(context, paths)
   const added = newSchedule(times, missed, template, now, overlap)
@@ -80,6 +86,7 @@ export async function putSchedule(
     }
     try {
       const { data: known, stat } = await untilAnswered(client, () => client.getData(path))
+      // If the times are unchanged, the schedule keeps its next time.
       const changed = encodeSchedule(replaceSchedule(added, readSchedule(known), now))
       await untilAnswered(client, () => client.setData(path, changed, { version: stat.version }))
       return

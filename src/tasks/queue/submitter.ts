@@ -20,9 +20,10 @@ const BATCH_TASKS = 64
 const BATCH_BYTES: number = 512 * 1024
 
 /**
- * Adds tasks that have no conditions, and batches those that are added together into shared
- * transactions. Each task has its id and a unique nonce before the first try, so a retry can
- * recognize its own earlier write.
+ * Adds tasks that have no conditions (such as dependencies or a deduplication key), and batches
+ * those that are added together into shared transactions. A task is one znode, whose data is its
+ * *record*. Each task has its id and a unique nonce before the first try, so a retry can recognize
+ * its own earlier write.
  */
 export class Submitter {
   readonly #context: Pick<RecipeContext, 'client'>
@@ -70,6 +71,7 @@ export class Submitter {
     cut()
   }
 
+  /** Writes one batch, and settles its promises. Recreates the queue's nodes if one is missing. */
   async #send(batch: Submission[]): Promise<void> {
     const { client } = this.#context
     const left = [...batch]
@@ -94,6 +96,7 @@ export class Submitter {
    * Tries to add all tasks of `left`, and may remove duplicates from it. False means: try again.
    */
   async #try(client: ZnodeClient, left: Submission[]): Promise<boolean> {
+    // Creates the missing parent nodes (buckets). These requests are executed before the `multi`.
     needBuckets(
       client,
       left.map(({ id }) => this.#paths.record(id)),

@@ -1,3 +1,7 @@
+// The handle through which an application follows, cancels and retries one task. The task's
+// *record* is its znode, whose state is `wait` until the task has ended, even while it runs. A
+// *lease* is a separate znode that assigns one attempt to a worker. `Value` is an encoded input or
+// result, and an UnfetchedValue is one whose files are not in this browser yet.
 import { equalBytes, fromUtf8 } from '../../base/bytes.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { Opaque } from '../../base/opaque.ts'
@@ -117,6 +121,7 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
     const { signal } = checkWait(options, SIGNAL)
     let seen = -1
     for (;;) {
+      // Waits for a record newer than the last one seen. It is repeated if the session is lost.
       const readInSession = async (session: QueueContext) => {
         const task = new StoredTask<Out>(session, this.#paths, this.id)
         const { record, stat } = await task.#recordWhen(signal, ({ stat }) => stat.mzxid !== seen)
@@ -170,6 +175,8 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
   retryWith(others: ReadonlySet<string>): Promise<boolean> {
     return this.#rewrite(
       async ({ record, stat }) => {
+        // A done task can run again if it has kept its input, and no open browser has a file of its
+        // result.
         const isResultLost = record.input !== undefined && (await unreachableFile(this.#context, record.value)) !== null
         return isResultLost || isRetryable(record) ? this.#reviveOps(record, stat.version, others) : null
       },
@@ -177,14 +184,17 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
     )
   }
 
+  /** Returns the operations that put the ended task back into the queue. */
   async #reviveOps(record: TaskRecord, version: number, others: ReadonlySet<string>): Promise<readonly Op[]> {
     const { after, dedup } = record
+    // For each dependency: must the retried task wait for it?
     const waits: boolean[] = []
     const nodes = after.map((id) => this.#paths.record(id))
     await readNodes(this.#context.client, nodes, (at, node) => {
       const state = readRecord(node?.data ?? null)?.state
       waits[at] = state === 'wait' || (state !== undefined && others.has(after[at] as string))
     })
+    // `withAllAttempts` undoes the ban on further attempts that deduplication may have set.
     const revived = revivedRecord(
       withAllAttempts(record),
       after.filter((_, at) => waits[at]),
@@ -245,6 +255,7 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
         if (hasCode(error, 'ConnectionLoss')) {
           before = known.record
           await untilConnected(client)
+          // After this `sync`, the next read shows whether the operations were applied.
           await untilAnswered(client, () => client.sync(this.#path))
         } else if (!hasCode(error, 'BadVersion', 'NoNode', 'NodeExists')) throw error
       }
@@ -257,6 +268,7 @@ interface Known {
   readonly stat: Stat
 }
 
+/** The options of `result`, each with wrong names that callers may try, for a warning. */
 const RESULT: WrongNames<ResultOptions> = { ...WAIT, onProgress: 'progress onDownloadProgress' }
 
 /** The TaskHandle that applications get. Its `result` also fetches the result's files. */
@@ -282,6 +294,10 @@ export class QueuedTask<Out> extends StoredTask<Out> {
     }
   }
 
+  /**
+   * Waits for the result and fetches its files, within one timeout. Starts over if the task is
+   * retried meanwhile.
+   */
   async #result(options: ResultOptions): Promise<Out> {
     const { onProgress, signal, timeout } = checkWait(options, RESULT)
     checkOnProgress(options)

@@ -46,8 +46,8 @@ async function* reportsOf(
   for await (const ids of idsOf(context, paths, states)) {
     for (let from = 0; from < ids.length; from += most, most = Math.min(2 * most, READ_MAX)) {
       const facts = new QueueFacts(context, paths)
-      // Read the leases before the records, so that a task that ends in between is reported as
-      // ended, not as waiting.
+      // Read the leases (the znodes that assign running tasks to workers) before the records, so
+      // that a task that ends in between is reported as ended, not as waiting. `facts` caches them.
       await facts.leases()
       for (const { id, record, stat } of await readTasks(context, paths, ids.slice(from, from + most))) {
         if ((name !== null && record.name !== name) || !mayBe(record, states)) continue
@@ -60,6 +60,10 @@ async function* reportsOf(
   }
 }
 
+/**
+ * A cheap filter by the task's record (its znode), which only says `wait` for all unfinished (OPEN)
+ * states.
+ */
 const mayBe = (record: TaskRecord, states: ReadonlySet<TaskState>): boolean =>
   record.state === 'wait' ? OPEN.some((state) => states.has(state)) : states.has(record.state)
 
@@ -70,6 +74,7 @@ async function* idsOf(
   states: ReadonlySet<TaskState>,
 ): AsyncGenerator<readonly string[], void, undefined> {
   const { client } = context
+  // Shortcut: failed tasks are indexed under `paths.dead`, and running tasks have leases.
   if ([...states].every((state) => state === 'failed' || state === 'running')) {
     const ids = new Set<string>()
     if (states.has('failed')) for (const id of await childrenOf(client, paths.dead)) ids.add(id)

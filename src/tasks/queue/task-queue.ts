@@ -1,12 +1,14 @@
 /*
  * The public task queue: a page adds tasks, waits for their results, starts workers, and
- * administers the queue.
+ * administers the queue. A task is one znode, whose data is its *record*. The *dispatcher*, in the
+ * leader's process, assigns tasks to workers.
  *
  * `add` builds a record from its options (new-task.ts), and writes it in the order of the calls
  * (write-order.ts). Most tasks are batched into shared transactions (submitter.ts). A task with
- * `after`, `dedup` or `onDuplicate: 'reject'` gets its own transaction, which checks these
- * conditions (guarded-submit.ts). A task with files is written after the files are stored
- * (file-submitter.ts).
+ * `after`, `dedup` or `onDuplicate: 'reject'` is *guarded*: it gets its own transaction, which
+ * checks these conditions (guarded-submit.ts). A task with files is written after the files are
+ * stored (file-submitter.ts). A duplicate may *join* an existing task: nothing is added, and `add`
+ * returns that task.
  *
  * task-handle.ts waits for results, ../jobs implements `map`, and the base class QueueAdmin has the
  * methods for the queue as a whole. This code is a lazy chunk. Until it has loaded, lazy-queue.ts
@@ -86,6 +88,7 @@ export interface TaskQueueOptions<M extends TaskMap<M>> {
 
 const WHY_NO_FILES = 'is sent as a file, which goes with one task. Have the task fetch it, or pass an address'
 
+/** The options of `worker`, each with wrong names that callers may try, for a warning. */
 const WORKER: WrongNames<WorkerOptions> = {
   ...SIGNAL,
   slots: 'concurrency parallel',
@@ -119,7 +122,9 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   readonly #turns = new WriteOrder(() => this.#submitter.flush())
   readonly #workers = new Set<TaskWorker>()
   readonly #guestServices = new Set<GuestService>()
+  /** A random prefix for the task ids and nonces of this queue object. */
   readonly #series: string
+  /** The number of generated ids. */
   #count = 0
   /** The number of tasks and schedules so far. It gives each record its position in call order. */
   #calls = 0
@@ -138,6 +143,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     this.#capacity = new QueueCapacity(context, paths)
     const checked = checkQueueOptions(options)
     this.#names = checked.names
+    // A large value can only "spill" into a file where there is a file store.
     this.#valueLimit = context.files === undefined ? { ...checked.valueLimit, spills: false } : checked.valueLimit
     this.#schemas = checked.schemas
     this.#submitter = new Submitter(context, this.#paths)
@@ -190,17 +196,24 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     // may change its objects.
     const { signal, id: givenId, onProgress } = options
     const isGuarded = record.after.length > 0 || dedup !== null || !joinsSameId
+    // `place` is this call's position in its group. It is null unless this call or an earlier one
+    // of the group is storing files.
     const place = this.#groups.enter(record.group, value.files.length > 0)
-    // Storing files may take minutes, so a call with files takes no place in the write order. Later
-    // calls of other groups do not wait for it.
+    // `turn` is its position in the order of all writes. Storing files may take minutes, so a call
+    // with files takes no turn, and later calls of other groups do not wait for it.
     const turn = value.files.length > 0 ? null : this.#turns.take(!isGuarded)
     try {
-      // On the first call, `admitTask` also creates the queue's nodes.
+      // Validate the input, and enforce `maxPending`. On the first call, `admitTask` also creates
+      // the queue's nodes.
       const admitted = checkInput(this.#schemas, name, input, value).then(() => this.#capacity.admitTask(givenId))
       await unlessAborted(admitted, signal)
       const task = { id, record: this.#keptForRepeats(record), dedup, joinsSameId }
+      // In an `ordered` group, the write must wait for the earlier calls. `after` resolves when
+      // they have ended; it is unrelated to the option of that name.
       const isOrdered = place !== null && limitsOf(this.#capacity.config, record.group).ordered === true
       const after = isOrdered ? place.after : undefined
+      // Four cases follow: a task with files, one that waits for its group, a guarded one, and a
+      // plain one.
       if (turn === null) {
         const hasConditions = isGuarded || givenId !== undefined
         // A task that starts before its files are copied cannot be withdrawn without a trace.
@@ -209,6 +222,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
         return this.handle(name, await this.#fileSubmitter.submit(task, value, terms))
       }
       if (after !== undefined) {
+        // Give up the turn, so that other groups do not wait too.
         turn.end()
         await unlessAborted(after, signal)
         return this.handle(name, await submitGuarded(this.#context, this.#paths, task, { signal }))
@@ -226,7 +240,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * Extends how long the ended task is retained, if the client may use ZooKeeper servers. These do
    * not resend a lost reply, so this page repeats the write for as long as its session lives. If
    * the first write was applied, the task must still exist then, or it would run twice. The
-   * record's field `throttle` sets the minimum retention.
+   * record's field `throttle` sets the minimum retention, which is otherwise COLLECT_AFTER.
    */
   #keptForRepeats(record: TaskRecord): TaskRecord {
     const { client, isOnZooKeeper = false } = this.#context
@@ -249,6 +263,9 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     const hasFiles = value.files.length > 0
     const callNonce = nonceOfCall(this.#series, this.#calls++)
     const record = newRecord(name, hasFiles ? NO_VALUE : value.value(), callNonce, options)
+    // Internal labels keep the task from workers that cannot run it: those without a file store,
+    // and those of the previous release if the task uses a newer feature (`isNew`): an input that
+    // has spilled into a file, or a job as a dependency.
     const requires = hasFiles ? requireFilesLabel(record.requires) : record.requires
     const isNew = value.isSpilled || options.after?.some((one) => one instanceof StoredJob) === true
     return {
@@ -292,6 +309,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     this.#checkOpen()
     this.#checkName(name)
     const parts = {
+      // The inputs are added within the current session. The job's handle outlasts it (`lasting`).
       context: pinSession(this.#context),
       lasting: this.#context,
       paths: this.#paths,
@@ -478,6 +496,8 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     const network = await unlessAborted(context.guestNetwork(), signal)
     this.#checkOpen()
     return new Promise((resolve, reject) => {
+      // The service opens one worker in this page for each guest. Its second argument is called
+      // when it is ready. If it ends before that, the call rejects.
       const service: GuestService = new GuestService(
         {
           ...{ context, network, resultBytesMax, queue: this.name },
@@ -506,6 +526,10 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     return listGuests(this.#context.client, this.name)
   }
 
+  /**
+   * Registers a worker for these handlers, and tracks it until it ends. `pool` has its Web Workers,
+   * if it uses any. `guest` is set if it forwards its tasks to a guest.
+   */
   async #offer(
     byName: ReadonlyMap<string, Handler<unknown, unknown>>,
     options: WorkerOptions,
@@ -559,6 +583,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     return worker
   }
 
+  /** The worker's labels, with an internal one if it can fetch files. */
   #labels(options: WorkerOptions): Labels {
     const labels = checkLabels('labels', options.labels ?? {})
     return this.#context.files === undefined ? labels : offerFilesLabel(labels)

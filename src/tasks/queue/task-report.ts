@@ -1,3 +1,6 @@
+// Works out a task's state, and a human-readable reason for it. A task's *record* is its znode. The
+// *dispatcher* assigns an attempt by creating a *lease* znode below the worker's *mailbox* node.
+// `wid` is a worker's id. A task runs only on a worker that has all the *labels* that it requires.
 import type { SessionId } from '../../base/ids.ts'
 import type { Stat, ZnodeClient } from '../../client/api.ts'
 import { childrenOf } from '../../recipes/nodes.ts'
@@ -40,6 +43,7 @@ export async function reportOf(
   const open = !isTerminal(record)
   const read = (path: string) => readNode(client, path)
   const wid = open ? (await facts.leases()).get(leaseName(id, record.attempt)) : undefined
+  // A *prefetched* lease was granted before the worker had a free slot, so its task still waits.
   const isStarted = wid !== undefined && !isPrefetched((await read(paths.lease(wid, id, record.attempt)))?.data)
   const lease = isStarted ? { wid, id, attempt: record.attempt } : null
   const waits = open && lease === null
@@ -61,6 +65,7 @@ export async function reportOf(
     lease,
     pending: states.flatMap(({ one, state }) => (state === 'wait' ? [one] : [])),
     failed: states.flatMap(({ one, state }) => (state === 'wait' || state === 'done' ? [] : [one])),
+    // `inTerm` caps timestamps that an earlier leader's clock may have set too far ahead.
     due: time === null ? 0 : dueAt(record, inTerm(time.term, stat)),
     now: time?.now ?? 0,
     unreachable: record.state === 'done' ? await unreachableFile(context, record.value) : null,
@@ -68,10 +73,12 @@ export async function reportOf(
   })
   const attempt = attemptOf(record)
   const { name, fails, crashes, log, failure } = record
+  // `by` names the last run, as `<worker id>/<lease name>`.
   const worker = lease?.wid ?? record.by?.split('/', 1)[0] ?? null
   const progress = displayPart(record.progress)
   const labels = worker === null ? undefined : (await facts.workers()).find(({ wid }) => wid === worker)?.labels
   const workerLabels = labels === undefined ? null : ownLabels(labels)
+  // For each file of the input, the browsers that store it.
   const holders = open && hasFiles(record.value) ? await holdersOf(client, partsOf(record.value)) : null
   const copies = holders && Math.min(...holders.map(({ length }) => length))
   return { id, name, state, reason, attempt, worker, fails, crashes, progress, log, failure, workerLabels, copies }
@@ -80,12 +87,17 @@ export async function reportOf(
 /** Everything besides its record that determines a task's state and the reason for it. */
 interface TaskConditions {
   readonly config: QueueConfig
+  /** True if the queue has an active dispatcher. */
   readonly isDispatched: boolean
   readonly workers: readonly KnownWorker[]
   readonly lease: TaskLease | null
   /** The dependencies that have not ended. `failed` has those that ended without a result. */
   readonly pending: readonly string[]
   readonly failed: readonly string[]
+  /**
+   * When the next attempt may start, and the current time, by the dispatcher's clock. Both are 0 if
+   * the task has no delay.
+   */
   readonly due: number
   readonly now: number
   /**
@@ -130,6 +142,7 @@ export function stateOf(record: TaskRecord, about: TaskConditions): StateWithRea
     return { state, reason: `done, but ${missingFileMessage(about.unreachable)}${remedy}` }
   }
   if (state !== 'wait') return { state, reason: failure === null ? state : `${failure.name}: ${failure.message}` }
+  // The id of a newer task with the same deduplication key that has replaced this one.
   const newer = replacedBy(record)
   if (about.lease !== null) {
     const last = newer === null ? '' : `; it is the last one, because ${newer} has replaced the task`
@@ -140,6 +153,8 @@ export function stateOf(record: TaskRecord, about: TaskConditions): StateWithRea
   if (about.failed.length > 0 && record.onDepFail === 'fail') {
     return { state: 'blocked', reason: `will fail, since ${listOf(about.failed)} did not succeed` }
   }
+  // Waiting for an unfinished job (JOB_OPEN) or for unreachable files is stored as a delay, with
+  // the explanation in `failure`.
   if (failure?.name === JOB_OPEN && record.delay > 0) return { state: 'blocked', reason: failure.message }
   if (lacksFiles(record))
     return { state: about.due > about.now ? 'delayed' : 'waiting', reason: failure?.message ?? '' }
@@ -153,11 +168,15 @@ export function stateOf(record: TaskRecord, about: TaskConditions): StateWithRea
   return { state: 'waiting', reason: waitingFor(record, about) }
 }
 
+/** Explains why a task that is due has not started. The first obstacle that applies is reported. */
 function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaitedBy }: TaskConditions): string {
   if (!isDispatched) return 'no dispatcher is in charge of this queue now'
   if (config.paused === true) return 'the queue is paused'
   const named = workers.filter(({ names }) => names.includes(record.name))
   if (named.length === 0) return `no worker has a handler for ${record.name}`
+  // Narrow the workers down: `named` have the handler, `fitting` also have the application's
+  // labels, and `suitable` also have the library's internal labels. Those mark the ability to
+  // decode non-JSON values, to fetch files, and to use the features of this release.
   const requires = ownLabels(record.requires)
   const fitting = named.filter(({ names, labels }) =>
     isSuitable({ names: new Set(names), labels }, { name: record.name, requires }),
@@ -176,6 +195,7 @@ function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaited
   const suitable = fitting.filter(({ names, labels }) => isSuitable({ names: new Set(names), labels }, record))
   if (suitable.every(({ slots }) => slots === 0))
     return 'no suitable worker takes tasks now: they are paused, hidden, closing, loading their Web Workers, or busy with handlers that ignore their abort signal'
+  // The workers that have returned the task because they cannot run it.
   const { unfit = [] } = record
   if (suitable.every((worker) => isUnfit(unfit, worker.wid, worker))) {
     return `no worker that is open can do it: ${unfit.at(-1)?.why}`

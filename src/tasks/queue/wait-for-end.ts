@@ -1,3 +1,4 @@
+// Waits until a task has ended, by watching its *record*: the znode that has its state and result.
 import type { KeeperError } from '../../base/errors.ts'
 import type { ClientState, WatchEvent, ZnodeClient } from '../../client/api.ts'
 import { broughtBy } from '../../client/watch-node.ts'
@@ -79,6 +80,8 @@ export function waitForEnd(
 ): Promise<TaskRecord> {
   return new Promise((resolve, reject) => {
     let isOver = false
+    // `leave` cancels the wait in the current session, and `stopWaiting` the timeout and the abort
+    // listener.
     let leave = (): void => undefined
     const end = (): void => {
       isOver = true
@@ -105,6 +108,8 @@ export function waitForEnd(
         },
         (error, isLost) => {
           leave()
+          // `renewed` resolves when there is a new session. `context.client` then belongs to that
+          // one.
           if (isLost && context.renewed !== undefined) context.renewed(options.signal).then(begin, fail)
           else fail(error)
         },
@@ -136,6 +141,7 @@ function waitInSession(
   const listeners = waitsOf(client)
   let isOver = false
   let isReading = false
+  // Set if a read was requested while another was in flight.
   let mustReadAgain = false
   const leave = (): void => {
     if (isOver) return
@@ -151,6 +157,7 @@ function waitInSession(
     if (over !== null) fail(over)
     else if (state === 'connected') read(true)
   }
+  // Handles the result of a read. `isWatched` is true if that read has set a watch.
   const take = (node: { readonly data: Uint8Array | null } | null, isWatched: boolean): void => {
     isReading = false
     if (isOver) return
@@ -159,6 +166,7 @@ function waitInSession(
     else if (mustReadAgain || !isWatched) read(!mustReadAgain)
   }
   const onEvent = (event: WatchEvent): void => {
+    // `broughtBy` returns the node that came with the event, if the server sent it.
     const record = readRecord(broughtBy(event)?.data ?? null)
     if (record !== null && isTerminal(record)) found(record)
     else read(record !== null)

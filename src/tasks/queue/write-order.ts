@@ -29,6 +29,7 @@ const NOTHING = (): void => {}
 export class WriteOrder {
   readonly #flush: () => void
   readonly #places = new Set<Place>()
+  /** True while a pass over `#places` is scheduled. */
   #isPassing = false
 
   /** `flush` sends the batched writes. */
@@ -36,6 +37,7 @@ export class WriteOrder {
     this.#flush = flush
   }
 
+  /** Reserves the next position. With `isBatched`, the call's write only adds to the batch. */
   take(isBatched: boolean): Turn {
     const place: Place = { go: null, isBatched }
     this.#places.add(place)
@@ -73,6 +75,7 @@ export class WriteOrder {
       this.#isPassing = false
       for (const place of this.#places) {
         if (place.go === null) break
+        // A direct write must not overtake the batched writes before it.
         if (!place.isBatched) this.#flush()
         this.#places.delete(place)
         place.go()

@@ -59,9 +59,11 @@ export class Copier {
    */
   isJson: boolean
   hasNegativeZero = false
+  /** The name of the whole value in error messages, such as `input`. */
   readonly #argument: string
   /** The path to the value that is being copied. */
   readonly #keys: (string | number)[] = []
+  /** The copy of each object seen so far. It preserves shared references and cycles. */
   readonly #copies = new Map<object, unknown>()
   /** The ancestors of the value that is being copied, to detect cycles. */
   readonly #containers = new Set<object>()
@@ -69,7 +71,7 @@ export class Copier {
    * The path to a property named `__proto__`, if one was found. devalue rejects such a property.
    */
   #proto: string | null = null
-  /** True if the copy is sent from a Web Worker to its page: see `toPageText`. */
+  /** True if the copy is sent from a Web Worker to its page. Dates then stay Dates. */
   readonly #forPage: boolean
   readonly #take: TakeBinary | undefined
 
@@ -80,7 +82,10 @@ export class Copier {
     this.isJson = !forPage
   }
 
-  /** `isPart` is true if the copy will be embedded in other JSON, which loses the sign of -0. */
+  /**
+   * Returns the copy. `isPart` is true if it will be embedded in other JSON, which loses the sign
+   * of -0.
+   */
   copy(value: unknown, isPart: boolean): unknown {
     try {
       const copy = this.#copy(this.#afterToJson(value, ''))
@@ -115,6 +120,7 @@ export class Copier {
         if (Object.is(value, -0)) this.hasNegativeZero = true
         return value
       case 'string':
+        // A string that contains the placeholder could be mistaken for -0.
         if (value.includes(NEGATIVE_ZERO)) this.isJson = false
         return value
       case 'object':
@@ -128,6 +134,8 @@ export class Copier {
   }
 
   #copyObject(value: object): unknown {
+    // A cycle. devalue can represent it, but not if it leads back to an Error, whose copy is only
+    // created after its parts.
     if (this.#containers.has(value)) {
       this.isJson = false
       if (!this.#copies.has(value)) this.#refuse('is an error that holds itself: leave out its cause')
@@ -228,6 +236,7 @@ export class Copier {
     return new SentError({ ...texts, more })
   }
 
+  /** Copies a child value, with `key` appended to the current path. */
   #at(key: string | number, value: unknown): unknown {
     this.#keys.push(key)
     const copy = this.#copy(this.#afterToJson(value, key))
@@ -235,6 +244,7 @@ export class Copier {
     return copy
   }
 
+  /** Formats the current path, such as `input.frames[3]`. */
   #place(): string {
     const steps = this.#keys.map((key) => {
       if (typeof key === 'number') return `[${key}]`

@@ -7,7 +7,10 @@ import type { FilePart } from './file-part.ts'
 import { partsOf } from './files.ts'
 import { hasFiles, type Value } from './value.ts'
 
-/** Returns for each file its holders: the ids of the browsers that store it, by its znode. */
+/**
+ * Returns for each file its *holders*: the ids of the browsers that store it, as the file's znode
+ * lists them.
+ */
 export async function holdersOf(
   client: ZnodeClient,
   parts: readonly FilePart[],
@@ -24,6 +27,7 @@ export async function holdersOf(
 export async function unreachableFile({ client, files }: QueueContext, value: Value): Promise<FilePart | null> {
   if (files === undefined || !hasFiles(value)) return null
   const parts = partsOf(value)
+  // `present` lists the browsers with a file store that are online now.
   const [holders, present] = await Promise.all([holdersOf(client, parts), listHolders(client)])
   for (const [at, part] of parts.entries()) {
     const isElsewhere = present.some(({ browser }) => browser !== files.browser && holders[at]?.includes(browser))

@@ -1,5 +1,9 @@
 // Transfers all files of one input or result together, with a combined progress. The storage of
 // single files is in src/files.
+//
+// A `Value` is an encoded input or result. One with files consists of *parts* (the metadata of each
+// file) and a text with placeholders for them. A file's `place` is its path in the value, such as
+// `input.photo`, and `as` is its original type. Large binary data is sent as a file, too.
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { abortError } from '../../client/abort.ts'
 import type { FileKeeper, FileProgress, KeepOptions } from '../../files/api.ts'
@@ -96,6 +100,7 @@ export async function fetchValue(context: QueueContext, value: Value, options: F
     parts.map(({ size }) => size),
     onProgress,
   )
+  // Fetches one file, tracks whether it is missing, and converts it back to its original type.
   const open = async (part: FilePart, at: number, stop: AbortSignal): Promise<unknown> => {
     const report = progressOf(at)
     const content = await keeper.open(part, {
@@ -155,6 +160,7 @@ async function mapConcurrently<T, R>(
   throw signal?.aborted ? abortError(signal) : failures[0]
 }
 
+/** The progress of a finished transfer. */
 const ALL: FileProgress = { done: 1, total: 1 }
 
 /**
@@ -166,6 +172,7 @@ function totalProgress(
   onProgress: TransferOptions['onProgress'],
 ): (at: number) => (progress: FileProgress) => void {
   const total = sizes.reduce((sum, size) => sum + size, 0)
+  // The finished fraction of each transfer.
   const parts = sizes.map(() => 0)
   return (at) => (progress) => {
     const part = progress.total === 0 ? 1 : progress.done / progress.total

@@ -1,3 +1,7 @@
+// Serializes the input or result of a task. The task's *record* (the data of its znode) has limited
+// space, so Blobs and large binary data are stored separately as files. The record then has their
+// metadata, and a text with a numbered placeholder (SentFile) for each. A file's `as` is its
+// original type. The text is JSON if possible, and otherwise has a prefix that *marks* its format.
 import { utf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { FileRef } from '../../files/api.ts'
@@ -86,15 +90,22 @@ const nameOf = (content: Partial<File>): string | null => content.name ?? null
 
 /**
  * Serializes an input or result. Blobs are extracted, and sent as files. So is binary data, if it
- * would push the value over the limit. Everything is copied now, because the caller may continue to
- * write to its buffers. Throws as `toValue` does.
+ * would push the value over the limit. If it is still too large, the text itself becomes a file,
+ * provided that `spills` is set. Everything is copied now, because the caller may continue to write
+ * to its buffers.
+ *
+ * Throws BadArguments if the value cannot be sent, and TooLarge. `argument` names it in these
+ * errors.
  */
 export function toOutgoing(argument: string, original: unknown, { bytes: limit, spills }: ValueLimit): OutgoingValue {
+  // A CopiedInput is a snapshot that was taken when the application made the call.
   const value = original instanceof CopiedInput ? original.copy : original
   const isSmall = value === undefined || (value instanceof Uint8Array && value.length <= limit)
   if (isSmall) return new OutgoingValue(toValue(argument, value, limit))
   const files: UnstoredFile[] = []
+  // `canShrink`: some binary data stayed inline, and a second pass could extract it.
   let canShrink = false
+  // Makes the callback by which `toText` extracts Blobs, and binary data of more than `bytesMax`.
   const takeLarger = (bytesMax: number) => (content: Binary, place: () => string) => {
     if (!isBlob(content) && content.byteLength <= bytesMax) {
       canShrink ||= content.byteLength > FILE_BYTES_MIN
@@ -103,6 +114,7 @@ export function toOutgoing(argument: string, original: unknown, { bytes: limit, 
     files.push(fileOf(content, place()))
     return new SentFile(files.length)
   }
+  // The first pass. Its result is kept, because a spill needs no second pass.
   const whole = toText(argument, value, 'whole', takeLarger(limit))
   const wholeFiles = [...files]
   let sent = whole
@@ -138,11 +150,13 @@ function fileOf(content: Binary, place: string): UnstoredFile {
   const as = tagOf(content)
   if (isBlob(content))
     return { content, as, place, modified: Math.max(0, (content as Partial<File>).lastModified ?? 0) }
+  // A Blob cannot be made from a view of a SharedArrayBuffer, so copy the bytes first.
   const isShared = ArrayBuffer.isView(content) && tagOf(content.buffer) !== 'ArrayBuffer'
   const bytes = isShared ? new Uint8Array(content.buffer, content.byteOffset, content.byteLength).slice() : content
   return { content: new Blob([bytes as ArrayBuffer]), as, place, modified: 0 }
 }
 
+/** Estimates the bytes that this text and the metadata of these files take in the record. */
 const sizeOf = (text: string, files: readonly UnstoredFile[]): number =>
   files.reduce(
     (sum, { content }) => sum + PART_BYTES + utf8(`${nameOf(content)}${content.type}`).length,

@@ -8,6 +8,8 @@ const LENGTH_MAX = 2000
 
 /** Formats a task's input or result as human-readable text. Files are named, not fetched. */
 export function previewOf(value: Value): string {
+  // `parts` has the metadata of the value's files. A TEXT_FILE holds the whole serialized value,
+  // which was too large to store inline.
   const parts = hasFiles(value) ? partsOf(value) : null
   const last = parts?.at(-1)
   if (last?.as === TEXT_FILE) return `<${last.size} bytes, stored as a file>`

@@ -19,6 +19,9 @@ const known = new WeakMap<ZnodeClient, WeakMap<Blob, SharedFile>>()
  * The upload of one Blob, shared by all tasks of this session that have the Blob in their input. It
  * is stored and copied only once, and concurrent `add` calls share each step.
  *
+ * A caller runs `use`, `store`, `copy` (to a second browser, for durability) and `publish`. It then
+ * writes its task, and calls `named` and `release`.
+ *
  * An ephemeral *reservation* node protects the file from cleanup until a task refers to it. The
  * file's *record* is a znode that lists its *holders*, the browsers that store it.
  */
@@ -66,7 +69,10 @@ export class SharedFile {
     return this.#storing
   }
 
-  /** Resolves when a second browser has stored the file, or no other browser has answered. */
+  /**
+   * Resolves when a second browser has stored the file, or no other browser has answered. `prefer`
+   * lists browsers that will probably need it.
+   */
   copy(prefer: readonly string[]): Promise<void> {
     this.#copying ??= this.store().then(async (upload) => {
       const began = this.#parts.clock.now()
@@ -99,6 +105,10 @@ export class SharedFile {
     if (files?.get(this.#content) === this) files.delete(this.#content)
   }
 
+  /**
+   * Ends one use. The last one aborts running transfers. It deletes the file if no task refers to
+   * it, and otherwise only the reservation.
+   */
   release(): void {
     if (--this.users > 0) return
     this.#unused.abort()
@@ -128,6 +138,7 @@ export class SharedFile {
  */
 async function writeRecord(client: ZnodeClient, upload: Upload, isNew: boolean): Promise<void> {
   const path = recordPath(upload.ref.id)
+  // A shared file has no single task as its owner, so its record names its own path.
   const create = (): Promise<unknown> => client.create(path, upload.record(path))
   // Merge the lists, because the periodic file maintenance may have added a holder, too.
   const update = async (): Promise<void> => {

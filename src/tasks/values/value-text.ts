@@ -11,6 +11,7 @@ export interface SentText {
 
 const ERRORS = [Error, EvalError, RangeError, ReferenceError, SyntaxError, TypeError, URIError]
 
+/** Rebuilds an Error from its serialized parts. */
 function errorFrom({ name, message, stack, more }: ErrorParts): Error {
   const type = ERRORS.find((one) => one.name === name) ?? Error
   const error = Array.isArray(more.errors) ? new AggregateError(more.errors, message) : new type(message)
@@ -34,10 +35,12 @@ const REVIVERS = { Error: errorFrom }
  */
 export function toText(argument: string, value: unknown, use: 'whole' | 'part' = 'whole', take?: TakeBinary): SentText {
   if (isPlainJson(value)) return { text: JSON.stringify(value), isJson: true }
+  // The Copier makes a deep copy that can be serialized, and notes whether JSON can represent it.
   const copier = new Copier(argument, false, take)
   const copy = copier.copy(value, use === 'part')
   if (!copier.isJson) return { text: stringify(copy, REDUCERS), isJson: false }
   if (!copier.hasNegativeZero) return { text: JSON.stringify(copy), isJson: true }
+  // `JSON.stringify` writes -0 as 0, so write a placeholder and replace it in the text.
   const text = JSON.stringify(copy, (_, one: unknown) => (Object.is(one, -0) ? NEGATIVE_ZERO : one))
   return { text: text.replaceAll(JSON.stringify(NEGATIVE_ZERO), '-0'), isJson: true }
 }
