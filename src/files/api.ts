@@ -2,7 +2,10 @@
 export interface FileRef {
   /** A random id. The file's metadata is in the znode `/tk/files/<id>`. */
   readonly id: string
-  /** The SHA-256 digest of the list of the SHA-256 digests of its pieces, in base64url. */
+  /**
+   * The SHA-256 digest of the list of the SHA-256 digests of its pieces (fixed-size chunks), in
+   * base64url.
+   */
   readonly digest: string
   /** The size in bytes. */
   readonly size: number
@@ -31,13 +34,17 @@ export interface OpenOptions extends KeepOptions {
 
 export interface StoreOptions extends KeepOptions {
   /**
-   * True for the ensemble's first file, when other browsers have not yet announced their stores.
+   * True for the ensemble's first file. Other browsers register as places for copies only once
+   * there are files, so the copy must wait for them briefly.
    */
   readonly isFirst?: boolean
 }
 
 export interface CopyOptions extends KeepOptions {
-  /** Browsers that will probably need the file. They are preferred for the copy, after gateways. */
+  /**
+   * Browsers that will probably need the file. They are preferred for the copy, after gateways
+   * (replicas in Node).
+   */
   readonly prefer?: readonly string[]
 }
 

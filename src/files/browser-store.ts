@@ -17,9 +17,10 @@ async function storeOf(ensemble: EnsembleId): Promise<FileStore> {
 }
 
 /**
- * Opens the ensemble's store, combined with the stores of the ensembles that it was forked from by
- * `recover` or `changeSecret`, because its tasks may still refer to their files. New files go into
- * the ensemble's own store.
+ * Opens the ensemble's store, combined with the stores of its ancestors, because its tasks may
+ * still refer to their files. `recover` and `changeSecret` each create a new ensemble, with a new
+ * id, from the data of an old one. `former` is the id before `recover`. Ids that differ only by
+ * changes of the secret have the same *family*. New files go into the ensemble's own store.
  */
 async function withAncestors(ensemble: EnsembleId, former = ensemble): Promise<FileStore> {
   const families = [ensemble, former].map(familyOf)
@@ -39,8 +40,9 @@ async function withAncestors(ensemble: EnsembleId, former = ensemble): Promise<F
 }
 
 /**
- * The platform-specific parts of a `FileHost` in a browser's worker. `former` is the ensemble from
- * which `recover` made this one, if any.
+ * The platform-specific parts of a `FileHost` in a browser's worker: its store, a lock that all
+ * workers of the browser share, and `lasting`, which is true only for an always-on replica in Node.
+ * `former` is the ensemble from which `recover` made this one, if any.
  */
 export const browserFiles = (
   ensemble: EnsembleId,

@@ -1,5 +1,8 @@
 // Replicates a file to another browser: chooses the browser, and asks it to fetch and store the
-// file. A *holder* is a browser or gateway that stores files for the ensemble.
+// file (a `keep` request). A *holder* is a browser or gateway (an always-on replica in Node) that
+// stores files for the ensemble. It announces itself with an ephemeral znode. A holder's `room` is
+// its free space in bytes, and `lasting` is true for a gateway. `links` are the open connections to
+// other browsers. *Maintenance* is the background loop that replaces lost copies.
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { abortError, unlessAborted } from '../client/abort.ts'
 import type { ZnodeClient } from '../client/api.ts'
@@ -62,6 +65,8 @@ const ROOM_SHARE = 0.1
  */
 function chooseHolder(holders: readonly Holder[], size: number, { links, prefer }: CopyParts): Holder | undefined {
   const linked = new Set(links.all().map(({ peer }) => peer.browser))
+  // One number per criterion, compared in order; higher is better. `turns` has the sequence number
+  // of the last copy for which each browser was chosen.
   const ranks = ({ browser, lasting, room }: Holder): readonly number[] =>
     [lasting, Math.min(room * ROOM_SHARE, size), prefer?.includes(browser) === true, linked.has(browser)]
       .map(Number)
@@ -111,6 +116,7 @@ export async function copyElsewhere(file: FileKey, has: readonly string[], parts
       return holder
     } catch (error) {
       if (signal.aborted) throw abortError(signal)
+      // Treat the browser as gone for a while, so that the next copies skip it.
       if (hasCode(error, 'ConnectionLoss')) links.unanswered(browser)
       if (hasCode(error, 'QuotaExceeded')) refusal = error
     }

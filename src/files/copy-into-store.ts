@@ -11,9 +11,9 @@ type Bytes = Uint8Array<ArrayBuffer>
 const READ_TOGETHER = 4
 
 /**
- * Copies a Blob into the store, piece by piece, and returns the digests of the pieces. A copy is
- * needed because a file that the user has picked may be changed or deleted a moment later. It
- * awaits `pause` between reads, so that the ensemble's writes take priority.
+ * Copies a Blob into the store, in *pieces* of a fixed size, and returns the concatenated digests
+ * of the pieces. A copy is needed because a file that the user has picked may be changed or deleted
+ * a moment later. It awaits `pause` between reads, so that the ensemble's writes take priority.
  */
 export async function copyIntoStore(
   id: string,
@@ -25,12 +25,14 @@ export async function copyIntoStore(
   pause: () => Promise<void>,
 ): Promise<Bytes> {
   const { size } = content
+  // A draft is a file that is being written. The store finds it only after `finish`.
   const draft = await store.draft(id, size)
   try {
     const count = pieceCount(size)
     const digests = new Uint8Array(count * DIGEST_BYTES)
     const read = (i: number): Promise<Bytes> => {
       const bytes = readSlice(content, pieceSpan(size, i)[0], pieceSpan(size, i + READ_TOGETHER - 1)[1])
+      // A read-ahead is never awaited if an earlier step throws.
       bytes.catch(() => undefined)
       return bytes
     }
@@ -46,6 +48,7 @@ export async function copyIntoStore(
         await draft.write(i, piece)
         onProgress(pieceSpan(size, i)[1])
       }
+      // Frees the buffer now, without waiting for the garbage collector.
       release(bytes)
       if (next !== null) await pause()
     }

@@ -19,7 +19,7 @@ import { FrameSender, type Uplink } from './uplink.ts'
 
 type Bytes = Uint8Array<ArrayBuffer>
 
-/** The member at the other end. */
+/** The member (replica of the ensemble) at the other end. */
 export interface FilePeer {
   readonly replica: ReplicaId
   /** The id of the member's browser. All members in one browser share one file store. */
@@ -28,6 +28,9 @@ export interface FilePeer {
 
 export interface LinkParts {
   readonly peer: FilePeer
+  /**
+   * The congestion control that all file links of this replica share. It also supplies the clock.
+   */
   readonly uplink: Uplink
   /**
    * Answers a request from the peer. Rejects if the file is not here, or cannot be stored. For a
@@ -77,10 +80,12 @@ const LOOK_EVERY = 250
 const REQUESTS_MAX = 12
 
 /**
- * Request-response messaging for files, over a channel to one member in another browser. Either
- * side can request the `list` of a file's piece digests or one `piece`, or ask the peer to `keep` a
- * copy of a file. Pieces are read from disk only as fast as the channel sends them, so few are in
- * memory.
+ * Request-response messaging for files, over a channel to one member in another browser. Files are
+ * sent in *pieces* of a fixed size. Either side can request the `list` of a file's piece digests or
+ * one `piece`, or ask the peer to `keep` a copy of a file. A reply carries the `tag` (id) of its
+ * request. Messages are cut into *frames*, which `#out` sends and `#in` reassembles.
+ *
+ * Pieces are read from disk only as fast as the channel sends them, so few are in memory.
  */
 export class FileLink {
   readonly peer: FilePeer
@@ -97,6 +102,7 @@ export class FileLink {
   #lastTag = 0
   /** The number of the peer's requests that have not been answered yet. */
   #unanswered = 0
+  /** The tail of the queue of piece requests, which are answered one after the other. */
   #answering: Promise<unknown> = Promise.resolve()
   /** When the latest answer, or a part of one, arrived. */
   #answeredAt = Number.NEGATIVE_INFINITY
@@ -182,7 +188,9 @@ export class FileLink {
     if (this.#open) this.#out.push(encodeMessage(message))
   }
 
+  /** Handles an incoming frame. */
   #take(frame: Uint8Array): void {
+    // The channel has connected, so the sender may now free frames after sending them.
     this.#out.isConnected = true
     this.#heardAt = this.#now()
     this.#parts.heard()
@@ -208,12 +216,14 @@ export class FileLink {
       if (message.kind !== 'progress') this.#late.delete(message.tag)
     } else if (message.kind === 'progress') {
       asked.progressAt = this.#now()
+      // The peer has started, so a shorter initial timeout no longer applies.
       asked.patience = PATIENCE
       asked.onProgress?.(message.bytes)
     } else if (message.kind === 'answer') asked.settle(message.bytes)
     else asked.settle(null, errorOf(`The browser of replica ${this.peer.replica}`, message.why))
   }
 
+  /** Answers a request from the peer, with the data or with a refusal. */
   #answer(tag: number, ask: Request): void {
     if (++this.#unanswered > LIMITS.fileRequestsMax) throw new DecodeError('too many requests for files at once')
     this.#parts.used()

@@ -7,6 +7,7 @@ import { Uplink } from './uplink.ts'
 
 export interface FileLinksParts {
   readonly clock: Clock
+  /** Answers a peer's request. `ready` resolves when it can do so without waiting. */
   readonly answer: LinkParts['answer']
   readonly ready: LinkParts['ready']
   /** Returns true while the ensemble is applying writes, so that transfers can yield to them. */
@@ -36,8 +37,10 @@ const LOOK_EVERY = 200
 const GONE_FOR = 15_000
 
 /**
- * The pool of links over which this browser exchanges files with members in other browsers. It
- * requests connections on demand, and tracks which browsers have stopped answering.
+ * The pool of links over which this browser exchanges files with members (replicas of the ensemble)
+ * in other browsers. This code runs in a worker, and only its page can open connections. So it
+ * reports which links are *needed*, and the page opens them. It also tracks which browsers have
+ * stopped answering.
  */
 export class FileLinks {
   /**
@@ -45,6 +48,7 @@ export class FileLinks {
    */
   readonly turns = new Map<string, number>()
   readonly #parts: FileLinksParts
+  /** The congestion control that all links share. */
   readonly #uplink: Uplink
   readonly #links = new Set<FileLink>()
   /** The members to which a link is needed, each with the time when that need expires. */
@@ -58,6 +62,7 @@ export class FileLinks {
     this.#uplink = new Uplink(parts.clock, parts.isWriting)
   }
 
+  /** Adds a link for a channel that has opened. */
   opened(link: ByteChannel, peer: FilePeer): void {
     const { answer, ready, blame } = this.#parts
     this.#gone.delete(peer.browser)
@@ -126,6 +131,7 @@ export class FileLinks {
     if (isNew) this.#updateNeeds()
   }
 
+  /** Reports the needed members to the page, and schedules the removal of expired needs. */
   #updateNeeds(): void {
     this.#parts.need([...this.#needed.keys()])
     if (this.#hasTimer || this.#needed.size === 0) return

@@ -58,6 +58,8 @@ async function useOf(
   const record = node?.op === 'getData' ? decodeRecord(node.data) : null
   if (record === null || node?.op !== 'getData') return { kind: 'pending' }
   const path = recordPath(id)
+  // A record's `owner` is the path of the one task that uses the file. A file that several tasks
+  // may share has its own path there instead.
   const isUsed =
     record.owner === path
       ? await hasUsers(client, id, signal)
@@ -85,6 +87,7 @@ async function hasUsers(client: ZnodeClient, id: string, signal?: AbortSignal): 
   const take = (at: number, node: NodeData | null): void => {
     if (!names(node, id)) ended.push(`${path}/${children[at]}`)
   }
+  // `userOf` decodes the path of the task from the child's name.
   await readNodes(client, children.map(userOf), take, signal)
   await Promise.all(ended.map((child) => deleteNode(client, child, signal)))
   return ended.length < children.length
@@ -107,6 +110,7 @@ async function isNamed(
   return names(await untilAnswered(client, (options) => dataOrNull(client, owner, options), signal), id)
 }
 
+/** True if the task's znode refers to the file, which is the case if its data contains the id. */
 const names = (node: NodeData | null, id: string): boolean => LATIN.decode(node?.data ?? undefined).includes(id)
 
 /** Latin-1 can decode any bytes, and the file ids that are searched for are ASCII. */

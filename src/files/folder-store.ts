@@ -16,7 +16,10 @@ export interface ReadableFile {
   read(from: number, to: number): Promise<Bytes>
 }
 
-/** A folder in the browser's origin private file system, or on a gateway's disk. */
+/**
+ * A folder in the browser's origin private file system, or on the disk of a gateway (a replica in
+ * Node).
+ */
 export interface Folder {
   /** Resolves with null if there is no such file. */
   find(name: string): Promise<ReadableFile | null>
@@ -44,6 +47,7 @@ export interface OpenFile {
  * marker. A file without the marker is incomplete.
  */
 const END = utf8('tkfile01')
+/** The tail is the content's size as a 64-bit integer, followed by the marker. */
 const TAIL_BYTES = 8 + END.length
 /**
  * The file is fsynced after this many pieces. An fsync blocks the worker's thread, and with it
@@ -54,7 +58,11 @@ const FLUSH_EVERY = 8
 /** The length of the content and its digests, without the tail. */
 const lengthOf = (size: number): number => size + pieceCount(size) * DIGEST_BYTES
 
-/** A FileStore that stores each file in a folder, under its id. */
+/**
+ * A FileStore that stores each file in a folder, under its id. Files are written and read in
+ * *pieces* of a fixed size, each with a SHA-256 digest. A *draft* is a file that is still being
+ * written.
+ */
 export class FolderStore implements FileStore {
   readonly #folder: Folder
   /** The estimated free bytes: the latest measurement, minus the files stored since. */
@@ -64,6 +72,7 @@ export class FolderStore implements FileStore {
     this.#folder = folder
   }
 
+  /** Returns the file, or null if it is missing or incomplete. */
   async find(id: string): Promise<StoredFile | null> {
     const file = await this.#folder.find(id)
     const length = file?.size ?? 0
@@ -79,6 +88,7 @@ export class FolderStore implements FileStore {
     }
   }
 
+  /** Starts or resumes writing a file. Rejects with QuotaExceeded (`noRoom`) if it does not fit. */
   async draft(id: string, size: number): Promise<Draft> {
     // Measuring the free space takes longer than storing a small file, so small files use the
     // estimate. If it is wrong, the write fails anyway.
@@ -117,6 +127,7 @@ export class FolderStore implements FileStore {
 }
 
 class FolderDraft implements Draft {
+  /** False if an earlier attempt may have left pieces in the file. */
   readonly isNew: boolean
   readonly #file: OpenFile
   readonly #size: number

@@ -1,5 +1,6 @@
-// The registry of *holders*: the browsers and gateways that are online and store files for the
-// ensemble. Each has an ephemeral znode with its free space.
+// The registry of *holders*: the browsers and gateways (always-on replicas in Node) that are online
+// and store files for the ensemble. Each has an ephemeral znode with its free space.
+// `untilAnswered` retries a request after each connection loss.
 import { fromUtf8, utf8 } from '../base/bytes.ts'
 import { hasCode } from '../base/errors.ts'
 import { isReplicaId, type ReplicaId } from '../base/ids.ts'
@@ -50,6 +51,7 @@ export async function announceHolder(client: ZnodeClient, holder: Holder, signal
 const pathOf = ({ browser }: Holder): string => `${HOLDERS}/${browser}`
 const dataOf = ({ browser: _, ...about }: Holder): Uint8Array => utf8(JSON.stringify(about))
 
+/** Lists the holders that are online. Nodes that are malformed or were just deleted are skipped. */
 export async function listHolders(client: ZnodeClient, signal?: AbortSignal): Promise<readonly Holder[]> {
   const browsers = await childrenOf(client, HOLDERS, signal)
   if (browsers.length === 0) return []

@@ -45,7 +45,7 @@ export interface HostParts extends Pick<FileLinksParts, 'blame' | 'need'> {
    */
   readonly browser: string
   readonly replica: ReplicaId
-  /** True on a gateway, false in a page. */
+  /** True on a gateway (an always-on replica in Node), false in a page. */
   readonly lasting: boolean
   /** Opens a new session with the ensemble. */
   readonly session: () => ZnodeClient
@@ -65,7 +65,10 @@ export interface KeptFile {
   readonly ops: readonly Op[]
 }
 
-/** The total weight of concurrent stores: two large files, or more small ones. */
+/**
+ * The limit for the total weight of files that are stored concurrently: two large files, or more
+ * small ones.
+ */
 const STORE_CONCURRENCY: number = 2 * LARGE_FILE
 /** The size of the LRU cache of files being served, which saves a lookup for each piece. */
 const SERVED_MAX = 4
@@ -85,8 +88,15 @@ const BEST_SOURCE_WITHIN = 1500
 
 /**
  * The file service of one browser, which runs in the worker of each of its replicas. It stores the
- * files of tasks, copies them to other browsers, fetches missing ones in pieces, and answers other
- * browsers' requests. A *holder* is a browser that stores files.
+ * files of tasks, copies them to other browsers, fetches missing ones, and answers other browsers'
+ * requests.
+ *
+ * - Files are transferred in *pieces* of a fixed size, over *links* (channels to other browsers). A
+ *   peer can request one `piece`, the `list` of the pieces' digests, or that this browser `keep` a
+ *   copy.
+ * - A *holder* is a browser that stores files. It *announces* itself with an ephemeral znode.
+ * - A *reservation* is an ephemeral znode that protects a new file from cleanup until a task refers
+ *   to it.
  *
  * All workers of a browser share one store. Each has its own session, which is opened when it is
  * first needed to add, fetch or maintain files.
@@ -94,14 +104,19 @@ const BEST_SOURCE_WITHIN = 1500
 export class FileHost implements FileKeeper {
   readonly browser: string
   readonly #parts: HostParts
+  /** Slows file work down while the ensemble is applying writes. */
   readonly #pauses: WritePauses
   readonly #links: FileLinks
   readonly #over = new AbortController()
   readonly #limited = limitConcurrency(STORE_CONCURRENCY)
   /** The files from which other browsers have most recently fetched pieces. */
   readonly #served = new Map<string, StoredFile>()
+  /** The downloads in progress, by file id. */
   readonly #transfers = new Map<string, Transfer>()
-  /** The time by which other browsers should have announced themselves, after the first file. */
+  /**
+   * A deadline in the future: by then, other browsers should have announced themselves as holders.
+   * It is set when the ensemble's first file is stored.
+   */
   #announcedAt = Number.NEGATIVE_INFINITY
   #client: ZnodeClient | null = null
   #store: Promise<FileStore> | null = null
@@ -125,6 +140,7 @@ export class FileHost implements FileKeeper {
     for (const transfer of this.#transfers.values()) transfer.wake()
   }
 
+  /** Stores a new file in this browser, under an id that the caller has reserved. */
   async store(content: Blob, id: string, options: StoreOptions = {}): Promise<StoredRef> {
     const { size, type } = content
     if (size > LIMITS.fileBytesMax) throw new KeeperError('TooLarge', tooLarge(size), { path: 'content' })
@@ -133,6 +149,7 @@ export class FileHost implements FileKeeper {
     if (options.isFirst && !this.#parts.isAlone?.()) this.#announcedAt = clock.now() + FIRST_WAIT
     const write = async (): Promise<StoredRef> => {
       const others = await this.#otherHolders(signal)
+      // Fail early if there are other browsers, but none has space for a copy.
       checkRoom(others, size)
       // If a copy to another browser will follow, storing the file here is half of the progress.
       const share = others.length > 0 || clock.now() < this.#announcedAt ? 0.5 : 1
@@ -152,6 +169,7 @@ export class FileHost implements FileKeeper {
     return this.#limited(write, weightOf(size))
   }
 
+  /** Copies a stored file to one other browser. Resolves with null if none answers. */
   async copy({ id, size, digest }: FileRef, options: CopyOptions = {}): Promise<Copy | null> {
     const { browser, clock } = this.#parts
     const signal = this.#until(options.signal)
@@ -162,6 +180,7 @@ export class FileHost implements FileKeeper {
     // A thin client (a page without a replica) may have stored the file through another member.
     if (!(await this.has({ id, size, digest }))) throw notHere()
     const onProgress = (bytes: number): void => options.onProgress?.({ done: (size + bytes) >>> 1, total: size })
+    // `soon` sets a short timeout for other browsers, because the page is waiting.
     const parts = { links: this.#links, signal, onProgress, soon: true, prefer: options.prefer ?? [] }
     const holder = await this.#inSession((client) =>
       copyElsewhere({ id, size, digest }, [browser], { ...parts, client }),
@@ -171,7 +190,8 @@ export class FileHost implements FileKeeper {
 
   /**
    * Stores and copies a file for a thin client of the previous release, which does not reserve file
-   * ids itself. The client commits the returned `ops` together with the task at `owner`.
+   * ids itself. The client commits the returned `ops` together with the task at `owner`. (This is
+   * unrelated to a peer's `keep` request.)
    */
   async keep(content: Blob, owner: string, options: KeepOptions = {}): Promise<KeptFile> {
     const upload = await Upload.store(
@@ -193,6 +213,7 @@ export class FileHost implements FileKeeper {
     return (await this.#find(file)) !== null
   }
 
+  /** Returns a file, after fetching it if necessary. Waits while no holder of it is reachable. */
   async open(ref: FileRef, options: OpenOptions = {}): Promise<File> {
     const signal = this.#until(options.signal)
     const { onProgress, onWaiting = () => undefined } = options
@@ -204,6 +225,7 @@ export class FileHost implements FileKeeper {
     return new File([await stored.blob()], ref.name ?? '', { type: ref.type })
   }
 
+  /** Deletes a file's reservation, and the file too unless a task refers to it. */
   async drop(id: string): Promise<void> {
     const client = this.#session()
     await deleteNode(client, reservationPath(id))
@@ -273,10 +295,12 @@ export class FileHost implements FileKeeper {
     return this.#inSession((client) => otherHolders({ client, links: this.#links, signal }, [this.browser]))
   }
 
+  /** Combines the caller's signal with the one that aborts when this host closes. */
   #until(signal: AbortSignal | undefined): AbortSignal {
     return signal === undefined ? this.#over.signal : AbortSignal.any([signal, this.#over.signal])
   }
 
+  /** Returns the stored file if its size and digest match, and otherwise null. */
   async #find({ id, size, digest }: FileKey): Promise<StoredFile | null> {
     const found = await (await this.#files()).find(id)
     if (found?.size !== size) return null
@@ -298,6 +322,7 @@ export class FileHost implements FileKeeper {
         const found = await this.#find(file)
         if (found !== null) return found
         const done = new AbortController()
+        // The preferred sources, best first. The transfer asks no one until `choose` has set them.
         let best: readonly FilePeer[] | null = null
         const sources = (): readonly FileLink[] => (from ? [from] : best === null ? [] : this.#links.all(best))
         const transfer = new Transfer(file, { ...terms, store, hash, clock, sources })
@@ -343,8 +368,8 @@ export class FileHost implements FileKeeper {
     const reach = (peer: FilePeer): void => void links.reach(peer, signal).catch(() => undefined)
     let holders = await findHolders()
     const isPassedOn = size > PASSED_ON_ABOVE && holders.length > 0
-    // Fetchers of a large file form a distribution tree. If joining it fails, fetch from the
-    // holders directly.
+    // Browsers that fetch a large file relay it to each other in a tree, and `parent` is this
+    // browser's source in it. If joining the tree fails, fetch from the holders directly.
     const parent = isPassedOn && (await joinTree(this.#session(), id, this.#parts, holders).catch(() => undefined))
     const first = parent ? [parent] : []
     const best = [...first, ...holders].find(({ browser }) => !links.isGone(browser))
@@ -358,6 +383,7 @@ export class FileHost implements FileKeeper {
     }
   }
 
+  /** Answers a peer's request. Pieces come from a download in progress, or from the store. */
   async #answer(ask: Request, from: FileLink, onProgress: (bytes: number) => void): Promise<Bytes> {
     if (ask.kind === 'keep') {
       await this.#keepFor(from, ask, onProgress)
@@ -390,6 +416,7 @@ export class FileHost implements FileKeeper {
     const signal = AbortSignal.any([this.#over.signal, from.over, lost.signal])
     let stored = 0
     let stop = (): void => undefined
+    // Report progress periodically even without new bytes, so that the request does not time out.
     const tell = (): void => {
       onProgress(stored)
       stop = clock.after(PROGRESS_EVERY, tell)

@@ -12,8 +12,9 @@ interface FileEntry {
 }
 
 /**
- * A FileStore in IndexedDB, for browsers without an origin private file system. Pieces are stored
- * as ArrayBuffers, because some of these browsers reject Blobs, or lose them.
+ * A FileStore in IndexedDB, for browsers without an origin private file system. Files are split
+ * into *pieces* of a fixed size. These are stored as ArrayBuffers, because some of these browsers
+ * reject Blobs, or lose them. `room` returns the free space in bytes.
  */
 export function databaseStore(name: string, room: () => Promise<number>): FileStore {
   let opened: Promise<IDBPDatabase> | null = null
@@ -71,6 +72,7 @@ export function databaseStore(name: string, room: () => Promise<number>): FileSt
         },
       }
     },
+    // Starts or resumes writing a file. Rejects with QuotaExceeded (`noRoom`) if it does not fit.
     async draft(id, size): Promise<Draft> {
       const had = await (await open()).count('pieces', allOf(id))
       const missing = size - had * LIMITS.filePieceBytes - (await room())

@@ -11,7 +11,7 @@ import { encodeRecord, type FileRecord, recordPath } from './records.ts'
 import { forgetFetchers } from './sources.ts'
 import type { FileStore } from './store.ts'
 
-/** How often the stored files are compared with the tree, in milliseconds. */
+/** How often the stored files are compared with their znodes, in milliseconds. */
 const EVERY = 10_000
 /**
  * With many files, the pause between rounds is REST_SHARE times as long as listing them took, up to
@@ -21,12 +21,13 @@ const REST_SHARE = 10
 const REST_MAX = 60_000
 /**
  * If a browser that stores a file has been offline for this many milliseconds, the file is copied
- * to another one. A page that is reloaded is back by then. A voter loses its vote after the same
- * time.
+ * to another one. A page that is reloaded is back by then. An offline replica loses its vote in the
+ * ensemble after the same time.
  */
 const AWAY_MAX = 30_000
 
 export interface MaintenanceParts {
+  /** This browser's entry in the registry of holders, without its free space (`room`). */
   readonly about: Omit<Holder, 'room'>
   readonly store: FileStore
   readonly links: FileLinks
@@ -45,6 +46,8 @@ export interface MaintenanceParts {
 export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
   const { about, store, clock, signal } = parts
   const repairs = new Repairs(parts)
+  // The session in which this browser's ephemeral holder node was created, and the free space in
+  // it.
   let announced: ZnodeClient | null = null
   let announcedRoom = 0
   for (;;) {
@@ -62,6 +65,8 @@ export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
       const ids = (await store.list()).map(({ id }) => id)
       took = clock.now() - began
       const uses = await removeUnused(client, store, ids)
+      // Browsers that download a large file register a znode, to relay the file to each other.
+      // Delete those of removed files.
       await forgetFetchers(client, (id) => uses.get(id)?.kind === 'unused')
       await repairs.look(client, uses)
     } catch (error) {
@@ -72,7 +77,10 @@ export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
   }
 }
 
-/** Removes those of these files that no task refers to and no page is adding. */
+/**
+ * Removes those of these files that no task refers to and no page is adding. Returns for each file
+ * whether it is in use and, if so, its *record*: the znode that lists the browsers that store it.
+ */
 export async function removeUnused(
   client: ZnodeClient,
   store: FileStore,
@@ -97,6 +105,7 @@ class Repairs {
     this.#parts = parts
   }
 
+  /** Finds the files that this browser must copy now, and starts copying them in the background. */
   async look(client: ZnodeClient, uses: ReadonlyMap<string, FileUse>): Promise<void> {
     const { about, clock, signal } = this.#parts
     const present = new Set((await listHolders(client, signal)).map(({ browser }) => browser))
@@ -127,6 +136,9 @@ class Repairs {
     })
   }
 
+  /**
+   * Copies each file, and replaces the holders in its record with the online ones and the new one.
+   */
   async #repair(
     client: ZnodeClient,
     due: readonly { readonly id: string; readonly record: FileRecord; readonly version: number }[],

@@ -10,9 +10,15 @@ import { decodeRecord, isFileId } from './records.ts'
  */
 
 /**
- * The calls. A thin client (a page without a replica) may send them to a member of another release.
- * The previous release knows only `open`, `drop`, and `keep` without `id`, and answers any other
- * call with StorageFailed.
+ * The calls. A thin client (a page without a replica) may send them to a replica of another
+ * release. The previous release knows only `open`, `drop`, and `keep` without `id`, and answers any
+ * other call with StorageFailed.
+ *
+ * - `keep` stores a file in the worker's browser under `id`. Without `id`, the worker chooses one,
+ *   and also copies the file, for the task at the path `owner`.
+ * - `copy` copies a file to a second browser.
+ * - `open` returns a file, and fetches it if necessary. `has` checks whether it is stored.
+ * - `drop` deletes a new file, unless a task refers to it.
  */
 type Call =
   | {
@@ -33,7 +39,10 @@ interface CallMessage {
   readonly call: Call | null
 }
 
-/** From the worker to the page. */
+/**
+ * From the worker to the page. `tag` is the id of the call. `waits` reports that no browser that
+ * has the file is reachable.
+ */
 type ReplyMessage =
   | { readonly kind: 'progress'; readonly tag: number; readonly progress: FileProgress }
   | { readonly kind: 'waits'; readonly tag: number }
@@ -100,6 +109,9 @@ export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperEr
       const { isFirst = false } = options
       const kept = await ask<StoredRef | KeptFile>({ kind: 'keep', content, owner: '/', id, isFirst }, options)
       if ('holders' in kept) return kept
+      // The previous release has ignored `id`, and returned znode operations for `owner`. These are
+      // not committed. The last one has the file's metadata, with its holders: the browsers that
+      // store it.
       const { data } = kept.ops.at(-1) as { readonly data: Uint8Array }
       return { ref: kept.ref, holders: decodeRecord(data)?.holders ?? [] }
     },

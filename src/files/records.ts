@@ -4,7 +4,10 @@ import type { Op } from '../client/api.ts'
 /** The parent of the files' znodes. It remains after the last file is deleted. */
 export const FILES = '/tk/files'
 
-/** The metadata of a file, in its znode. The content is stored outside the tree, by `holders`. */
+/**
+ * The metadata of a file, in its znode. The content is stored outside the tree of znodes, by the
+ * browsers in `holders`.
+ */
 export interface FileRecord {
   /**
    * The path of the task that owns the file. The file is deleted when the task no longer refers to

@@ -15,7 +15,9 @@ import { FILES } from './records.ts'
 
 /** The replica in the same worker. */
 interface Replica {
+  /** Opens a client connection over an in-memory pipe. */
   clientConnected(pipe: FramePipe, info: { readonly from: 'worker'; readonly address: '' }): boolean
+  /** Answers a read request from the local tree, without a session. Null if it cannot. */
   answerOffline(packet: Uint8Array): Uint8Array | null
 }
 
@@ -31,13 +33,18 @@ interface FilesPlace {
   readonly replica: Replica
 }
 
-/** A link to another member. */
+/** A link to another member (replica of the ensemble). */
 interface FilesLink {
+  /**
+   * The link's optional channels. `files` is missing between tabs of one browser, which share a
+   * store.
+   */
   readonly further: Further<ByteChannel>
   readonly peer: ReplicaId
   readonly about: { readonly browser: string }
 }
 
+/** What differs between a browser and a gateway: the store, a lock, and whether it is always on. */
 interface FilesPlatform extends Pick<HostParts, 'store' | 'exclusive' | 'lasting'> {
   readonly clock: Clock
   readonly random: Random
@@ -47,12 +54,14 @@ interface FilesPlatform extends Pick<HostParts, 'store' | 'exclusive' | 'lasting
 const LOOK_EVERY = 1000
 
 /**
- * Connects a FileHost to the replica in the same process, in a browser or a gateway. The host then
- * serves files to this worker's page, and to the members that are linked to the replica.
+ * Connects a FileHost (which stores, fetches and serves the files of tasks) to the replica in the
+ * same process, in a browser or a gateway (a replica in Node). The host then serves files to this
+ * worker's page, and to the members that are linked to the replica.
  */
 export class ReplicaFiles {
   readonly #host: FileHost
   readonly #over = new AbortController()
+  /** True until the first link to another member has opened. */
   #isAlone = true
 
   constructor(place: FilesPlace, { clock, random, ...platform }: FilesPlatform) {
@@ -62,6 +71,8 @@ export class ReplicaFiles {
       ...platform,
       browser,
       replica: self,
+      // `blame` reports a peer's protocol violation, and `need` asks the page to connect to these
+      // peers.
       blame: (peer, reason) =>
         post({ kind: 'notice', code: 'BadPeer', message: `no files from replica ${peer}: ${reason}`, peer }),
       need: (peers) => post({ kind: 'linksNeeded', peers }),
@@ -70,6 +81,7 @@ export class ReplicaFiles {
         applied = answerTo(replica)?.zxid ?? applied
         return applied
       },
+      // `keptByHost`: the replica keeps this session alive, so the client sends no pings.
       session: () =>
         Client.connect(() => connect(replica), { clock, random: () => randomFraction(random), keptByHost: true }),
       hash: async (bytes) => new Uint8Array(await crypto.subtle.digest('SHA-256', bytes)),
@@ -98,8 +110,8 @@ export class ReplicaFiles {
   }
 
   /**
-   * Polls until the ensemble has its first file, and then starts maintenance. So an ensemble
-   * without files needs no session for it.
+   * Polls until the ensemble has its first file, and then starts maintenance: the loop that removes
+   * unused files and replaces lost copies. So an ensemble without files needs no session for it.
    */
   async #await(clock: Clock, replica: Replica): Promise<void> {
     const { signal } = this.#over

@@ -43,15 +43,20 @@ export class SendWindow {
     return this.#bytes === LEAST
   }
 
-  /** Halves the window, so that the queue drains and a new link can measure its base round trip. */
+  /**
+   * Halves the window, so that the queue drains and a new link can measure its base round trip. It
+   * is not adjusted again before the time `until`.
+   */
   drain(until: number): void {
     this.#bytes = Math.max(LEAST, this.#bytes / 2)
     this.#roundEndsAt = until
   }
 
+  /** Takes one measurement, and adjusts the window if a round (one round trip) has ended. */
   sample({ base, delay, inFlight }: DelaySample, now: number): void {
     const target = Math.min(TARGET_MAX, Math.max(TARGET_MIN, base / 2))
     this.#delay = Math.min(this.#delay, delay)
+    // Scale what was in flight to the size that would give the target delay, but at most double it.
     this.#fitting = Math.max(this.#fitting, inFlight * Math.min(2, (base + target) / (base + delay)))
     if (now < this.#roundEndsAt) return
     // Shrink only if the delay exceeds the target, not merely because the window was underused.

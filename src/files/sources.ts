@@ -17,8 +17,9 @@ const FAN_OUT = 2
 export const PASSED_ON_ABOVE: number = 2 * LIMITS.filePieceBytes
 
 /**
- * Returns the holders of a file that are online. The browser that added the file comes last,
- * because it needs its uplink for further files.
+ * Returns the holders of a file that are online: those that have registered with an ephemeral
+ * znode, or are among the `linked` peers. The browser that added the file comes last, because it
+ * needs its uplink for further files.
  */
 export async function holdersOf(
   client: ZnodeClient,
@@ -47,6 +48,7 @@ export async function joinTree(
   holders: readonly FilePeer[],
 ): Promise<FilePeer | undefined> {
   const join = () => client.create(`${FETCHERS}/${id}~${browser}~${replica}~`, null, { mode: 'ephemeralSequential' })
+  // The first attempt fails if the parent node does not exist yet.
   await join().catch(() => ensureNode(client, FETCHERS).then(join))
   const fetchers = (await childrenOf(client, FETCHERS))
     .filter((name) => name.startsWith(`${id}~`))
@@ -57,6 +59,8 @@ export async function joinTree(
       return isReplicaId(replica) ? [{ browser, replica }] : []
     })
   const place = fetchers.findIndex((one) => one.browser === browser)
+  // The first FAN_OUT fetchers get the first entry as their parent, the next ones the second, and
+  // so on.
   return [...holders, ...fetchers][Math.floor(place / FAN_OUT)]
 }
 

@@ -1,7 +1,7 @@
 import { KeeperError } from '../base/errors.ts'
 
 /**
- * Stores the content of files for one browser, or one gateway, in pieces of
+ * Stores the content of files for one browser, or one gateway (a replica in Node), in pieces of
  * `LIMITS.filePieceBytes`. Ids are hexadecimal digits.
  */
 export interface FileStore {

@@ -51,9 +51,11 @@ const REST_WITHOUT_FILE = 3000
 const WAITS_AFTER = 2000
 
 /**
- * Downloads one file from other browsers (its *sources*) into the store, and relays the pieces that
- * have arrived to browsers that ask for them. It first gets the *list* of the pieces' digests, and
- * verifies each piece before storing it.
+ * Downloads one file from other browsers (its *sources*) into the store, in *pieces* of a fixed
+ * size, and relays the pieces that have arrived to browsers that ask for them. It first gets the
+ * *list* of the pieces' digests, whose own hash must be the file's digest, and verifies each piece
+ * before storing it. The *draft* is the partial file in the store. `link.blame` closes the link to
+ * a source that has sent wrong data.
  *
  * A new piece is requested only when an earlier one is stored, so no source can send faster than
  * this browser can store. Sources may come and go.
@@ -68,6 +70,7 @@ export class Transfer {
   readonly #here = new Set<number>()
   /** Wakes the waiting requests of other browsers. Each is called when a piece arrives. */
   readonly #waiters = new Set<() => void>()
+  /** The sources from which `#pull` is fetching now. */
   readonly #asked = new Set<FileLink>()
   /** The sources that have sent the right list of digests. */
   readonly #haveFile = new WeakSet<FileLink>()
@@ -76,11 +79,14 @@ export class Transfer {
   /** For each source, the time when its backoff ends. */
   readonly #rests = new WeakMap<FileLink, number>()
   #begun: Promise<{ readonly draft: Draft; readonly missing: MissingPieces }> | null = null
+  /** The list of digests. Empty until it has been verified. */
   #digests: Bytes = new Uint8Array(0)
   #missing: MissingPieces | null = null
+  /** The number of bytes that are stored. */
   #stored = 0
   #sourcesMax = 1
   #running: Promise<unknown> | null = null
+  /** Since when there has been no working source. Null while there is one. */
   #idleSince: number | null = null
   #over = false
   /** An error of this browser's store. It ends the transfer. */
@@ -168,6 +174,10 @@ export class Transfer {
     for (const wake of this.#waiters) wake()
   }
 
+  /**
+   * Starts fetching from the best sources that are not in backoff. Calls `onWaiting` if there has
+   * been none for a while.
+   */
   #askMore(): void {
     const { sources, clock } = this.#parts
     const now = clock.now()
@@ -233,6 +243,9 @@ export class Transfer {
     }
   }
 
+  /**
+   * Requests, verifies and stores one piece after the other, until none is left for this source.
+   */
   async #pullPieces(link: FileLink, draft: Draft, missing: MissingPieces): Promise<void> {
     const { id, size } = this.#file
     for (;;) {
@@ -283,13 +296,17 @@ export class Transfer {
     return this.#begun
   }
 
+  /** Verifies a piece against its digest. */
   async #isPiece(index: number, bytes: Bytes): Promise<boolean> {
     const { hash } = this.#parts
     const found = await hash(bytes)
+    // For a file with a single piece, the list is just that piece's digest, so it can be derived
+    // here.
     if (this.#digests.length === 0 && base64Url(await hash(found)) === this.#file.digest) this.#digests = found
     return equalBytes(found, this.#digests.subarray(index * DIGEST_BYTES, (index + 1) * DIGEST_BYTES))
   }
 
+  /** Runs an operation of the store. Its error ends the whole transfer, not only one source. */
   async #onDisk<T>(act: () => Promise<T>): Promise<T> {
     try {
       return await act()

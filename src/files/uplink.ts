@@ -35,10 +35,12 @@ const PAUSE_MAX = 50
 const RELEASED_TOGETHER = 32
 
 /**
- * Congestion control for file transfers. All file links of a replica share the device's uplink, so
- * this sends their frames round-robin, within one shared congestion window, and paced over the
- * round trip. Each link also has its own window, so that a slow receiver cannot use up the shared
- * one.
+ * Congestion control for file transfers. A *link* is a channel to another browser. It carries
+ * requests and answers, which are cut into *frames*. The largest answer is one *piece* of a file.
+ *
+ * All file links of a replica share the device's uplink, so this sends their frames round-robin,
+ * within one shared congestion window, and paced over the round trip. Each link also has its own
+ * window, so that a slow receiver cannot use up the shared one.
  */
 export class Uplink {
   readonly window = new SendWindow()
@@ -65,6 +67,7 @@ export class Uplink {
     // A sender that has sent a frame moves to the end of the set, so this loop visits it again.
     for (const sender of this.senders) {
       if (!sender.canSend) continue
+      // The earliest time to send. Only small (urgent) messages bypass the window and the pacing.
       let at = sender.pausedUntil
       if (!sender.isUrgent) {
         at = Math.max(at, inFlight < this.window.bytes ? this.#nextAt - BURST : now + LOOK_EVERY)
@@ -77,6 +80,7 @@ export class Uplink {
       this.senders.add(sender)
       const bytes = sender.sendFrame(inFlight, now)
       inFlight += bytes
+      // Pacing: spread one window of bytes evenly over one round trip.
       this.#nextAt = Math.max(this.#nextAt, now) + (bytes * (sender.base ?? 0)) / this.window.bytes
     }
   }
@@ -110,6 +114,7 @@ interface SentFrame {
 export class FrameSender {
   /** The minimum round-trip time, in milliseconds. Null until a frame has been acknowledged. */
   base: number | null = null
+  /** The end of this link's pause, which leaves the CPU to the ensemble's writes. */
   pausedUntil = Number.NEGATIVE_INFINITY
   /**
    * While false, sent frames must not be freed: a connecting channel buffers them without a copy.
@@ -117,7 +122,9 @@ export class FrameSender {
   isConnected = false
   readonly #channel: ByteChannel
   readonly #uplink: Uplink
+  /** The messages that are being cut into frames, in order. */
   readonly #out: FrameQueue
+  /** This link's own congestion window. */
   readonly #window = new SendWindow()
   readonly #unacknowledged: SentFrame[] = []
   /**
@@ -127,6 +134,7 @@ export class FrameSender {
   readonly #answers: Uint8Array[] = []
   /** The answer that is being cut into frames. */
   #current: Uint8Array | undefined
+  /** The total number of bytes sent. */
   #sent = 0
   #onDrained = (): void => undefined
 
@@ -199,6 +207,7 @@ export class FrameSender {
    * round trip is sampled.
    */
   acknowledged(): void {
+    // The number of bytes that the peer has acknowledged. The channel buffers all others.
     const taken = this.#sent - this.#channel.bufferedBytes
     const count = this.#unacknowledged.findLastIndex(({ end }) => end <= taken) + 1
     const frame = this.#unacknowledged.splice(0, count).at(-1)
@@ -206,6 +215,7 @@ export class FrameSender {
     this.#uplink.pump()
   }
 
+  /** Samples an acknowledged frame's round trip, adjusts both windows, and may pause the link. */
   #time({ at, onLink, onAll }: SentFrame): void {
     const { clock, window, isWriting } = this.#uplink
     const now = clock.now()
@@ -216,8 +226,11 @@ export class FrameSender {
     const isFirst = this.base === null
     this.base = base
     this.#window.sample({ base, delay: took - base, inFlight: onLink }, now)
+    // A new link's first sample includes the queue that other links have built. So halve the shared
+    // window, and let the link measure its true base.
     if (isFirst) window.drain(now + 2 * took)
     else window.sample({ base, delay: took - base, inFlight: onAll }, now)
+    // On a local link, yield the CPU while the ensemble is writing: see LOCAL.
     if (base >= LOCAL || at < this.pausedUntil || !isWriting()) return
     this.pausedUntil = now + Math.min(PAUSE_MAX, PAUSE_SHARE * took)
   }

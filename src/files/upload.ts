@@ -9,6 +9,7 @@ import { encodeRecord, FILES, recordPath, reservationPath } from './records.ts'
 export interface UploadParts {
   /** The session that will write the task. The reservation lasts exactly as long as it does. */
   readonly client: ZnodeClient
+  /** The file store, which may be in a worker or at the replica that serves this page. */
   readonly files: FileKeeper
   readonly random: Random
 }
@@ -21,7 +22,7 @@ export class Upload {
   readonly ref: FileRef
   /** The browsers that have the file, starting with the one that stored it. */
   readonly holders: string[]
-  /** True if a gateway has a copy. */
+  /** True if a gateway (an always-on replica in Node) has a copy. */
   isLasting = false
   readonly #files: FileKeeper
   /** True if a member of the previous release stored the file, and has already tried to copy it. */
@@ -40,6 +41,7 @@ export class Upload {
     try {
       const isFirst = await reserve(client, id, options.signal)
       const { ref, holders } = await files.store(content, id, { ...options, isFirst })
+      // A replica of the previous release ignores `id` and reserves its own, so ours is not needed.
       if (ref.id !== id) await deleteEphemeral(client, reservationPath(id))
       return new Upload(files, ref, holders, ref.id !== id)
     } catch (error) {
@@ -49,7 +51,7 @@ export class Upload {
     }
   }
 
-  /** Makes the second copy, unless there is one. Rejects as `FileKeeper.copy` does. */
+  /** Copies the file to a second browser, unless one has it. Rejects as `FileKeeper.copy` does. */
   async copy(options: CopyOptions): Promise<void> {
     const copy = this.#isCopied || this.holders.length > 1 ? null : await this.#files.copy(this.ref, options)
     if (copy === null) return
@@ -57,7 +59,10 @@ export class Upload {
     this.isLasting = copy.lasting
   }
 
-  /** Encodes the data of the file's znode. */
+  /**
+   * Encodes the data of the file's znode. `owner` is the path of the task that uses the file, or
+   * the file's own path if tasks share it.
+   */
   record(owner: string): Uint8Array {
     const { size, digest } = this.ref
     return encodeRecord({ owner, size, digest, holders: this.holders })
@@ -75,8 +80,8 @@ export class Upload {
   }
 
   /**
-   * Frees the space unless a task refers to the file. Never rejects: if it fails, maintenance frees
-   * the space later.
+   * Frees the space unless a task refers to the file. Never rejects: if it fails, the periodic
+   * cleanup frees the space later.
    */
   drop(): Promise<void> {
     return this.#files.drop(this.ref.id).catch(() => undefined)
@@ -94,6 +99,7 @@ async function reserve(client: ZnodeClient, id: string, signal: AbortSignal | un
       // The name is random, so this call must have created the node, and the reply was lost.
       if (hasCode(error, 'NodeExists')) return isFirst
       if (!hasCode(error, 'NoNode')) throw error
+      // The parent is missing, so the ensemble has never had a file.
       await ensureNode(client, FILES, 'persistent', signal)
     }
   }

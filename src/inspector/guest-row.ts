@@ -2,7 +2,10 @@ import type { GuestInfo } from '../index.ts'
 import { h, setText } from './dom.ts'
 import { plural, shortId } from './words.ts'
 
-/** One guest: its link, and what has become of its results. */
+/**
+ * The inspector's row for one guest: a volunteer's page that runs tasks after opening an invitation
+ * link. It shows that link's id, and how many results were accepted (`done`) or `refused`.
+ */
 export class GuestRow {
   readonly element: HTMLElement
   readonly #reason = h('span', { class: 'reason' })

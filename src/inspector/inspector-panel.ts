@@ -23,23 +23,32 @@ export function drawPanel(host: HTMLElement, keeper: Keeper, options: InspectorO
   return () => panel.close()
 }
 
-/** The inspector's frame: a header with the connection state, the tabs, and the selected view. */
+/**
+ * The inspector's frame: a header with the connection state, the tabs, and the selected view. The
+ * inspector is a debugging UI for a keeper, a page's connection to its ensemble. `h` creates an
+ * element.
+ */
 class Panel {
   readonly #host: HTMLElement
   readonly #keeper: Keeper
+  /** The context that all views share. */
   readonly #scene: Scene
   readonly #over = new AbortController()
   readonly #observer: IntersectionObserver | null
   readonly #views = new Map<InspectorView, View>()
   readonly #tabs = new Map<InspectorView, HTMLButtonElement>()
+  /** The container of the selected view. */
   readonly #place = h('div', { role: 'tabpanel', id: 'view' })
   readonly #state = h('span', { class: 'pill', role: 'status' })
   readonly #banner = h('p', { class: 'banner' })
+  /** The badge with the number of notices that the user has not seen. */
   readonly #unseen = h('span', { class: 'tag failed', hidden: true })
+  /** False if this page is only a client, which `inspect` reports as replica 0. */
   #hasReplica = true
   /** The names of devices, by the ids of their replicas. */
   #devices: Inspection['devices'] = {}
   #view: InspectorView
+  /** True while the inspector is within the viewport. */
   #isSeen = false
 
   constructor(host: HTMLElement, keeper: Keeper, { view = 'members', readOnly = false, nameOf }: InspectorOptions) {
@@ -49,6 +58,7 @@ class Panel {
     const name = (replica: ReplicaId): string => nameOf?.(replica) ?? this.#devices?.[replica] ?? `replica ${replica}`
     this.#scene = { keeper, readOnly, nameOf: name, inspect: () => this.#inspect() }
     const { signal } = this.#over
+    // The notices view is created now, so that it collects notices before its tab is opened.
     this.#views.set(
       'notices',
       new NoticesView(this.#scene, signal, (count) => {
@@ -59,6 +69,7 @@ class Panel {
     this.#draw()
     keeper.addEventListener('state', ({ detail }) => this.#showState(detail.reason), { signal })
     this.#showState('')
+    // The first read only learns `#hasReplica` and the device names.
     this.#inspect().catch(() => undefined)
 
     const page = host.ownerDocument
@@ -157,6 +168,7 @@ class Panel {
     this.#views.get(this.#view)?.turn(isOn && !this.#over.signal.aborted)
   }
 
+  /** Moves between the tabs with the arrow keys, Home and End. */
   #key(event: KeyboardEvent): void {
     const at = NAMES.indexOf(this.#view)
     const to = { ArrowRight: at + 1, ArrowLeft: at - 1, Home: 0, End: NAMES.length - 1 }[event.key]

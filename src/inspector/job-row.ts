@@ -9,7 +9,10 @@ export interface JobState {
 
 const INPUTS = { adding: ', and more are being added', stored: '', incomplete: '; further inputs are missing' }
 
-/** The row for one job in the queue panel: its progress, and a button that cancels it. */
+/**
+ * The row for one job (one handler applied to many items) in the queue panel: its progress, and a
+ * button that cancels it.
+ */
 export class JobRow {
   readonly element: HTMLElement
   readonly #reason = h('span', { class: 'reason' })

@@ -1,3 +1,6 @@
+// The inspector's view of the *members*, the replicas of the ensemble. A *voter* counts in the
+// quorum, and other members only observe. An Inspection is a snapshot of what this page's replica
+// knows; its `replica` is 0 if the page is only a client. `h` creates an element.
 import type { Inspection, ReplicaId } from '../index.ts'
 import { Facts, h, Rows, setText } from './dom.ts'
 import { Repeat } from './repeat.ts'
@@ -55,6 +58,7 @@ export function summary(now: Inspection): string {
       ? 'One member votes, so writes need only that one.'
       : `${count} members vote. Writes need ${majority} of them.`
   if (now.leader === null) return `No member leads now, so nothing can be written. ${rule}`
+  // `joint` is true during a reconfiguration, when writes need both the old and the new quorum.
   return now.joint ? `${rule} The voters are being changed: a majority of the former ones counts, too.` : rule
 }
 
@@ -65,10 +69,13 @@ export class MembersView implements View {
   readonly #summary = h('p', { class: 'lead' })
   readonly #list = h('ul', { class: 'rows', 'aria-label': 'Members' })
   readonly #more = h('button', { type: 'button', hidden: true, click: () => this.#showMore() })
+  /** The details of this page's replica, as a list of labels and values. */
   readonly #facts = new Facts()
   readonly #own: HTMLDetailsElement
+  /** The line that shows the error of the last read. */
   readonly #complaint = new Complaint()
   readonly #rows: Rows<Member>
+  /** The polling loop. `turn` switches it on or off, and `refresh` makes it read now. */
   readonly #repeat = new Repeat(() => this.#complaint.during(() => this.#read()))
   #shown = PAGE
 
@@ -114,6 +121,9 @@ export class MembersView implements View {
   #showFacts(now: Inspection): void {
     const { nameOf } = this.#scene
     const bytes = now.storage.bytes === null ? '' : `, ${plural(now.storage.bytes, 'byte')} on this disk`
+    // `marks` are counters of rare events. `incarnation` grows with each start of the replica. A
+    // `demoted` replica may not vote until a leader admits it again. `parent` is the replica from
+    // which this one receives writes.
     const marks = Object.entries(now.marks).map(([name, count]) => `${name} ${count}`)
     const replica: readonly (readonly [string, string])[] = [
       ['Replica', `${now.replica}, start ${now.incarnation}`],

@@ -12,16 +12,23 @@ const MODES: readonly (readonly [CreateMode, string])[] = [
   ['ephemeralSequential', 'ephemeral, sequential'],
 ]
 
-/** The Nodes tab: the tree of znodes, and an editor for the data of the selected node. */
+/**
+ * The inspector's Nodes tab: the tree of znodes, and an editor for the data of the selected node.
+ * `h` creates an element.
+ */
 export class NodesView implements View {
   readonly element: HTMLElement
   readonly #scene: Scene
   readonly #tree: Tree
+  /** The line that shows the error of the last read or action. */
   readonly #complaint = new Complaint()
+  /** The polling loop. `turn` switches it on or off, and `refresh` makes it read now. */
   readonly #repeat = new Repeat(() => this.#complaint.during(() => this.#look()))
   readonly #path = h('code', {}, '/')
   readonly #data: HTMLTextAreaElement
+  /** The fields of the node's Stat, as a list of labels and values. */
   readonly #facts = new Facts()
+  /** The status line. */
   readonly #news = h('p', { class: 'note', role: 'status' })
   readonly #save = h(
     'button',
@@ -41,9 +48,13 @@ export class NodesView implements View {
   readonly #name = h('input', { name: 'name', autocomplete: 'off', spellcheck: 'false' })
   readonly #childData = h('input', { name: 'data', autocomplete: 'off', spellcheck: 'false' })
   readonly #mode = h('select', { name: 'kind' }, ...MODES.map(([mode, words]) => h('option', { value: mode }, words)))
+  /** The path of the selected node. It may change while a read is in flight. */
   #at = '/'
+  /** The Stat of the data in the editor. Null if nothing is loaded. */
   #stat: Stat | null = null
+  /** The editor's text as it was loaded or saved, to detect edits. */
   #loaded = ''
+  /** The line ending of the loaded data, which is restored on saving. */
   #lineEnd = '\n'
 
   constructor(scene: Scene) {
@@ -129,6 +140,7 @@ export class NodesView implements View {
     const at = this.#at
     const { data, stat } = await this.#scene.keeper.getData(at)
     if (at !== this.#at) return
+    // `isWhole` is true if the text represents the data exactly, so that it can be edited.
     const { text, isWhole } = showData(data)
     this.#stat = stat
     this.#data.value = text
@@ -152,6 +164,7 @@ export class NodesView implements View {
     this.#facts.show(factsOf(stat, formatZxid))
   }
 
+  /** Updates the Save and Delete buttons. */
   #enable(): void {
     this.#save.disabled = this.#data.readOnly || this.#data.value === this.#loaded
     this.#delete.hidden = this.#at === '/'

@@ -5,7 +5,10 @@ import type { Scene, View } from './scene.ts'
 /** How many lines are kept. */
 const LINES_MAX = 200
 
-/** The Notices tab: a log of this page's notices, session states and leader changes. */
+/**
+ * The inspector's Notices tab: a log of this page's session states, leader changes and *notices*,
+ * the events that report why a page waits, or what was refused or repaired.
+ */
 export class NoticesView implements View {
   readonly element: HTMLElement
   readonly #list = h('ol', { class: 'notices', 'aria-label': 'Notices' })
@@ -40,6 +43,7 @@ export class NoticesView implements View {
     )
   }
 
+  /** Called when the tab becomes visible or hidden. */
   turn(on: boolean): void {
     this.#isOn = on
     if (!on) return
@@ -51,6 +55,8 @@ export class NoticesView implements View {
 
   /** Adds a notice to the log. `at` is when it arrived, in milliseconds since 1970. */
   #notice(notice: KeeperEvents['notice'], at = Date.now()): void {
+    // An `Over` notice reports that the problem with the code `ends` is resolved, for one peer or
+    // all.
     if (notice.code === 'Over') {
       for (const [line, { code, peer }] of this.#lasting) {
         if (code !== notice.ends || (notice.peer !== undefined && notice.peer !== peer)) continue
@@ -67,6 +73,7 @@ export class NoticesView implements View {
     this.#unseen(this.#unseenLines.size)
   }
 
+  /** Adds a line at the top of the log, and drops the oldest one if the log is full. */
   #say(what: string, words: string, kind: 'notice' | 'state', at = Date.now()): HTMLElement {
     const date = new Date(at)
     const time = h('time', { datetime: date.toISOString() }, date.toLocaleTimeString())

@@ -18,6 +18,7 @@ const READ_AGAIN = 5000
  */
 const SETTLED_AFTER = 2500
 
+/** One filter button of the panel: a set of task states. Listed from the most urgent. */
 type Group = 'failed' | 'running' | 'waiting' | 'done' | 'cancelled'
 
 const GROUPS: Readonly<Record<Group, readonly TaskState[]>> = {
@@ -39,7 +40,11 @@ export function standstill(stats: QueueStats, isPaused: boolean): string {
   return stats.slots === 0 ? 'Pages offer to run these tasks, but take none now.' : ''
 }
 
-/** Shows one queue: the number of tasks in each group of states, and the selected group's tasks. */
+/**
+ * The inspector's panel for one queue: the number of tasks in each group of states, and the
+ * selected group's tasks. It also lists the queue's *jobs* (one handler applied to many items) and
+ * *guests* (volunteers' pages that run tasks). `h` creates an element, and `Rows` is a keyed list.
+ */
 export class QueuePanel {
   readonly name: string
   readonly element: HTMLElement
@@ -53,6 +58,7 @@ export class QueuePanel {
   )
   readonly #standstill = h('p', { class: 'note', role: 'status' })
   readonly #bar = h('div', { class: 'bar', 'aria-hidden': 'true' })
+  /** For each group: its segment of the bar, its counter and its button. */
   readonly #parts = new Map<
     Group,
     { readonly part: HTMLElement; readonly count: HTMLElement; readonly button: HTMLElement }
@@ -69,15 +75,21 @@ export class QueuePanel {
   #jobsReadAt = Number.NEGATIVE_INFINITY
   readonly #none = h('p', { class: 'lead' })
   readonly #more = h('button', { type: 'button', hidden: true, click: () => this.#showMore() })
+  /** The line that shows the error of the last read or action. */
   readonly #complaint = new Complaint()
   readonly #rows: Rows<TaskReport>
+  /** The polling loop. `turn` switches it on or off, and `refresh` makes it read now. */
   readonly #repeat: Repeat
   /** The rows by task id, in the order in which they first appeared. */
   readonly #tasks = new Map<string, TaskRow>()
   #group: Group = 'failed'
+  /** True once the user has picked a group. */
   #isChosen = false
   #isPaused = false
   #shown = PAGE
+  /**
+   * A fingerprint of the statistics at the last listing, and its time. `at: 0` forces a new one.
+   */
   #read = { stats: '', at: 0 }
   #firstRead = 0
 
@@ -180,6 +192,10 @@ export class QueuePanel {
     await this.#queue.retryDeadLetters()
   }
 
+  /**
+   * One poll: updates the statistics, guests and jobs, and lists the tasks if they may have
+   * changed.
+   */
   async #readAll(signal: AbortSignal): Promise<void> {
     const queue = this.#queue
     const [stats, { paused = false }, guests] = await Promise.all([queue.stats(), queue.config(), queue.guests()])
@@ -248,6 +264,7 @@ export class QueuePanel {
       }),
     )
     if (group !== this.#group) return
+    // Existing rows keep their order, and new ones are appended.
     const before = [...this.#tasks.keys()].filter((id) => found.has(id))
     for (const id of this.#tasks.keys()) if (!found.has(id)) this.#tasks.delete(id)
     const ids = new Set([...before, ...found.keys()])

@@ -11,11 +11,15 @@ const PAGE = 20
 
 interface Entry {
   readonly name: string
+  /** The number of tasks that have not ended. */
   readonly open: number
   readonly failed: number
 }
 
-/** The Queues tab: a list of the ensemble's queues, and a panel for the selected one. */
+/**
+ * The inspector's Queues tab: a list of the ensemble's task queues, and a panel for the selected
+ * one. `h` creates an element, and `Rows` is a keyed list.
+ */
 export class QueuesView implements View {
   readonly element: HTMLElement
   readonly #scene: Scene
@@ -23,8 +27,10 @@ export class QueuesView implements View {
   readonly #list = h('ul', { class: 'queues', 'aria-label': 'Queues' })
   readonly #more = h('button', { type: 'button', hidden: true, click: () => this.#showMore() })
   readonly #place = h('div', { class: 'queue' })
+  /** The line that shows the error of the last read. */
   readonly #complaint = new Complaint()
   readonly #rows: Rows<Entry>
+  /** The polling loop. `turn` switches it on or off, and `refresh` makes it read now. */
   readonly #repeat = new Repeat(() => this.#complaint.during(() => this.#read()))
   #shown = PAGE
   #panel: QueuePanel | null = null
@@ -64,6 +70,8 @@ export class QueuesView implements View {
     this.#rows.show(entries)
     this.#more.hidden = names.length <= this.#shown
     setText(this.#more, `Show more (${names.length - this.#shown} left)`)
+    // If no existing queue is selected, select the one with the most failed tasks, or else open
+    // tasks.
     const [first] = [...entries].sort((a, b) => b.failed - a.failed || b.open - a.open)
     if (first !== undefined && (this.#panel === null || !names.includes(this.#panel.name))) this.#select(first.name)
   }

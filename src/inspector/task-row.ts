@@ -4,7 +4,10 @@ import { failureText, hasCode, inWords, shortId, valueText } from './words.ts'
 
 const CAN_RETRY: readonly TaskState[] = ['failed', 'cancelled']
 
-/** The row for one task: its state and the reason for it, and its details when expanded. */
+/**
+ * The inspector's row for one task: its state and the reason for it, a Retry or Cancel button, and
+ * its details when expanded. `h` creates an element.
+ */
 export class TaskRow {
   readonly element: HTMLElement
   readonly #task: TaskHandle<unknown>
@@ -15,7 +18,9 @@ export class TaskRow {
   readonly #reason = h('span', { class: 'reason' })
   readonly #head: HTMLButtonElement
   readonly #button: HTMLButtonElement
+  /** The status line, with the outcome of the user's last action. */
   readonly #news = h('p', { class: 'note', role: 'status' })
+  /** A list of labels and values. */
   readonly #facts = new Facts()
   readonly #failure = h('pre', { 'aria-label': 'Error', tabindex: 0 })
   readonly #log = h('pre', { 'aria-label': 'Log', tabindex: 0 })
@@ -78,11 +83,13 @@ export class TaskRow {
     const word = CAN_RETRY.includes(state) ? 'Retry' : 'Cancel'
     setText(this.#button, word)
     this.#button.setAttribute('aria-label', `${word} ${name} ${id}`)
+    // The button is about to be hidden, so keep the keyboard focus in the row.
     if (state === 'done' && this.#button.matches(':focus')) this.#head.focus()
     this.#button.hidden = state === 'done'
     if (!this.#details.hidden) this.#showDetails(report)
   }
 
+  /** Expands or collapses the details. */
   #fold(): void {
     this.#details.hidden = !this.#details.hidden
     this.#head.setAttribute('aria-expanded', String(!this.#details.hidden))
@@ -128,6 +135,7 @@ export class TaskRow {
     try {
       setText(this.#news, await (CAN_RETRY.includes(state) ? this.#retry() : this.#cancel()))
     } catch (error) {
+      // A retry is refused while another unfinished task has the same deduplication key.
       const isDuplicate = hasCode(error, 'NodeExists')
       setText(this.#news, isDuplicate ? 'A newer task has its key, and has not ended.' : inWords(error))
     }

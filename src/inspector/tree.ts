@@ -7,6 +7,7 @@ import { childOf, hasCode, parentOf, shownName } from './words.ts'
 /** How many children of a node are shown at first, and how many each "more" row adds. */
 const PAGE = 100
 
+/** The cached children of an expanded node, and the Stats of those that are shown. */
 interface Known {
   readonly children: readonly string[]
   /** The node's `pzxid` (its last change of children) when `children` was read. */
@@ -14,12 +15,15 @@ interface Known {
   readonly stats: ReadonlyMap<string, Stat>
 }
 
+/** One visible line: a node, or a "more" row that shows further children when it is clicked. */
 interface Row {
   readonly path: string
   readonly name: string
   readonly level: number
   readonly isOpen: boolean
+  /** True for the selected row. */
   readonly isAt: boolean
+  /** The number of the node's children. */
   readonly count: number
   readonly isEphemeral: boolean
   /** For a "more" row, the number of children of `path` that are not shown. 0 for a node's row. */
@@ -29,7 +33,8 @@ interface Row {
 const keyOf = ({ path, left }: Row): string => (left > 0 ? `${path} more` : path)
 
 /**
- * The tree widget for znodes. It reads only expanded nodes, and only the visible children's Stats.
+ * The inspector's tree widget for znodes. It reads only expanded nodes, and only the visible
+ * children's Stats. `h` creates an element, and `Rows` is a keyed list.
  */
 export class Tree {
   readonly element = h('div', {
@@ -44,14 +49,19 @@ export class Tree {
   /** The expanded nodes, each with the number of children that are shown. */
   readonly #open = new Map<string, number>([['/', PAGE]])
   readonly #known = new Map<string, Known>()
+  /** The polling loop. `turn` switches it on or off, and `refresh` makes it read now. */
   readonly #repeat: Repeat
   readonly #elements = new Rows<Row>(this.element, keyOf, (row) => makeRow(row))
   #rows: readonly Row[] = []
+  /** The key of the selected row: a node's path, or `<path> more`. */
   #at = '/'
   /** A selected node that the tree has not read yet, and must not treat as deleted. */
   #awaited: string | null = null
 
-  /** `selected` is called with the path of the node that becomes selected. */
+  /**
+   * `complaint` shows the errors of reads. `selected` is called with the path of the node that
+   * becomes selected.
+   */
   constructor(scene: Scene, complaint: Complaint, selected: (path: string) => void) {
     this.#scene = scene
     this.#selected = selected
@@ -138,6 +148,7 @@ export class Tree {
     this.#elements.show(rows)
   }
 
+  /** Appends the rows of a node and of its visible descendants. */
   #list(path: string, name: string, level: number, rows: Row[]): void {
     const shown = this.#open.get(path)
     const known = this.#known.get(path)
@@ -154,6 +165,7 @@ export class Tree {
     rows.push({ ...more, count: 0, isEphemeral: false, isOpen: false, isAt: `${path} more` === this.#at, left })
   }
 
+  /** Selects the row with this key. */
   #go(at: string, focus: boolean): void {
     this.#at = at
     this.#draw()
@@ -161,6 +173,7 @@ export class Tree {
     if (!at.endsWith(' more')) this.#selected(at)
   }
 
+  /** Expands or collapses a node. */
   #fold(path: string, open: boolean): void {
     if (open) this.#open.set(path, PAGE)
     else this.#open.delete(path)
@@ -182,6 +195,8 @@ export class Tree {
     const row = this.#rows[[...this.element.children].indexOf(element as Element)]
     if (row === undefined) return
     if (row.left > 0) return this.#showMore(row.path)
+    // Clicking an expanded node only selects it, unless it is selected already or the click hit its
+    // arrow (the twisty).
     if (row.isAt || !row.isOpen || target.classList.contains('twisty')) this.#fold(row.path, !row.isOpen)
     this.#go(row.path, true)
   }
@@ -191,6 +206,8 @@ export class Tree {
     const row = this.#rows[index]
     if (row === undefined || event.ctrlKey || event.altKey || event.metaKey) return
     const next = this.#rows[index + 1]
+    // The row to which the key moves the selection, if any. Otherwise the key may expand or
+    // collapse.
     const to = {
       ArrowDown: next,
       ArrowUp: this.#rows[index - 1],
