@@ -250,7 +250,7 @@ export interface ZnodeClient {
    * Creates a node, and resolves when a quorum has it on disk. For a sequential node, `path` in the
    * result includes the sequence number.
    *
-   * @throws {@link KeeperError} `NoNode` if the parent is missing (see `parents`), `NodeExists` if
+   * @throws `KeeperError` with `NoNode` if the parent is missing (see `parents`), `NodeExists` if
    * the node exists (see `ifMissing`), `NoChildrenForEphemerals`, `NoAuth`, `InvalidACL` or
    * `QuotaExceeded`.
    *
@@ -265,7 +265,7 @@ export interface ZnodeClient {
   /**
    * Deletes a node.
    *
-   * @throws {@link KeeperError} `NoNode`, `BadVersion`, `NotEmpty` if the node has children, or
+   * @throws `KeeperError` with `NoNode`, `BadVersion`, `NotEmpty` if the node has children, or
    * `NoAuth`.
    */
   delete(path: string, options?: VersionOptions): Promise<void>
@@ -274,7 +274,7 @@ export interface ZnodeClient {
   /**
    * Resolves with the node's data and stat. `data` is null if the node has none.
    *
-   * @throws {@link KeeperError} `NoNode` or `NoAuth`.
+   * @throws `KeeperError` with `NoNode` or `NoAuth`.
    *
    * @example
    * ```ts
@@ -287,7 +287,7 @@ export interface ZnodeClient {
   /**
    * Replaces the node's data, and resolves with its new stat.
    *
-   * @throws {@link KeeperError} `NoNode`, `BadVersion`, `NoAuth` or `QuotaExceeded`.
+   * @throws `KeeperError` with `NoNode`, `BadVersion`, `NoAuth` or `QuotaExceeded`.
    *
    * @example
    * ```ts
@@ -300,7 +300,7 @@ export interface ZnodeClient {
   /**
    * Resolves with the names (not the paths) of the node's children, sorted by UTF-16 code units.
    *
-   * @throws {@link KeeperError} `NoNode`, `NoAuth`, or `ThrottledOp` if the names exceed 8 MiB.
+   * @throws `KeeperError` with `NoNode`, `NoAuth`, or `ThrottledOp` if the names exceed 8 MiB.
    */
   getChildren(
     path: string,
@@ -309,20 +309,20 @@ export interface ZnodeClient {
   /**
    * Resolves with the node's access control list and stat.
    *
-   * @throws {@link KeeperError} `NoNode` or `NoAuth`.
+   * @throws `KeeperError` with `NoNode` or `NoAuth`.
    */
   getAcl(path: string, options?: CallOptions): Promise<{ readonly acl: readonly Acl[]; readonly stat: Stat }>
   /**
    * Replaces the node's access control list, and resolves with its new stat. `version` is compared
    * with the stat's `aversion`.
    *
-   * @throws {@link KeeperError} `NoNode`, `BadVersion`, `NoAuth` or `InvalidACL`.
+   * @throws `KeeperError` with `NoNode`, `BadVersion`, `NoAuth` or `InvalidACL`.
    */
   setAcl(path: string, acl: readonly Acl[], options?: VersionOptions): Promise<Stat>
   /**
    * Applies the operations atomically, in one transaction: all of them or none.
    *
-   * @throws {@link KeeperError} with the code of the operation that failed. The error's `results`
+   * @throws `KeeperError` with the code of the operation that failed. The error's `results`
    * has one code for each operation.
    *
    * @example
@@ -338,7 +338,7 @@ export interface ZnodeClient {
   /**
    * Reads several nodes from one consistent state of the tree.
    *
-   * @throws {@link KeeperError} `ThrottledOp` if the reply exceeds 8 MiB.
+   * @throws `KeeperError` with `ThrottledOp` if the reply exceeds 8 MiB.
    */
   multiRead(ops: readonly ReadOp[], options?: CallOptions): Promise<readonly ReadOpResult[]>
   /**
@@ -351,7 +351,7 @@ export interface ZnodeClient {
    * Authenticates as an identity that ACLs can name, such as `digest` with `user:password`. A
    * session can have several identities of one scheme.
    *
-   * @throws {@link KeeperError} `AuthFailed` if the server refuses the credentials. The session
+   * @throws `KeeperError` with `AuthFailed` if the server refuses the credentials. The session
    * then ends, no new one is opened, and later calls reject with the same code.
    */
   addAuth(scheme: string, auth: Uint8Array | string): Promise<void>
@@ -361,7 +361,7 @@ export interface ZnodeClient {
    * session only, so a program that intercepts it cannot replay it. The call waits until there is a
    * session.
    *
-   * @throws {@link KeeperError} `BadArguments` for an unsuitable key pair, `Unsupported` outside of
+   * @throws `KeeperError` with `BadArguments` for an unsuitable key pair, `Unsupported` outside of
    * a secure context, or `AuthFailed` with the same consequences as in `addAuth`.
    */
   addKey(pair: KeyPair, options?: CallOptions): Promise<void>
@@ -377,7 +377,7 @@ export interface ZnodeClient {
   /**
    * Resolves with the number of the node's descendants, at any depth.
    *
-   * @throws {@link KeeperError} `NoNode` or `NoAuth`.
+   * @throws `KeeperError` with `NoNode` or `NoAuth`.
    */
   getAllChildrenNumber(path: string, options?: CallOptions): Promise<number>
   /**
@@ -388,7 +388,7 @@ export interface ZnodeClient {
    * End the iteration with `break` or `signal`. A keeper's watch carries over into its next
    * session, and the iterator throws only when the session has ended and no other follows.
    *
-   * @throws {@link KeeperError} `QuotaExceeded` if there are already hundreds of thousands of
+   * @throws `KeeperError` with `QuotaExceeded` if there are already hundreds of thousands of
    * watches.
    *
    * @example

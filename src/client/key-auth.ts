@@ -21,7 +21,7 @@ const isP256 = (key: unknown, type: 'public' | 'private'): key is CryptoKey => {
  * Resolves with the id by which ACLs with the scheme `key` name a public key: the base64 of the
  * SHA-256 hash of its raw form.
  *
- * @throws {@link KeeperError} `BadArguments` unless the key is an exportable public key for ECDSA
+ * @throws `KeeperError` with `BadArguments` unless the key is an exportable public key for ECDSA
  * with P-256, or `Unsupported` outside of a secure context.
  */
 export async function keyId(publicKey: CryptoKey): Promise<string> {

@@ -250,13 +250,13 @@ export interface OwnCopy {
   /**
    * Resolves with the node's data and stat. `data` is null if the node has none.
    *
-   * @throws {@link KeeperError} `NoNode`.
+   * @throws `KeeperError` with `NoNode`.
    */
   getData(path: string): Promise<{ readonly data: Uint8Array | null; readonly stat: Stat }>
   /**
    * Resolves with the names (not the paths) of the node's children, and with its stat.
    *
-   * @throws {@link KeeperError} `NoNode`.
+   * @throws `KeeperError` with `NoNode`.
    */
   getChildren(path: string): Promise<{ readonly children: readonly string[]; readonly stat: Stat }>
 }

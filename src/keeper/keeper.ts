@@ -130,7 +130,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Opens a keeper for this page, and resolves when it has a session. By default it creates the
    * ensemble if there is none of this name. Without a quorum it waits, and a notice reports why.
    *
-   * @throws {@link KeeperError} with one of these codes:
+   * @throws `KeeperError` with one of these codes:
    * - `BadArguments` for an invalid option, or `Unsupported` if the browser lacks a feature. The
    *   message names it.
    * - `NoNode` if `create` is `never` and the ensemble does not exist. With `signaling`, the call
@@ -163,7 +163,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * @param invitation - Any text or URL that contains a result of {@link Keeper.invitation}.
    * @param options - As for {@link Keeper.open}. If the members use a custom {@link Signaling},
    * pass it here as `signaling`.
-   * @throws {@link KeeperError} as `open` does; also `BadArguments` if the text contains no
+   * @throws `KeeperError` as `open` does; also `BadArguments` if the text contains no
    * invitation for a member or client, and `NoNode` if the invitation was made in another browser
    * by a page without `signaling`.
    */
@@ -187,7 +187,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * It also follows an invitation link that is pasted into the open tab. `onInvitation` decides
    * whether a link replaces the remembered group.
    *
-   * @throws {@link KeeperError} as `open` and `join` do; also `StorageFailed` if the page may not
+   * @throws `KeeperError` as `open` and `join` do; also `StorageFailed` if the page may not
    * use localStorage.
    */
   static async openGroup(options: GroupOptions): Promise<Keeper> {
@@ -199,7 +199,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * that has no keeper because `open` is still waiting. First abort that `open` through its
    * `signal`, and await its rejection.
    *
-   * @throws {@link KeeperError} as the instance method does; also `StillRunning` if that `open` is
+   * @throws `KeeperError` as the instance method does; also `StillRunning` if that `open` is
    * still pending, and `NoNode` if this browser holds no replica of the ensemble.
    */
   static async recover(options: KeeperOpenOptions & { readonly force: true }): Promise<Keeper> {
@@ -222,7 +222,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * If this page has had the ensemble open, `ensemble` is the only option needed. Otherwise pass
    * the options of `open`.
    *
-   * @throws {@link KeeperError} `BadArguments` if nobody can take over within 10 s. Nothing is
+   * @throws `KeeperError` with `BadArguments` if nobody can take over within 10 s. Nothing is
    * deleted then, and the message names the devices that could not continue. `Unsupported` for a
    * page without a replica.
    */
@@ -300,7 +300,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Creates a node, and resolves when a quorum has it on disk. For a sequential node, `path` in the
    * result includes the sequence number.
    *
-   * @throws {@link KeeperError} `NoNode` if the parent is missing (see the option `parents`),
+   * @throws `KeeperError` with `NoNode` if the parent is missing (see the option `parents`),
    * `NodeExists` (see `ifMissing`), `NoChildrenForEphemerals`, `NoAuth`, `InvalidACL` or
    * `QuotaExceeded`.
    *
@@ -318,7 +318,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   /**
    * Deletes a node. With `version`, it does so only if the node has that version.
    *
-   * @throws {@link KeeperError} `NoNode`, `BadVersion`, `NotEmpty` if the node has children, or
+   * @throws `KeeperError` with `NoNode`, `BadVersion`, `NotEmpty` if the node has children, or
    * `NoAuth`.
    *
    * @example
@@ -347,7 +347,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   /**
    * Resolves with the node's data and stat. `data` is null if the node has none.
    *
-   * @throws {@link KeeperError} `NoNode` or `NoAuth`.
+   * @throws `KeeperError` with `NoNode` or `NoAuth`.
    *
    * @example
    * ```ts
@@ -363,7 +363,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Replaces the node's data, and resolves with its new stat. With `version`, the write is a
    * compare-and-swap.
    *
-   * @throws {@link KeeperError} `NoNode`, `BadVersion`, `NoAuth` or `QuotaExceeded`.
+   * @throws `KeeperError` with `NoNode`, `BadVersion`, `NoAuth` or `QuotaExceeded`.
    *
    * @example
    * ```ts
@@ -379,7 +379,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Resolves with the names (not the paths) of the node's children, sorted by UTF-16 code units,
    * and with the node's stat.
    *
-   * @throws {@link KeeperError} `NoNode`, `NoAuth`, or `ThrottledOp` if the names exceed 8 MiB.
+   * @throws `KeeperError` with `NoNode`, `NoAuth`, or `ThrottledOp` if the names exceed 8 MiB.
    *
    * @example
    * ```ts
@@ -398,7 +398,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   /**
    * Resolves with the node's access control list (ACL) and stat.
    *
-   * @throws {@link KeeperError} `NoNode` or `NoAuth`.
+   * @throws `KeeperError` with `NoNode` or `NoAuth`.
    */
   getAcl(path: string, options?: CallOptions): Promise<{ readonly acl: readonly Acl[]; readonly stat: Stat }> {
     return this.#client.getAcl(path, options)
@@ -407,7 +407,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Replaces the node's ACL, and resolves with its new stat. The option `version` is compared with
    * the stat's `aversion`.
    *
-   * @throws {@link KeeperError} `NoNode`, `BadVersion`, `NoAuth` or `InvalidACL`.
+   * @throws `KeeperError` with `NoNode`, `BadVersion`, `NoAuth` or `InvalidACL`.
    */
   setAcl(path: string, acl: readonly Acl[], options?: VersionOptions): Promise<Stat> {
     return this.#client.setAcl(path, acl, options)
@@ -416,7 +416,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Applies several writes atomically: all of them, or none. Resolves with one result for each
    * operation.
    *
-   * @throws {@link KeeperError} if an operation fails. The error's `results` has one code for each
+   * @throws `KeeperError` if an operation fails. The error's `results` has one code for each
    * operation.
    *
    * @example
@@ -435,7 +435,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Reads several nodes from the same state of the tree. A read that fails has an `error` result,
    * and does not affect the others.
    *
-   * @throws {@link KeeperError} `ThrottledOp` if the response exceeds 8 MiB.
+   * @throws `KeeperError` with `ThrottledOp` if the response exceeds 8 MiB.
    */
   multiRead(ops: readonly ReadOp[], options?: CallOptions): Promise<readonly ReadOpResult[]> {
     return this.#client.multiRead(ops, options)
@@ -471,7 +471,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * for this session only, so it cannot be replayed. The call waits until there is a session. A
    * refused proof has the same effect as in {@link Keeper.addAuth}.
    *
-   * @throws {@link KeeperError} `BadArguments`, or `Unsupported` outside a secure context.
+   * @throws `KeeperError` with `BadArguments`, or `Unsupported` outside a secure context.
    */
   addKey(pair: KeyPair, options?: CallOptions): Promise<void> {
     return this.#client.addKey(pair, options)
@@ -490,7 +490,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   /**
    * Resolves with the number of the node's descendants, at any depth.
    *
-   * @throws {@link KeeperError} `NoNode` or `NoAuth`.
+   * @throws `KeeperError` with `NoNode` or `NoAuth`.
    */
   getAllChildrenNumber(path: string, options?: CallOptions): Promise<number> {
     return this.#client.getAllChildrenNumber(path, options)
@@ -502,7 +502,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    *
    * The watch continues in the keeper's next session. End it with `break` or `signal`.
    *
-   * @throws {@link KeeperError} `QuotaExceeded` if the connection has too many watches.
+   * @throws `KeeperError` with `QuotaExceeded` if the connection has too many watches.
    *
    * @example
    * ```ts
@@ -527,7 +527,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Returns a semaphore that allows at most `permits` holders at a time. `permits` is 1 to 100 000,
    * and must be the same on all pages.
    *
-   * @throws {@link KeeperError} `BadArguments`.
+   * @throws `KeeperError` with `BadArguments`.
    *
    * @example
    * ```ts
@@ -544,7 +544,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Returns a membership group: each page joins with an id, and all pages can list and watch the
    * members.
    *
-   * @throws {@link KeeperError} `BadArguments`.
+   * @throws `KeeperError` with `BadArguments`.
    *
    * @example
    * ```ts
@@ -561,7 +561,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   /**
    * Returns a barrier. Once any page has closed it, pages wait at it until any page opens it.
    *
-   * @throws {@link KeeperError} `BadArguments`.
+   * @throws `KeeperError` with `BadArguments`.
    */
   barrier(name: string): Barrier {
     return new Barrier(this.#parts.context, name)
@@ -571,7 +571,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Returns a double barrier: pages start together once `members` of them have entered, and finish
    * together.
    *
-   * @throws {@link KeeperError} `BadArguments`.
+   * @throws `KeeperError` with `BadArguments`.
    */
   doubleBarrier(name: string, members: number): DoubleBarrier {
     return new DoubleBarrier(this.#parts.context, name, members)
@@ -580,7 +580,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   /**
    * Returns a countdown latch, at which pages wait until it has been counted down `count` times.
    *
-   * @throws {@link KeeperError} `BadArguments`.
+   * @throws `KeeperError` with `BadArguments`.
    */
   latch(name: string, count: number): CountdownLatch {
     return new CountdownLatch(this.#parts.context, name, count)
@@ -589,7 +589,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   /**
    * Returns a shared integer counter. Each addition is applied exactly once.
    *
-   * @throws {@link KeeperError} `BadArguments`.
+   * @throws `KeeperError` with `BadArguments`.
    *
    * @example
    * ```ts
@@ -606,7 +606,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Returns a generator of numbers that are unique across all pages. It reserves them in blocks of
    * `block` numbers: 1 to 1 000 000, by default 100.
    *
-   * @throws {@link KeeperError} `BadArguments`.
+   * @throws `KeeperError` with `BadArguments`.
    */
   ids(name: string, options: { readonly block?: number } = {}): IdGenerator {
     return new IdGenerator(this.#parts.context, name, checkOptions(options, IDS).block ?? 100)
@@ -615,7 +615,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   /**
    * Returns a cell: one value that all pages share, stored as JSON.
    *
-   * @throws {@link KeeperError} `BadArguments`.
+   * @throws `KeeperError` with `BadArguments`.
    *
    * @example
    * ```ts
@@ -664,7 +664,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Returns a partition, which divides `items` among the participating pages. All pages must pass
    * the same items.
    *
-   * @throws {@link KeeperError} `BadArguments`, for example if `items` has duplicates.
+   * @throws `KeeperError` with `BadArguments`, for example if `items` has duplicates.
    */
   partition(name: string, items: readonly string[]): Partition {
     return new Partition(this.#parts.context, name, items)
@@ -673,7 +673,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   /**
    * Returns a simple queue of bytes. For tasks with retries and results, use {@link Keeper.queue}.
    *
-   * @throws {@link KeeperError} `BadArguments`.
+   * @throws `KeeperError` with `BadArguments`.
    */
   plainQueue(name: string): PlainQueue {
     return new PlainQueue(this.#parts.context, name)
@@ -685,7 +685,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    *
    * @typeParam Message - The type that `postMessage` accepts.
    * @typeParam Shared - The type that `share` accepts.
-   * @throws {@link KeeperError} `BadArguments`, or `Unsupported` for a client of ZooKeeper servers
+   * @throws `KeeperError` with `BadArguments`, or `Unsupported` for a client of ZooKeeper servers
    * (option `server`).
    *
    * @example
@@ -707,7 +707,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * `id` is this page's name in the election. It defaults to the id of the page's replica, or to a
    * random id for a page without a replica.
    *
-   * @throws {@link KeeperError} `BadArguments`.
+   * @throws `KeeperError` with `BadArguments`.
    *
    * @example
    * ```ts
@@ -730,7 +730,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * redeployed, the queue's methods reject with `UpdateNeeded`.
    *
    * @typeParam M - Maps each task name to the types of its input and output.
-   * @throws {@link KeeperError} `BadArguments`.
+   * @throws `KeeperError` with `BadArguments`.
    *
    * @example
    * ```ts
@@ -773,7 +773,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Asks the leader to transfer leadership to another voter that has the whole log. Resolves when
    * another member leads.
    *
-   * @throws {@link KeeperError} `Timeout` if there is no leader at the time of the call, or no new
+   * @throws `KeeperError` with `Timeout` if there is no leader at the time of the call, or no new
    * one after 8 s. `Unsupported` if this page has no replica.
    */
   stepDown(): Promise<void> {
@@ -787,7 +787,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * there are more than its option `voters` allows, or if one browser has a majority while other
    * browsers are connected.
    *
-   * @throws {@link KeeperError} `NewConfigNoQuorum` (also if one of the members is not linked to
+   * @throws `KeeperError` with `NewConfigNoQuorum` (also if one of the members is not linked to
    * the leader within 10 s), `ReconfigInProgress`, `BadArguments`, `ConnectionLoss` if this page's
    * replica is not the leader, or `Unsupported` if the page has no replica.
    */
@@ -804,7 +804,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * only voter. All sessions end. The two ensembles never merge: a returning member of the old one
    * stays in it, and both sides get the notice `EnsembleMismatch`.
    *
-   * @throws {@link KeeperError} After the following codes, nothing has changed: `BadArguments`
+   * @throws `KeeperError` After the following codes, nothing has changed: `BadArguments`
    * (`force` is missing), `StillRunning` (there is a quorum, or other pages of this browser have
    * the ensemble open: close them first) and `Unsupported` (this page has no replica). After the
    * following codes, this keeper is closed and the old ensemble is unchanged: `NoNode` (the
@@ -836,7 +836,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * - `worker`, through {@link workFor}. The page becomes a guest, which can only run the named
    *   tasks, as in `{ role: 'worker', queue: 'frames', tasks: ['render'] }`.
    *
-   * @throws {@link KeeperError} `BadArguments`, `Closed`, or `Unsupported`: for a member or client
+   * @throws `KeeperError` with `BadArguments`, `Closed`, or `Unsupported`: for a member or client
    * if this page has no replica, and for a guest if it has no signaling servers.
    *
    * @example
@@ -854,7 +854,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   /**
    * Revokes a guest's invitation link, also for guests that are already connected. Idempotent.
    *
-   * @throws {@link KeeperError} `BadArguments` for the link of a member or client, which only
+   * @throws `KeeperError` with `BadArguments` for the link of a member or client, which only
    * {@link Keeper.changeSecret} can invalidate.
    */
   async revoke(link: string | URL): Promise<void> {
@@ -870,7 +870,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * change. If a signaling server has the vote, no acknowledged write is lost, and the old ensemble
    * stops.
    *
-   * @throws {@link KeeperError} `WrongSecret` if another device changed the secret first, or
+   * @throws `KeeperError` with `WrongSecret` if another device changed the secret first, or
    * `Aborted` if `signal` aborts. After the following codes, nothing has changed: `BadArguments`,
    * `ConnectionLoss` (a signaling server is unreachable) and `Unsupported` (this page is not a
    * member with a secret and signaling servers, or a server does not support the change).

@@ -61,7 +61,7 @@ export class Barrier extends Opaque {
   /**
    * Resolves when the barrier is open, or has been open at any time since the call.
    *
-   * @throws {@link KeeperError} `Timeout`, `Aborted`, `SessionExpired` or `Closed`.
+   * @throws `KeeperError` with `Timeout`, `Aborted`, `SessionExpired` or `Closed`.
    */
   async wait(options: WaitOptions = {}): Promise<void> {
     const { client, clock } = this.#context
@@ -87,7 +87,7 @@ export interface Attendance {
    * Leaves the round. Resolves when all other pages have left too, or their sessions have ended.
    * Idempotent.
    *
-   * @throws {@link KeeperError} `Timeout`, `Aborted`, `SessionExpired` or `Closed`. This page
+   * @throws `KeeperError` with `Timeout`, `Aborted`, `SessionExpired` or `Closed`. This page
    * leaves the round even then.
    */
   leave(options?: WaitOptions): Promise<void>
@@ -117,7 +117,7 @@ export class DoubleBarrier extends Opaque {
   /**
    * Enters the next round, and resolves when it starts.
    *
-   * @throws {@link KeeperError} `Timeout`, `Aborted`, `SessionExpired` or `Closed`. This page is
+   * @throws `KeeperError` with `Timeout`, `Aborted`, `SessionExpired` or `Closed`. This page is
    * then removed from the round.
    */
   async enter(options: WaitOptions = {}): Promise<Attendance> {

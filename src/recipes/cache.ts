@@ -139,7 +139,7 @@ export class Cache extends Opaque implements AsyncDisposable {
   /**
    * Resolves with this cache when the initial load is complete.
    *
-   * @throws {@link KeeperError} `Timeout`, `Aborted`, `Closed` after `close`, or the error that
+   * @throws `KeeperError` with `Timeout`, `Aborted`, `Closed` after `close`, or the error that
    * ended the keeper, if one of these comes first.
    */
   async ready(options: WaitOptions = {}): Promise<this> {
@@ -185,7 +185,7 @@ export class Cache extends Opaque implements AsyncDisposable {
    * Resolves with the nodes as soon as `condition` returns true for them. If `condition` throws,
    * this rejects with its error.
    *
-   * @throws {@link KeeperError} `Timeout`, `Aborted`, `Closed` after `close`, or the error that
+   * @throws `KeeperError` with `Timeout`, `Aborted`, `Closed` after `close`, or the error that
    * ended the keeper.
    */
   async until(

@@ -115,7 +115,7 @@ export class Cell<T> extends Opaque {
   /**
    * Writes the value, and resolves with its new version.
    *
-   * @throws {@link KeeperError} `BadVersion` if `ifVersion` does not match, `NodeExists` if it is
+   * @throws `KeeperError` with `BadVersion` if `ifVersion` does not match, `NodeExists` if it is
    * null and there is a value, or `BadArguments`. After `Aborted` or `SessionExpired`, the value
    * may have been written anyway.
    */
@@ -141,7 +141,7 @@ export class Cell<T> extends Opaque {
    * `change` is called again with the newer value. The result is written exactly once. If `change`
    * throws, this rejects with its error.
    *
-   * @throws {@link KeeperError} `Timeout`, `Aborted` or `SessionExpired`. The result was then
+   * @throws `KeeperError` with `Timeout`, `Aborted` or `SessionExpired`. The result was then
    * written once or not at all.
    */
   async update(change: (current: T | undefined) => T, options: WaitOptions = {}): Promise<Versioned<T>> {
@@ -155,7 +155,7 @@ export class Cell<T> extends Opaque {
    * Removes the value. The node remains, so that versions keep increasing and an old version never
    * matches again. Idempotent without `ifVersion`.
    *
-   * @throws {@link KeeperError} `BadVersion` if `ifVersion` does not match, which includes a second
+   * @throws `KeeperError` with `BadVersion` if `ifVersion` does not match, which includes a second
    * call with the same version.
    */
   async delete(ifVersion = -1): Promise<void> {

@@ -45,7 +45,7 @@ export class Counter extends Opaque {
   /**
    * Adds `delta`, which may be negative, and resolves with the new value.
    *
-   * @throws {@link KeeperError} `BadArguments` if `delta` or the sum is not a safe integer. After
+   * @throws `KeeperError` with `BadArguments` if `delta` or the sum is not a safe integer. After
    * `Timeout`, `Aborted` or `SessionExpired`, the addition may have been applied anyway.
    */
   async add(delta: number, options: WaitOptions = {}): Promise<number> {
@@ -94,7 +94,7 @@ export class IdGenerator extends Opaque {
    * Resolves with the next number. Numbers start at 1 and increase within this object. Across pages
    * they are not ordered: a later call may get a smaller number.
    *
-   * @throws {@link KeeperError} `Timeout`, `Aborted` or `SessionExpired`.
+   * @throws `KeeperError` with `Timeout`, `Aborted` or `SessionExpired`.
    */
   async next(options: WaitOptions = {}): Promise<number> {
     using wait = waitSignal(this.#clock, options)

@@ -104,7 +104,7 @@ export class Election extends Opaque {
    * Resolves with the result of `fn`, or rejects with its error. With `rejoin`, the result is that
    * of the term during which `signal` aborts.
    *
-   * @throws {@link KeeperError} `Aborted`, `SessionExpired` or `Closed`. Without `rejoin`, also
+   * @throws `KeeperError` with `Aborted`, `SessionExpired` or `Closed`. Without `rejoin`, also
    * `NoNode` if another client has deleted the waiting candidate's node.
    *
    * @example

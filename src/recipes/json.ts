@@ -18,7 +18,7 @@ const EMPTIED = /(Map|Set|Error|DOMException|RegExp|Promise|ArrayBuffer|Blob|Fil
  * NaN and Infinity become null, with a console warning. `argument` names the value in error
  * messages.
  *
- * @throws {@link KeeperError} `BadArguments` if JSON cannot represent the value. That includes a
+ * @throws `KeeperError` with `BadArguments` if JSON cannot represent the value. That includes a
  * Set, a Map, bytes, an Error and similar objects, which would not survive the round trip: pass an
  * array or a plain object instead.
  */
@@ -58,7 +58,7 @@ export function fromJson(bytes: Uint8Array | null): unknown {
  * Decodes a node's data as UTF-8: `textOf(await keeper.getData('/greeting'))`. Returns an empty
  * string if there is no data.
  *
- * @throws {@link KeeperError} `MarshallingError` if the data is not valid UTF-8.
+ * @throws `KeeperError` with `MarshallingError` if the data is not valid UTF-8.
  */
 export function textOf(read: Read): string {
   const data = dataOf(read)
@@ -73,7 +73,7 @@ export function textOf(read: Read): string {
  * Parses a node's data as JSON: `jsonOf(await keeper.getData('/settings'))`. Returns undefined if
  * there is no data.
  *
- * @throws {@link KeeperError} `MarshallingError` if the data is not JSON.
+ * @throws `KeeperError` with `MarshallingError` if the data is not JSON.
  */
 export function jsonOf<T = unknown>(read: Read): T | undefined {
   const text = textOf(read)

@@ -46,7 +46,7 @@ export class CountdownLatch extends Opaque {
   /**
    * Decrements the count, and resolves with the remaining count.
    *
-   * @throws {@link KeeperError} `Timeout`, `Aborted` or `SessionExpired`. The call may have counted
+   * @throws `KeeperError` with `Timeout`, `Aborted` or `SessionExpired`. The call may have counted
    * anyway.
    */
   async countDown(options: WaitOptions = {}): Promise<number> {
@@ -61,7 +61,7 @@ export class CountdownLatch extends Opaque {
   /**
    * Resolves when the latch is open, or has been open at any time since the call.
    *
-   * @throws {@link KeeperError} `Timeout`, `Aborted`, or the error that ended the keeper.
+   * @throws `KeeperError` with `Timeout`, `Aborted`, or the error that ended the keeper.
    */
   async wait(options: WaitOptions = {}): Promise<void> {
     using wait = waitSignal(this.#context.clock, options)

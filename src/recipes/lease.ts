@@ -82,7 +82,7 @@ export interface Leases {
    * it. It does not wait, and resolves with null if another holder has the lease. Without `holder`
    * the name is random, so only the returned object can renew the lease.
    *
-   * @throws {@link KeeperError} `BadArguments`. After `Timeout`, `Aborted` or `SessionExpired`, the
+   * @throws `KeeperError` with `BadArguments`. After `Timeout`, `Aborted` or `SessionExpired`, the
    * lease may have been acquired anyway, and then lasts until it expires.
    */
   obtain(name: string, duration: number, options?: LeaseOptions): Promise<Lease | null>

@@ -144,7 +144,7 @@ export class Locks extends Opaque {
    * Acquires the lock, runs the callback, and releases the lock when the callback's promise
    * settles. Resolves with the callback's result, or rejects with its error.
    *
-   * @throws {@link KeeperError} like {@link Locks.acquire}, except that an aborted `signal` rejects
+   * @throws `KeeperError` like {@link Locks.acquire}, except that an aborted `signal` rejects
    * with its own reason, as in `navigator.locks`.
    * @throws A `DOMException` named `AbortError` if the lock is stolen or revoked while the callback
    * runs, as in `navigator.locks`.
@@ -206,7 +206,7 @@ export class Locks extends Opaque {
    * Acquires all of these locks, or none. Every page acquires them in the same sorted order, which
    * prevents deadlocks. `timeout` applies to the whole call.
    *
-   * @throws {@link KeeperError} like {@link Locks.acquire}, and `NoNode` if another page took one
+   * @throws `KeeperError` like {@link Locks.acquire}, and `NoNode` if another page took one
    * lock away while this page waited for the others. The locks that were already acquired are then
    * released.
    */
@@ -246,7 +246,7 @@ export class Locks extends Opaque {
    * Asks the holders to release the lock, waits up to `grace` milliseconds, and then takes it away,
    * so that their guards fail. Resolves when they no longer hold it.
    *
-   * @throws {@link KeeperError} `BadArguments`, `Aborted`, `SessionExpired` or `Closed`. The
+   * @throws `KeeperError` with `BadArguments`, `Aborted`, `SessionExpired` or `Closed`. The
    * holders may then still have the lock.
    */
   async revoke(name: string, options: RevokeOptions = {}): Promise<void> {
@@ -273,7 +273,7 @@ export class Locks extends Opaque {
   /**
    * Waits for the lock, and resolves with a {@link Hold}, which you must release.
    *
-   * @throws {@link KeeperError} `Timeout`, `Aborted`, `SessionExpired`, `Closed`, `BadArguments`,
+   * @throws `KeeperError` with `Timeout`, `Aborted`, `SessionExpired`, `Closed`, `BadArguments`,
    * or `NoNode` if another client has deleted the waiting request's node.
    *
    * @example

@@ -47,7 +47,7 @@ export interface Membership extends AsyncDisposable {
   /**
    * Replaces the member's data.
    *
-   * @throws {@link KeeperError} `NoNode` after `leave`, or if another client has deleted the
+   * @throws `KeeperError` with `NoNode` after `leave`, or if another client has deleted the
    * member's node.
    */
   update(data: Data): Promise<void>
@@ -85,7 +85,7 @@ export class Group extends Opaque {
    * Joins the group, by default with a random id. If a page joins twice with the same id, both
    * calls share one member, which has the latest data and stays until both have left.
    *
-   * @throws {@link KeeperError} `NodeExists` if another session has a member with this id. That may
+   * @throws `KeeperError` with `NodeExists` if another session has a member with this id. That may
    * be an earlier session of this page that has not expired yet.
    */
   async join(data: Data = null, options: { readonly id?: string } = {}): Promise<Membership> {

@@ -106,7 +106,7 @@ export class Partition extends Opaque {
    * Resolves when all items are released, which needs a connection. If `work` throws, this rejects
    * with its error. After any rejection, the page no longer participates.
    *
-   * @throws {@link KeeperError} `NodeExists` if another session participates with the same `id`, or
+   * @throws `KeeperError` with `NodeExists` if another session participates with the same `id`, or
    * the error that ended the keeper.
    */
   async run(work: (share: Share) => PromiseLike<void> | void, options: PartitionOptions = {}): Promise<void> {

@@ -68,7 +68,7 @@ export class PlainQueue extends Opaque {
    * Adds an item exactly once, even if the reply is lost. `priority` is an integer from 0 (first)
    * to 999 (last), by default 500.
    *
-   * @throws {@link KeeperError} `BadArguments` for invalid data or an invalid priority.
+   * @throws `KeeperError` with `BadArguments` for invalid data or an invalid priority.
    */
   async put(data: Data, options: { readonly priority?: number } = {}): Promise<void> {
     const { client, random } = this.#context
@@ -93,7 +93,7 @@ export class PlainQueue extends Opaque {
    * most once: no other page gets the item, but it may be lost if this page dies or its session
    * ends at that moment.
    *
-   * @throws {@link KeeperError} `Timeout` or `Aborted`. No item was removed then.
+   * @throws `KeeperError` with `Timeout` or `Aborted`. No item was removed then.
    */
   take(options: WaitOptions = {}): Promise<QueueItem> {
     return this.#withFirst(options, async (hold, path, item) =>
@@ -109,7 +109,7 @@ export class PlainQueue extends Opaque {
    * The hold's `signal` aborts when the session ends, but not during a mere disconnect. Stop when
    * it aborts, because another page may be working on the same item.
    *
-   * @throws {@link KeeperError} `Timeout` or `Aborted` while waiting for an item, or `NoNode` if
+   * @throws `KeeperError` with `Timeout` or `Aborted` while waiting for an item, or `NoNode` if
    * the item or the lock was gone when `work` finished.
    */
   async process<T>(work: (item: QueueItem, hold: Hold) => PromiseLike<T> | T, options: WaitOptions = {}): Promise<T> {

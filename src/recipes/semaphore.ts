@@ -85,7 +85,7 @@ export class Semaphore extends Opaque {
    * Resolves with the callback's result, or rejects with its error. With `ifAvailable`, the
    * callback may get null.
    *
-   * @throws {@link KeeperError} like {@link Semaphore.acquire}.
+   * @throws `KeeperError` like {@link Semaphore.acquire}.
    */
   async request<T>(options: PermitOptions, callback: (hold: Hold | null) => T | PromiseLike<T>): Promise<T> {
     checkCallback(callback)
@@ -101,7 +101,7 @@ export class Semaphore extends Opaque {
   /**
    * Waits for permits, and resolves with a {@link Hold}, which you must release.
    *
-   * @throws {@link KeeperError} `Timeout`, `Aborted`, `SessionExpired`, `Closed`, or `NoNode` if
+   * @throws `KeeperError` with `Timeout`, `Aborted`, `SessionExpired`, `Closed`, or `NoNode` if
    * another client has deleted the waiting request's node. `BadArguments` for invalid options, or
    * if other pages are using this semaphore with a different total of permits: the first page's
    * total applies while the semaphore is in use.

@@ -117,7 +117,7 @@ export class Services extends Opaque {
    * `payload` is stored as JSON, and other pages can call its own functions through `get`. They
    * cannot call methods of its class or of nested objects; a console warning lists those.
    *
-   * @throws {@link KeeperError} `BadArguments` if JSON cannot represent the payload, or `Aborted`.
+   * @throws `KeeperError` with `BadArguments` if JSON cannot represent the payload, or `Aborted`.
    */
   async offer(
     service: string,
@@ -154,7 +154,7 @@ export class Services extends Opaque {
    * page is gone or its reply may be lost; call `get` again to find another instance. One second
    * after an abort, a call rejects with the signal's reason. Calls have no other time limit.
    *
-   * @throws {@link KeeperError} `Timeout` or `Aborted` while waiting for an offer.
+   * @throws `KeeperError` with `Timeout` or `Aborted` while waiting for an offer.
    */
   async get<T extends object = AnyService>(service: string, options: WaitOptions = {}): Promise<RemoteService<T>> {
     toNodeName('service', service)
@@ -186,7 +186,7 @@ export class Services extends Opaque {
   /**
    * Creates a load balancer over the service's instances, and resolves when it has read them.
    *
-   * @throws {@link KeeperError} `BadArguments`, or `Aborted` if `signal` aborts first.
+   * @throws `KeeperError` with `BadArguments`, or `Aborted` if `signal` aborts first.
    */
   async provider(service: string, options: ProviderOptions = {}): Promise<ServiceProvider> {
     const { strategy = 'roundRobin', failures = 2, downFor = 30_000, signal } = checkWait(options, PROVIDER_OPTIONS)
@@ -270,7 +270,7 @@ export class ServiceProvider extends Opaque implements AsyncDisposable {
   /**
    * Returns the instance to use for the next request, or null if there is none.
    *
-   * @throws {@link KeeperError} with the error that ended the keeper, once it has ended.
+   * @throws `KeeperError` with the error that ended the keeper, once it has ended.
    */
   pick(): ServiceInstance | null {
     if (this.#failure !== null) throw this.#failure

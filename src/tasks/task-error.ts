@@ -105,7 +105,7 @@ export class RetryAfter extends Error {
   /**
    * @param delay - Milliseconds until the next attempt.
    * @param message - Appears in the task's report.
-   * @throws {@link KeeperError} `BadArguments` if `delay` is negative or not a finite number.
+   * @throws `KeeperError` with `BadArguments` if `delay` is negative or not a finite number.
    */
   constructor(delay: number, message = 'the handler has asked for a later attempt') {
     super(message)

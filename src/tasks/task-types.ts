@@ -263,12 +263,12 @@ export interface TaskHandle<Out> {
    *
    * A file of more than 64 MiB can only be read while the queue retains the task.
    *
-   * @throws {@link TaskFailedError} if the task has failed permanently.
-   * @throws {@link TaskCancelledError} if the task was cancelled.
-   * @throws {@link KeeperError} `Timeout` or `Aborted` as the options demand, and `SessionExpired`
+   * @throws `TaskFailedError` if the task has failed permanently.
+   * @throws `TaskCancelledError` if the task was cancelled.
+   * @throws `KeeperError` with `Timeout` or `Aborted` as the options demand, and `SessionExpired`
    * or `Closed` if no new session follows. These end only the wait, not the task.
-   * @throws {@link KeeperError} `NoNode` if the task does not exist, or was deleted.
-   * @throws {@link KeeperError} `QuotaExceeded`, `StorageFailed` or `Unsupported` if this page
+   * @throws `KeeperError` with `NoNode` if the task does not exist, or was deleted.
+   * @throws `KeeperError` with `QuotaExceeded`, `StorageFailed` or `Unsupported` if this page
    * cannot store the result's files.
    *
    * @example
@@ -298,7 +298,7 @@ export interface TaskHandle<Out> {
    * until the task has ended. The start of an attempt yields no report. A slow reader gets the
    * latest report, and skips those in between.
    *
-   * @throws {@link KeeperError} `Aborted` if the signal aborts, `NoNode` if the task does not
+   * @throws `KeeperError` with `Aborted` if the signal aborts, `NoNode` if the task does not
    * exist, and `SessionExpired` or `Closed` if no new session follows.
    */
   events(options?: { readonly signal?: AbortSignal }): AsyncGenerator<TaskReport, void, undefined>
@@ -313,7 +313,7 @@ export interface TaskHandle<Out> {
    * @returns False if the task is in none of these states, or if it was cancelled and its input is
    * gone. The input is gone if a newer task with its deduplication key replaced it, or if a page of
    * an older version cancelled it.
-   * @throws {@link KeeperError} `NodeExists` while another unfinished task has its deduplication
+   * @throws `KeeperError` with `NodeExists` while another unfinished task has its deduplication
    * key.
    */
   retry(): Promise<boolean>
@@ -392,8 +392,8 @@ export interface TaskContext {
    * it. The value cannot contain files. In a batch of a job's items it is not durable (see the
    * option `batches`), and a guest discards it.
    *
-   * @throws {@link KeeperError} `TooLarge` if the value takes more than 16 KiB.
-   * @throws {@link RunEndedError} once this run has lost the task.
+   * @throws `KeeperError` with `TooLarge` if the value takes more than 16 KiB.
+   * @throws `RunEndedError` once this run has lost the task.
    */
   saveCheckpoint(state: unknown): Promise<void>
   /**

@@ -213,7 +213,7 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
    * Sends a message to all other pages, or to the page `to`. `data` can be any value that a task
    * accepts as input. The content of its Blobs is sent along.
    *
-   * @throws {@link KeeperError} synchronously, with one of these codes:
+   * @throws `KeeperError` synchronously, with one of these codes:
    * - `BadArguments` if part of the value cannot be serialized.
    * - `TooLarge` above 1 MiB for all pages, or 8 MiB for one page.
    * - `QuotaExceeded` if 8 MiB are already queued, because the other pages receive more slowly than
@@ -248,7 +248,7 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
    * `others` while the channel is open, including pages that join later. Only the newest value is
    * delivered, up to 30 times a second. The value may have at most 16 KiB.
    *
-   * @throws {@link KeeperError} as {@link Channel.postMessage} does, except for `QuotaExceeded`.
+   * @throws `KeeperError` as {@link Channel.postMessage} does, except for `QuotaExceeded`.
    *
    * @example
    * ```ts

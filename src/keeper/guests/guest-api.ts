@@ -66,7 +66,7 @@ export interface Guest extends AsyncDisposable {
  * @param link - Any text or URL that contains an invitation with `role: 'worker'`.
  * @param handlers - As for `queue.worker`: functions that run in the page, or a module that runs in
  * Web Workers. They receive inputs and a job's `shared`, and return JSON values, Blobs and bytes.
- * @throws {@link KeeperError} `BadArguments`, `NoAuth` if the link has expired or a member reports
+ * @throws `KeeperError` with `BadArguments`, `NoAuth` if the link has expired or a member reports
  * it as revoked, `Unsupported` without WebRTC, `WorkerFailed` or `Aborted`.
  */
 export const workFor = async <M extends TaskMap<M> = AnyTasks>(

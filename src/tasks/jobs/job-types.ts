@@ -87,18 +87,18 @@ export interface Job<Out> extends AsyncIterable<ItemResult<Out>> {
   /**
    * Yields the results as the items finish, each with the index of its input.
    *
-   * @throws {@link TaskFailedError} or {@link TaskCancelledError} for the first item without a
+   * @throws `TaskFailedError` or {@link TaskCancelledError} for the first item without a
    * result, after all other results have been yielded.
-   * @throws {@link JobIncompleteError} at the end, if inputs are missing.
+   * @throws `JobIncompleteError` at the end, if inputs are missing.
    */
   results(options?: CallOptions): AsyncGenerator<ItemResult<Out>, void, undefined>
   /**
    * Resolves with all results, in the order of the inputs.
    *
-   * @throws {@link TaskFailedError} or {@link TaskCancelledError} as soon as an item ends without a
+   * @throws `TaskFailedError` or {@link TaskCancelledError} as soon as an item ends without a
    * result. The other items continue.
-   * @throws {@link JobIncompleteError} if inputs are missing.
-   * @throws {@link KeeperError} `Timeout` or `Aborted` as the options demand.
+   * @throws `JobIncompleteError` if inputs are missing.
+   * @throws `KeeperError` with `Timeout` or `Aborted` as the options demand.
    */
   result(options?: WaitOptions): Promise<Out[]>
   /** Resolves with the current number of items in each state. */

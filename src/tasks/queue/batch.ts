@@ -46,17 +46,17 @@ export type Batch<Out> = TaskHandle<Out>[] & {
    * While its page is awake, a batch saves up to 128 MiB of unread results in memory, so that they
    * outlive the tasks in the queue.
    *
-   * @throws {@link TaskFailedError} or {@link TaskCancelledError} for the first task that ends
+   * @throws `TaskFailedError` or {@link TaskCancelledError} for the first task that ends
    * without a result. The other tasks continue.
-   * @throws {@link KeeperError} `NoNode` if a task was deleted and its result was not saved.
-   * @throws {@link KeeperError} `Timeout` or `Aborted` as the options demand, and `SessionExpired`
+   * @throws `KeeperError` with `NoNode` if a task was deleted and its result was not saved.
+   * @throws `KeeperError` with `Timeout` or `Aborted` as the options demand, and `SessionExpired`
    * or `Closed` if no new session follows.
    */
   result(options?: WaitOptions): Promise<Out[]>
   /**
    * Yields the results as the tasks finish, each with the index of its item.
    *
-   * @throws {@link TaskFailedError} or {@link TaskCancelledError} for the first task without a
+   * @throws `TaskFailedError` or {@link TaskCancelledError} for the first task without a
    * result, after all other results have been yielded.
    */
   results(options?: CallOptions): AsyncGenerator<ItemResult<Out>, void, undefined>
@@ -65,7 +65,7 @@ export type Batch<Out> = TaskHandle<Out>[] & {
   /**
    * Yields the progress now, and again whenever tasks have ended, until all have ended.
    *
-   * @throws {@link KeeperError} `Aborted` if the signal aborts, and `SessionExpired` or `Closed` if
+   * @throws `KeeperError` with `Aborted` if the signal aborts, and `SessionExpired` or `Closed` if
    * no new session follows.
    */
   events(options?: CallOptions): AsyncGenerator<BatchProgress, void, undefined>

@@ -76,7 +76,7 @@ export abstract class QueueAdmin extends Opaque {
    * limit. `rate`, `eachGroup` and `groups` are each replaced as a whole.
    *
    * @returns All limits after the change.
-   * @throws {@link KeeperError} `BadArguments` for an invalid limit, which the error names.
+   * @throws `KeeperError` with `BadArguments` for an invalid limit, which the error names.
    *
    * @example
    * ```ts
@@ -132,7 +132,7 @@ export abstract class QueueAdmin extends Opaque {
    * Resolves when the queue has no unfinished task. This covers all tasks that were added before
    * the call, and also those that are added while it waits.
    *
-   * @throws {@link KeeperError} `Timeout` or `Aborted` as the options demand, and `SessionExpired`
+   * @throws `KeeperError` with `Timeout` or `Aborted` as the options demand, and `SessionExpired`
    * or `Closed` if the session ends.
    */
   async drained(options: WaitOptions = {}): Promise<void> {
@@ -162,7 +162,7 @@ export abstract class QueueAdmin extends Opaque {
    * demand, so taking a few from a long queue costs only a few reads. A task that is added or
    * deleted meanwhile may be missing.
    *
-   * @throws {@link KeeperError} `BadArguments` for an invalid query, `Aborted` if its signal
+   * @throws `KeeperError` with `BadArguments` for an invalid query, `Aborted` if its signal
    * aborts, and `SessionExpired` or `Closed` if the session ends.
    *
    * @example
@@ -181,7 +181,7 @@ export abstract class QueueAdmin extends Opaque {
   /**
    * Yields the changes of the queue's tasks from now on, until you leave the loop.
    *
-   * @throws {@link KeeperError} `Aborted` if the signal aborts, and `SessionExpired` or `Closed` if
+   * @throws `KeeperError` with `Aborted` if the signal aborts, and `SessionExpired` or `Closed` if
    * no new session follows.
    */
   events(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<QueueEvent, void, undefined> {
@@ -201,7 +201,7 @@ export abstract class QueueAdmin extends Opaque {
    * Lists the tasks that have failed permanently, the most recent first.
    *
    * @param max - The maximum number of tasks to return. The default is 100.
-   * @throws {@link KeeperError} `BadArguments` if `max` is not an integer of 0 or more.
+   * @throws `KeeperError` with `BadArguments` if `max` is not an integer of 0 or more.
    */
   async deadLetters(max = 100): Promise<readonly DeadLetter[]> {
     checkInteger('max', max, 0, Number.MAX_SAFE_INTEGER)
@@ -280,7 +280,7 @@ export abstract class QueueAdmin extends Opaque {
    * new, empty queue.
    *
    * @returns False if the queue did not exist.
-   * @throws {@link KeeperError} `NotEmpty` while any page has an open worker for this queue (the
+   * @throws `KeeperError` with `NotEmpty` while any page has an open worker for this queue (the
    * message lists them), or if tasks keep being added.
    */
   delete(): Promise<boolean> {

@@ -161,15 +161,15 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    *
    * @param name - Selects the handler that runs the task. 1 to 128 characters.
    * @param input - The value for the handler: see {@link TaskType} for what can be sent.
-   * @throws {@link KeeperError} `BadArguments` or `TooLarge` for an invalid argument, which the
+   * @throws `KeeperError` with `BadArguments` or `TooLarge` for an invalid argument, which the
    * error names.
-   * @throws {@link KeeperError} `NodeExists` if the id or the deduplication key belongs to a task
+   * @throws `KeeperError` with `NodeExists` if the id or the deduplication key belongs to a task
    * with another name, or if the options reject duplicates.
-   * @throws {@link KeeperError} `NoNode` if a task in `after` does not exist.
-   * @throws {@link KeeperError} `QuotaExceeded`, `StorageFailed` or `Unsupported` if the task or
+   * @throws `KeeperError` with `NoNode` if a task in `after` does not exist.
+   * @throws `KeeperError` with `QuotaExceeded`, `StorageFailed` or `Unsupported` if the task or
    * its files cannot be stored.
-   * @throws {@link KeeperError} `Aborted` if the signal aborts, and `Closed` after `close`.
-   * @throws {@link QueueFullError} if the queue has reached its `maxPending`.
+   * @throws `KeeperError` with `Aborted` if the signal aborts, and `Closed` after `close`.
+   * @throws `QueueFullError` if the queue has reached its `maxPending`.
    *
    * @example
    * ```ts
@@ -289,7 +289,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * backpressure. Keep the page open until {@link Job.added} resolves, which means that all inputs
    * are stored.
    *
-   * @throws {@link KeeperError} `NodeExists` if the id belongs to a task, or to a job with another
+   * @throws `KeeperError` with `NodeExists` if the id belongs to a task, or to a job with another
    * name. Otherwise it rejects like {@link TaskQueue.add}, but it waits while the queue is full.
    *
    * @example
@@ -339,7 +339,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * The call is not atomic. It rejects with the first error of any task, as {@link TaskQueue.add}
    * would, and the other tasks may have been added.
    *
-   * @throws {@link KeeperError} `BadArguments` for a dependency cycle. Nothing is added then.
+   * @throws `KeeperError` with `BadArguments` for a dependency cycle. Nothing is added then.
    *
    * @example
    * ```ts
@@ -389,7 +389,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * @param id - The schedule's id, with the syntax of a task id and at most 100 characters.
    * @param times - A cron expression or an interval.
    * @param task - The task to add. Its input cannot contain files.
-   * @throws {@link KeeperError} `BadArguments` or `TooLarge` for an invalid argument, which the
+   * @throws `KeeperError` with `BadArguments` or `TooLarge` for an invalid argument, which the
    * error names.
    *
    * @example
@@ -436,9 +436,9 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * @param handlers - Functions by task name, which run in this page. Or a module that calls
    * `serveTasks`, whose handlers run in Web Workers. Each slot then has its own Web Worker, which
    * is terminated if a run ignores its signal.
-   * @throws {@link KeeperError} `WorkerFailed` if the module cannot be loaded or does not call
+   * @throws `KeeperError` with `WorkerFailed` if the module cannot be loaded or does not call
    * `serveTasks`.
-   * @throws {@link KeeperError} `BadArguments` for an invalid option, `Aborted` if the signal
+   * @throws `KeeperError` with `BadArguments` for an invalid option, `Aborted` if the signal
    * aborts, and `Closed` after `close`.
    *
    * @example
@@ -482,8 +482,8 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * On behalf of each guest, this page holds the lease, sends the input, checks the result with
    * `options.check`, and stores it. Several pages may serve one queue.
    *
-   * @throws {@link KeeperError} `Unsupported` without WebRTC or signaling servers.
-   * @throws {@link KeeperError} `BadArguments` for an invalid option, `Aborted` if the signal
+   * @throws `KeeperError` with `Unsupported` without WebRTC or signaling servers.
+   * @throws `KeeperError` with `BadArguments` for an invalid option, `Aborted` if the signal
    * aborts, and `Closed` after `close`.
    */
   async serveGuests(options: ServeGuestsOptions = {}): Promise<GuestService> {
@@ -593,7 +593,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * Returns a handle for the task with this id, without checking that the task exists. The name
    * only determines the TypeScript type of the result.
    *
-   * @throws {@link KeeperError} `BadArguments` if `id` is not a valid task id.
+   * @throws `KeeperError` with `BadArguments` if `id` is not a valid task id.
    */
   handle<K extends keyof M & string>(_name: K, id: string): TaskHandle<M[K]['out']> {
     return new QueuedTask(this.#context, this.#paths, checkWord('id', id))

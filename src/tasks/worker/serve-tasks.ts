@@ -55,7 +55,7 @@ const collectBinary =
  * aborts, the Web Worker is terminated.
  *
  * @param handlers - The handler functions, by task name.
- * @throws {@link KeeperError} `BadArguments` if a handler is not a function or a task name is
+ * @throws `KeeperError` with `BadArguments` if a handler is not a function or a task name is
  * invalid.
  */
 export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<NoInfer<M>>): void {

@@ -151,7 +151,7 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
    * reassigned, which counts towards its `maxCrashes`, and `ended` rejects with `QuotaExceeded` or
    * `NoAuth`.
    *
-   * @throws {@link KeeperError} `BadArguments` if `timeout` is not a number of 0 or more.
+   * @throws `KeeperError` with `BadArguments` if `timeout` is not a number of 0 or more.
    */
   async close(options: CloseOptions = {}): Promise<void> {
     // Invalid options must throw before anything is stopped.
