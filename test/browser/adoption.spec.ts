@@ -1,7 +1,7 @@
 import { expect, test } from './fixtures.ts'
 import { childrenOf, inspect, inspectAll, open, settled } from './in-page.ts'
 
-test('the whole browser ends with all its voters; one tab reopened is enough to go on', { tag: '@story' }, async ({
+test('the browser quits with all its voters; reopening one tab is enough to continue', { tag: '@story' }, async ({
   profile,
 }) => {
   test.setTimeout(60_000)

@@ -111,7 +111,7 @@ test('a page whose browser cannot transfer channels relays them', async ({ tabs 
   }
 })
 
-test('a page makes more connections in its life than Chromium allows at a time', async ({ tabs }) => {
+test('a page makes more connections over its lifetime than Chromium allows concurrently', async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
   const made = await page.evaluate(async () => {
     const load = (path: string) => import(/* @vite-ignore */ path)
@@ -180,7 +180,7 @@ test('a slow worker script delays open, and the page is told what it waits for',
   ])
 })
 
-test('the page is told at once that a policy forbids its worker', async ({ tabs, complaints }) => {
+test('the page is told immediately that a policy forbids its worker', async ({ tabs, complaints }) => {
   const [page] = (await tabs(1)) as [Page]
   const open = () =>
     page.evaluate(async () => {
@@ -197,7 +197,7 @@ test('the page is told at once that a policy forbids its worker', async ({ tabs,
   complaints.splice(0)
 })
 
-test('Keeper.open in a worker says that it needs a page', async ({ tabs }) => {
+test('Keeper.open in a worker reports that it needs a page', async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
   const said = await page.evaluate(async () => {
     const script = `import(${JSON.stringify(`${location.origin}/src/index.ts`)})

@@ -69,7 +69,7 @@ const timeWrites = ({ page }: Puppet, pause: number) =>
 
 const middle = (times: readonly number[]): number => [...times].sort((a, b) => a - b)[times.length >> 1] ?? Number.NaN
 
-test('thirty tabs in three browsers, five of them with a moving cursor: writes go on, and no election begins @slow', async ({
+test('thirty tabs in three browsers, five with a moving cursor: writes continue, and no election begins @slow', async ({
   server,
 }) => {
   test.setTimeout(600_000)

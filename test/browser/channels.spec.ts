@@ -46,7 +46,7 @@ const names = (page: Page) =>
  */
 const heard = (page: Page) => page.evaluate(() => window.heard.filter((text) => text !== 'thin has left'))
 
-test('pages of several browsers, with and without a replica, talk, call each other and see who leaves', {
+test('pages of several browsers, with and without a replica, send messages, make calls and see who leaves', {
   tag: '@story',
 }, async ({ browsers, crash, complaints }) => {
   const server = await SignalServer.start({ listen: { host: HOST, port: 0 }, founding: { youth: 0 } })

@@ -65,7 +65,7 @@ for (const [what, dead] of [
   ['', false],
   [', which only a new document can open again', true],
 ] as const)
-  test(`the browser closes the databases of all tabs while they write${what}: the keepers go on by themselves, and nothing acknowledged is lost`, async ({
+  test(`the browser closes all databases amid writes${what}: keepers recover, and no acked write is lost`, async ({
     tabs,
   }) => {
     const pages = (await tabs(2)) as [Page, Page]

@@ -69,7 +69,7 @@ test('of two people, the one who closes the browser last can write alone when it
   await write(again, '/alone')
 })
 
-test('two people close their browsers in the same moment: whoever comes back alone can write, or reads at once whose device to open', async ({
+test('two browsers close simultaneously: whoever returns alone can write, or is told which device to open', async ({
   browsers,
 }) => {
   test.setTimeout(120_000)
@@ -94,7 +94,7 @@ test('two people close their browsers in the same moment: whoever comes back alo
   }
 })
 
-test('when a friend has left for good, the notice of the broken connection is over', { tag: '@slow' }, async ({
+test('the broken-connection notice is resolved when a peer has left permanently', { tag: '@slow' }, async ({
   browsers,
   crash,
 }) => {

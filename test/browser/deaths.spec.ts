@@ -3,7 +3,7 @@ import { expect, test } from './fixtures.ts'
 import { byRole, type Death, deaths, dies, HEADING, ROLES, row, SESSION_TIMEOUT } from './mortal.ts'
 import { NO_GIVING_WAY, openKeeper, type Puppet, Puppets } from './puppets.ts'
 
-test('table of deaths in one browser @slow', async ({ server }) => {
+test('measures failover after deaths in one browser @slow', async ({ server }) => {
   test.setTimeout(300_000)
   const puppets = new Puppets(server.origin)
   await puppets.start()
@@ -35,9 +35,7 @@ test('table of deaths in one browser @slow', async ({ server }) => {
   }
 })
 
-test('a leader crashes, seven times over: how long until the next acknowledged write, at the median @slow', async ({
-  server,
-}) => {
+test('measures the median time to the next acknowledged write over seven leader crashes @slow', async ({ server }) => {
   test.setTimeout(200_000)
   const puppets = new Puppets(server.origin)
   await puppets.start()
@@ -67,7 +65,7 @@ function fail(): never {
   throw new Error('no such death')
 }
 
-test('table of deaths among browsers that know each other by a signaling server @slow', async ({ server }) => {
+test('measures failover after deaths among browsers connected by a signaling server @slow', async ({ server }) => {
   test.setTimeout(500_000)
   const signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 } })
   const access = { signaling: [`ws://127.0.0.1:${signal.address.port}/`], secret: 'correct horse battery staple' }

@@ -44,7 +44,7 @@ test('opening the page is enough: a picture appears, others join, and all of it 
   await expect(page.getByRole('list', { name: 'Members' })).toContainText(new RegExp(`${leader}.*leads`))
 })
 
-test('the leader is killed: the page says which tab took over and when, and that no tile was lost', async ({
+test('the leader is killed: the page shows which tab took over and when, and that no tile was lost', async ({
   openPage,
 }) => {
   test.setTimeout(180_000)
@@ -96,7 +96,7 @@ test('on a phone the first screen has the picture and the tabs, and nothing is w
     await expect(page.locator(part)).toBeInViewport({ ratio: 1 })
 })
 
-test('the page shows the file that it runs, in colours', async ({ openPage }) => {
+test('the page shows its own source file with syntax highlighting', async ({ openPage }) => {
   const page = await openPage('/?frames=0&auto=0')
   const shown = (await page.locator('pre.shiki').textContent()) ?? ''
   expect(shown).toContain(".map('paint'")

@@ -29,7 +29,7 @@ const leads = async (puppet: Puppet): Promise<boolean> => (await inspectPuppet(p
 /** The last write of the page that was acknowledged. */
 const lastAcked = ({ page }: Puppet) => page.evaluate(() => window.writes.at(-1)?.sent ?? 0)
 
-test.describe('the worst days of one browser @slow', () => {
+test.describe('severe failures in one browser @slow', () => {
   let puppets: Puppets
   test.beforeEach(async ({ server }) => {
     test.setTimeout(150_000)
@@ -94,7 +94,7 @@ test.describe('the worst days of one browser @slow', () => {
       .toBe(true)
   })
 
-  test('two voters are frozen: the third waits, adopts no vote, says so, and goes on when one thaws', async () => {
+  test('two voters are frozen: the third waits, adopts no vote, reports it, and continues when one thaws', async () => {
     const tabs = await threeVoters(puppets, 'waits')
     const [alive, ...others] = tabs
     await keepWriting(alive, '/w')
@@ -113,7 +113,7 @@ test.describe('the worst days of one browser @slow', () => {
     await reopened.page.evaluate(() => window.keeper.create('/thawed').then(() => undefined))
   })
 
-  test('two voters are frozen: the third reads what it has; what it writes is done when they thaw, or ends at the deadline', async () => {
+  test('two voters are frozen: the third reads locally; its writes complete when they thaw, or time out', async () => {
     const tabs = await threeVoters(puppets, 'reads')
     const [alive, ...others] = tabs
     const { page } = alive

@@ -7,7 +7,7 @@ import type { Page } from './fixtures.ts'
 const both = (pages: readonly Page[], look: (page: Page) => Promise<unknown>): Promise<unknown> =>
   Promise.all(pages.map(look))
 
-test('one-tab-polls: one tab asks, both show the answer, and the other one goes on', { tag: '@story' }, async ({
+test('one-tab-polls: one tab polls, both show the answer, and the other one takes over', { tag: '@story' }, async ({
   applications,
   context,
   openPage,

@@ -59,7 +59,7 @@ const reloaded: Leave = async (page) => {
 }
 const ROUNDS: readonly Leave[] = [closed, elsewhere, reloaded, closed, reloaded]
 
-test('of two browsers, the tab with the only vote is closed, goes elsewhere, is reloaded: the other page writes on, and both see the return @alone', async ({
+test('the only voter closes, navigates or reloads: the other browser keeps writing, both see it return @alone', async ({
   browsers,
 }) => {
   const far = await signaling()
@@ -110,7 +110,7 @@ const busyWhenLeft = (page: Page, ms: number) =>
     }
   }, ms)
 
-test('the only vote leaves with its page although the worker of that page is busy @alone', async ({ browsers }) => {
+test("the only vote is handed over on leaving even if the page's worker is busy @alone", async ({ browsers }) => {
   const far = await signaling()
   let pages = (await browsers(2)) as [Page, Page]
   const join = async (page: Page) => {
@@ -131,7 +131,7 @@ test('the only vote leaves with its page although the worker of that page is bus
   await far.close()
 })
 
-test('of two browsers, the one with the only vote is killed: the other page names the cause, and goes on when it is back', async ({
+test('the browser with the only vote is killed: the other one reports the cause, and resumes when it is back', async ({
   browsers,
   crash,
 }) => {
@@ -157,7 +157,7 @@ test('of two browsers, the one with the only vote is killed: the other page name
   await far.close()
 })
 
-test('a page that comes back while the browser that took over is away says for which replica it waits, and reads its own copy', async ({
+test('a page that returns while its successor is offline reports which replica it awaits, and reads locally', async ({
   browsers,
 }) => {
   const far = await signaling()

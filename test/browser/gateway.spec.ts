@@ -112,7 +112,7 @@ test('a gateway without WebRTC is linked to pages through the signaling server, 
   }
 })
 
-test('tasks are given out while a gateway leads', async ({ tabs }) => {
+test('tasks are dispatched while a gateway leads', async ({ tabs }) => {
   test.setTimeout(120_000)
   const data = mkdtempSync(join(tmpdir(), 'tabkeeper-gateway-'))
   const signal = await SignalServer.start({ listen: HERE, founding: { youth: 0 } })

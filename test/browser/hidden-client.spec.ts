@@ -26,7 +26,7 @@ const createEphemeral = ({ page }: Puppet) =>
 const longestPause = ({ page }: Puppet): Promise<number> =>
   page.evaluate(() => Math.max(...window.rings.slice(1).map((at, i) => Math.round(at - (window.rings[i] ?? 0)))))
 
-test('clients without a replica, hidden where timers of pages ring once a minute, keep their sessions, and move them when a member dies @slow @whole-browser', async ({
+test('hidden, throttled clients keep their sessions, and fail over when a member dies @slow @whole-browser', async ({
   server,
 }) => {
   test.setTimeout(240_000)

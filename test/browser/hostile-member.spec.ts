@@ -92,7 +92,7 @@ const GARBAGE: Readonly<Record<string, readonly number[]>> = {
   'a message of 9 MiB announced, and its first frame': [0, 0x90, 0, 0, ...Array<number>(16_000).fill(1)],
 }
 
-test('a member that sends garbage: each closes that link and counts it, and goes on @slow', async ({ tabs }) => {
+test('a member sends garbage: each peer closes that link, counts it, and continues @slow', async ({ tabs }) => {
   test.setTimeout(150_000)
   const here = await ensemble(tabs, 'bytes')
   let times = 0

@@ -2,7 +2,7 @@ import { expect, test } from './fixtures.ts'
 import { open } from './in-page.ts'
 import { runWebLocks } from './web-locks-body.ts'
 
-test('the same body gives the same on navigator.locks and on keeper.locks', { tag: '@story' }, async ({ tabs }) => {
+test('the same code behaves alike on navigator.locks and keeper.locks', { tag: '@story' }, async ({ tabs }) => {
   const [page] = await tabs(1)
   if (page === undefined) throw new Error('no page')
   await open(page, 'locks')

@@ -38,7 +38,7 @@ test.describe('tabs that can be frozen', () => {
     return [...tabs.filter(votes), ...tabs.filter((tab) => !votes(tab))]
   }
 
-  test('one that was frozen while another one was loaded anew finds it again', async () => {
+  test('a tab that was frozen while another one reloaded reconnects to it', async () => {
     const tabs = await ensemble('thawed', 3)
     const roles = await Promise.all(tabs.map(inspectPuppet))
     const [frozen, other] = tabs.filter((_, i) => roles[i]?.role !== 'leading') as [Puppet, Puppet]
@@ -53,7 +53,7 @@ test.describe('tabs that can be frozen', () => {
     await expect.poll(() => linksOf(frozen), { timeout: 20_000 }).toContain(replica)
   })
 
-  test('a page that comes back while another one is frozen goes on by itself, also when that one thaws', async () => {
+  test('a page that returns while another one is frozen continues alone, also after that one thaws', async () => {
     const [tab, frozen] = [await puppets.open(), await puppets.open()]
     for (const one of [tab, frozen]) await openKeeper(one, 'back', 10_000)
     // By then each page has seen the other one's locks.
@@ -80,7 +80,7 @@ test.describe('tabs that can be frozen', () => {
   })
 
   for (const end of ['closed', 'crashed'] as const)
-    test(`of two tabs the first one is ${end}: the one that is left goes on, and the next one finds it`, async () => {
+    test(`the first of two tabs is ${end}: the remaining one continues, and a new tab finds it`, async () => {
       const [first, second] = [await puppets.open(), await puppets.open()]
       for (const one of [first, second]) await openKeeper(one, 'two', 20_000)
       await pause(2500)
@@ -91,7 +91,7 @@ test.describe('tabs that can be frozen', () => {
       await create(third, '/found')
     })
 
-  test('two of three voters crash, and tabs without a vote stay: all that are left go on together', async () => {
+  test('two of three voters crash, and non-voting tabs stay: all remaining tabs continue together', async () => {
     const [one, two, ...left] = (await ensemble('rest', 6)) as [Puppet, Puppet, ...Puppet[]]
     await Promise.all([one.crash(), two.crash()])
     await Promise.all(left.map((tab, i) => create(tab, `/after-${i}`)))

@@ -114,7 +114,7 @@ test('a pause by a tab of the previous release ends the right to start prefetche
   expect(await waiting).toBe(2)
 })
 
-test('a voter of the previous release keeps up with a follower that writes without pause, and goes on with it', async ({
+test('a voter of the previous release keeps up with a follower that writes nonstop, and continues with it', async ({
   openPage,
   tabs,
   crash,

@@ -15,7 +15,7 @@ const write = (page: Page, path: string): Promise<void> =>
   page.evaluate((at) => window.keeper.create(at).then(() => undefined), path)
 
 for (const release of OLDER_RELEASES) {
-  test(`a new tab says that a tab of ${release} has the only vote, and continues once that is closed`, async ({
+  test(`a new tab reports that a tab of ${release} has the only vote, and continues once that is closed`, async ({
     tabs,
   }) => {
     const [old, today] = (await tabs(2)) as [Page, Page]
@@ -74,7 +74,7 @@ for (const release of OLDER_RELEASES) {
     expect(await oldClient.evaluate(() => 'keeper' in window)).toBe(false)
   })
 
-  test(`a gateway of ${release} is refused, and both sides say so`, async ({ tabs, servers }) => {
+  test(`a gateway of ${release} is refused, and both sides report it`, async ({ tabs, servers }) => {
     const signal = await servers.signal()
     const [page] = (await tabs(1)) as [Page]
     await open(page, 'app', { signaling: [signal], secret })

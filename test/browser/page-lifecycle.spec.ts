@@ -95,7 +95,7 @@ test.beforeEach(async ({ server }, { tags }) => {
 })
 test.afterEach(() => puppets.end())
 
-test('hidden for minutes, where timers of pages ring once a minute: sessions and voters stay, and a newcomer is let in @slow @whole-browser', async () => {
+test('hidden and throttled for minutes: sessions and voters stay, a newcomer joins @slow @whole-browser', async () => {
   test.setTimeout(180_000)
   const [lone] = (await voters(puppets, 'lone', 1)) as [Puppet]
   const tabs = await voters(puppets, 'hidden', 3, undefined, {})
@@ -164,7 +164,7 @@ test('the leader is hidden for long: a voter whose page is visible leads, once, 
   }
 })
 
-test('the leader is frozen for a minute: it comes back as the replica that it was; its page, whose session is over, has another one @slow', async () => {
+test('a leader frozen for a minute returns as the same replica, and its page gets a new session @slow', async () => {
   test.setTimeout(180_000)
   const tabs = await voters(puppets, 'minute', 3)
   const leader = await leaderOf(tabs)
@@ -227,7 +227,7 @@ async function goBack({ page }: Puppet): Promise<void> {
 const createMortal = ({ page }: Puppet) =>
   page.evaluate(() => window.keeper.create('/mortal', null, { mode: 'ephemeral' }).then(() => undefined))
 
-test('back and forward, soon: the keeper opens anew by itself, as the replica and with the session that it was @whole-browser', async () => {
+test('quick back and forward: the keeper reopens with the same replica and session @whole-browser', async () => {
   const [tab] = (await voters(puppets, 'soon', 1, 20_000)) as [Puppet]
   // A headless Chromium never keeps its only tab for the back button.
   await puppets.open()
@@ -273,7 +273,7 @@ test('a channel message of `pagehide` does not arrive when the page comes back @
   await expect.poll(sinceReturn, { timeout: 20_000 }).toEqual(['join', 'hello'])
 })
 
-test('back and forward, late: the replica of the page that was left is free for others; brought back by the cache it is told that its session is over, and has another one @whole-browser', async () => {
+test('late back and forward: the replica is freed, and the page gets a new session @whole-browser', async () => {
   const [tab] = (await voters(puppets, 'back', 1)) as [Puppet]
   await puppets.open()
   const { replica, incarnation } = await inspectPuppet(tab)
@@ -300,7 +300,7 @@ test('back and forward, late: the replica of the page that was left is free for 
   expect((await inspectPuppet(tab)).replica).toBe(replica)
 })
 
-test('back and forward with another tab of the ensemble: that one ends the session at once, and the page that comes back has another one @whole-browser', async () => {
+test('back and forward beside another tab: the session ends immediately and is replaced @whole-browser', async () => {
   const [tab, sibling] = (await voters(puppets, 'beside', 3, 20_000)) as [Puppet, Puppet, Puppet]
   const session = await tab.page.evaluate(() => String(window.keeper.sessionId))
   await noteReturns(tab)
@@ -354,7 +354,7 @@ test('a duplicated tab, and one that a page opened, are replicas of their own', 
   await opened.page.evaluate(() => window.keeper.create('/after').then(() => undefined))
 })
 
-test('pages reload while a leader is elected, five times over: all find together again, and nothing acknowledged is lost @slow', async () => {
+test('pages reload during five elections: all reconnect, and no acknowledged write is lost @slow', async () => {
   test.setTimeout(120_000)
   const tabs = await voters(puppets, 'reload', 3)
   for (let round = 0; round < 5; round++) {

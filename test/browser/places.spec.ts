@@ -4,7 +4,7 @@ import type { EnsembleId } from '../../src/base/ids.ts'
 import { writeInvitation } from '../../src/keeper/joining/invitation-text.ts'
 import { expect, type Page, test } from './fixtures.ts'
 
-test('a page joins by a link as a mail has changed it, and calls the page that has invited it', {
+test('a page joins by a link that an email has mangled, and calls the inviting page', {
   tag: '@story',
 }, async ({ tabs }) => {
   const [a, b] = (await tabs(2)) as [Page, Page]

@@ -85,7 +85,7 @@ test('tasks added in one tab run in others, each once, even when a worker crashe
   expect(await results).toEqual(Array.from({ length: 40 }, (_, n) => n * n))
 })
 
-test('a page that is left and shown again from the cache finds its keeper lost, and can open anew', async ({
+test('a page restored from the back/forward cache finds its keeper lost, and can open a new one', async ({
   openPage,
   server,
 }) => {

@@ -42,7 +42,7 @@ async function reopened(page: Page): Promise<Page> {
   return again
 }
 
-test('two of three voters are gone: the third makes a new ensemble of what it holds; those who come back stay in the old one', async ({
+test('two of three voters are gone: the third creates a new ensemble; returning voters stay in the old one', async ({
   browsers,
   crash,
   complaints,
@@ -118,7 +118,7 @@ test('two of three voters are gone: the third makes a new ensemble of what it ho
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })
 
-test('all are gone, and one comes back: without a quorum it has no keeper, and recovers all the same', async ({
+test('all voters are gone and one returns: it cannot open a keeper without a quorum, but can recover', async ({
   browsers,
   crash,
   complaints,

@@ -11,7 +11,7 @@ const LISTEN = ['--listen', '127.0.0.1:0']
 const GATEWAY_PORT = /serving ZooKeeper clients at 127\.0\.0\.1:(\d+)/
 
 for (const release of RELEASES) {
-  test(`nodes, tasks and schedules that three tabs of ${release} have stored open in one of today's`, async ({
+  test(`nodes, tasks and schedules stored by three tabs of ${release} open in a tab of the current build`, async ({
     profile,
   }) => {
     const old = await profile.tabs(3)
@@ -37,7 +37,7 @@ for (const release of RELEASES) {
     expect(found).toEqual(['stored', 42])
   })
 
-  test(`the folder of a gateway of ${release} opens in today's`, async ({ servers }) => {
+  test(`the folder of a gateway of ${release} opens in the current build`, async ({ servers }) => {
     const names = Array.from({ length: 50 }, (_, n) => `n${n}`)
     for (const build of [release, 'today'] as const) {
       const gateway = servers.command(build, ['gateway', ...LISTEN, '--data', servers.folder])

@@ -130,7 +130,7 @@ test('the own group of 8b3d6aa2 opens, and another browser joins by its link', a
 const [INVITE = '', JOIN = ''] = example('6f141cc signaling.md 4').split('\n')
 const [INVITE_CLIENT = '', JOIN_AS_CLIENT = ''] = example('6f141cc thin-clients.md 1').split('\n\n')
 const ADD_KEY = example('6f141cc thin-clients.md 2')
-test('the invitations of 6f141cc lead in a member, and a client with a key', async ({ browsers, servers }) => {
+test('the invitations of 6f141cc admit a member, and a client with a key', async ({ browsers, servers }) => {
   const [host, member, client] = (await browsers(3)) as [Page, Page, Page]
   await open(host, 'board', { signaling: [await servers.signal()], secret: 'open sesame' })
   const [link] = await run(host, `${INVITE}\nconsole.log(link)`)

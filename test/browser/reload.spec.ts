@@ -2,7 +2,7 @@ import type { TaskType } from '../../src/index.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { open } from './in-page.ts'
 
-test('the only tab finds nothing of its former self after a reload: what that held is free at once', async ({
+test('after the only tab reloads, everything that its previous session held is released immediately', async ({
   tabs,
 }) => {
   const [page] = await tabs(1)

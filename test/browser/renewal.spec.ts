@@ -51,7 +51,7 @@ const say = ({ page }: Puppet, value: string) =>
     await window.keeper.cell<string>('doc').set(text)
   }, value)
 
-test('a page that slept for longer than its session shows what is, is in its group and works again, by itself', async () => {
+test('a page that slept past its session timeout refreshes its data, rejoins its group and resumes work', async () => {
   test.setTimeout(90_000)
   const [steady, second, sleeper] = [await puppets.open(), await puppets.open(), await puppets.open()]
   for (const tab of [steady, second, sleeper]) await openKeeper(tab, 'sleeps', 10_000, NO_GIVING_WAY)

@@ -138,9 +138,7 @@ test('a gateway is restored, one browser writes, and the other one, which had se
   }
 })
 
-test('a gateway is restored, and takes what it lost from the page that was there all the time', async ({
-  browsers,
-}) => {
+test('a restored gateway recovers its lost data from the page that stayed open', async ({ browsers }) => {
   test.setTimeout(120_000)
   const [ann] = (await browsers(1)) as [Page]
   const gateway = await restorable()

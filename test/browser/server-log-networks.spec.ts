@@ -38,7 +38,7 @@ const write = (page: Page): Promise<void> =>
       }
   })
 
-test('a new device opens alone over a round trip of 1.8 s, and is told nothing false meanwhile', async ({
+test('a new device opens alone over a round trip of 1.8 s, and gets no false notices meanwhile', async ({
   browsers,
   servers,
 }) => {

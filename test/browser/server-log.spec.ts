@@ -87,7 +87,7 @@ async function reopened(page: Page): Promise<Page> {
   return again
 }
 
-test('a browser that was never there reads alone what another one has saved, and can begin anew with it', async ({
+test('a new browser reads alone what another one has saved, and can create a new ensemble from it', async ({
   browsers,
   crash,
 }) => {
@@ -153,7 +153,7 @@ test('two browsers that take turns read what the other one has saved, also after
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })
 
-test('nothing is kept of pages without a secret', async ({ browsers }) => {
+test('the server stores no log for pages without a secret', async ({ browsers }) => {
   const [ann] = (await browsers(1)) as [Page]
   await open(ann, 'public', { ...shared(), secret: null })
   await ann.evaluate(() => window.keeper.create('/notes').then(() => undefined))

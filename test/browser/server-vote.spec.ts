@@ -41,7 +41,7 @@ const votesAtServer = (page: Puppet, pages: readonly Puppet[] = [page]) =>
 const why = ({ page }: Puppet): Promise<string> =>
   page.evaluate(async () => JSON.stringify([window.told, (await window.keeper.inspect()).marks]))
 
-test('whoever falls silent, the other one writes on within seconds, and nothing is lost', async () => {
+test('whichever device falls silent, the other one resumes writing within seconds, and nothing is lost', async () => {
   test.setTimeout(240_000)
   await Promise.all(browsers.map((browser) => browser.start()))
   const pages: [Puppet, Puppet] = [await browsers[0].open(), await browsers[1].open()]
@@ -99,7 +99,7 @@ test('whoever falls silent, the other one writes on within seconds, and nothing 
   expect(waits.sort((a, b) => a - b)[2]).toBeLessThan(5000)
 })
 
-test('two people who are never there together take turns, and each has all that the other one saved', async () => {
+test('two people who are never online together take turns, and each has all that the other one saved', async () => {
   test.setTimeout(300_000)
   const acknowledged = new Map<string, number>()
   await browsers[0].start()
@@ -137,7 +137,7 @@ test('two people who are never there together take turns, and each has all that 
   expect(server.find(['a text of Ann', 'quince-1', '/notes', 'plum-jam', SECRET])).toEqual([])
 })
 
-test('one device alone never notices the server; two write on within seconds when it is back', async () => {
+test('one device is unaffected by a server outage; two resume writing within seconds when it is back', async () => {
   test.setTimeout(180_000)
   const acknowledged = new Map<string, number>()
   await browsers[0].start()

@@ -98,7 +98,7 @@ async function close(...pages: readonly Page[]): Promise<void> {
   for (const page of pages) for (const one of page.context().pages()) await one.close()
 }
 
-test('the device through which all writes go is closed while the server has the vote: the other one writes on', async ({
+test('the leading device is closed while the server has the vote: the other one keeps writing', async ({
   browsers,
 }) => {
   await start({ keep: keep(), firstStart: true })
@@ -191,7 +191,7 @@ test('a device whose server has the vote is offline: it reads, and its own tabs 
   await close(ann)
 })
 
-test('the folder of a server that had the vote is lost: all devices say so and read, and one makes a new beginning', async ({
+test("a voting server's folder is lost: all devices report it and can read, and one recovers the ensemble", async ({
   browsers,
 }) => {
   test.setTimeout(120_000)
@@ -224,7 +224,7 @@ test('the folder of a server that had the vote is lost: all devices say so and r
   await close(ann, bob)
 })
 
-test('of three devices one is away, and a second one closes the tab that votes, but not another one: all wait until that is loaded anew', async ({
+test('one of three devices is away and another closes only its voting tab: all wait until that is reloaded', async ({
   browsers,
   crash,
 }) => {
@@ -316,7 +316,7 @@ for (const keeps of [false, true]) {
   })
 }
 
-test('a full server gives the vote back to a device, both write on, and nothing is lost', async ({ browsers }) => {
+test('a full server returns the vote to a device, both keep writing, and nothing is lost', async ({ browsers }) => {
   test.setTimeout(120_000)
   await start({ keep: keep(), firstStart: true, keepBytesPerEnsemble: 400_000 })
   const [ann, bob] = (await browsers(2)) as [Page, Page]
@@ -346,7 +346,7 @@ test('a full server gives the vote back to a device, both write on, and nothing 
   await close(ann, bob)
 })
 
-test('a user signs out on the only device that is on: the server has everything, and another device goes on', async ({
+test('a user signs out on the only online device: the server has everything, and another device continues', async ({
   browsers,
 }) => {
   await start({ keep: keep(), firstStart: true })

@@ -162,7 +162,7 @@ test('no page notices that the server died; a member introduces a newcomer; the 
   await part([a, b, c, d], complaints)
 })
 
-test('two first pages and two servers found one ensemble; a founder that died before it confirmed delays the others only briefly', async ({
+test("two first pages and two servers create one ensemble; a creator's early death delays others briefly", async ({
   browsers,
   complaints,
 }) => {
@@ -202,7 +202,7 @@ test('two first pages and two servers found one ensemble; a founder that died be
   await part([a, b, d], complaints)
 })
 
-test('without a server that says which page may begin, the page says so and waits; `always` begins', async ({
+test('without a server to grant ensemble creation, the page reports that and waits; `always` creates one', async ({
   browsers,
   complaints,
 }) => {
@@ -221,7 +221,7 @@ test('without a server that says which page may begin, the page says so and wait
   await part([a, b], complaints)
 })
 
-test('an ensemble that is empty gives way when its founder comes back; one with content does not', async ({
+test('an empty ensemble yields when its creator returns; one with content does not', async ({
   browsers,
   complaints,
 }) => {

@@ -31,7 +31,7 @@ async function load(page: Page): Promise<void> {
   await page.addScriptTag({ content: `${first.output[0].code}\nwindow.rtc = rtc` })
 }
 
-test('two ends connect, talk over both channels, and notice each other’s end @story', async ({ tabs }) => {
+test('two peers connect, send over both channels, and notice when the other closes @story', async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
   await load(page)
   const seen = await page.evaluate(async () => {
@@ -75,7 +75,7 @@ test('two ends connect, talk over both channels, and notice each other’s end @
   })
 })
 
-test('an end that gets an invalid signal says why it ends', async ({ tabs }) => {
+test('a peer that gets an invalid signal reports why it closes', async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
   await load(page)
   const reason = await page.evaluate(

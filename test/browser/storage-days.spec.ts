@@ -50,7 +50,7 @@ test.beforeEach(async ({ server }) => {
 })
 test.afterEach(() => puppets.end())
 
-test('the disk is full: a majority stops and says so, nothing acknowledged is lost, and with room again one goes on where it was @slow', async () => {
+test('full disk: a majority stops and reports it, loses no acked write, and resumes with space @slow', async () => {
   test.setTimeout(150_000)
   const tabs = await voters(puppets, 'full', 3)
   const [writer] = tabs as [Puppet, Puppet, Puppet]
@@ -97,7 +97,7 @@ test('the disk is full: a majority stops and says so, nothing acknowledged is lo
   expect(acked.filter((n) => !there.has(n))).toEqual([])
 })
 
-test("the site's storage is cleared while tabs run: each says so at once and stops; after a reload, one starts again", async () => {
+test('site storage is cleared: each running tab reports it immediately and stops; a reload starts fresh', async () => {
   const tabs = await voters(puppets, 'cleared', 3)
   const [first] = tabs as [Puppet, Puppet, Puppet]
   await create(first, '/gone')
@@ -119,7 +119,7 @@ test("the site's storage is cleared while tabs run: each says so at once and sto
   expect(await childrenOf(first, '/')).toEqual(['zookeeper'])
 })
 
-test('another page deletes the database of one voter: that one stops and says so, the others go on, and it joins as a new replica', async () => {
+test('a voter whose database is deleted stops, reports it and rejoins as a new replica; others continue', async () => {
   const tabs = await voters(puppets, 'deleted', 3)
   const [first, second] = tabs as [Puppet, Puppet, Puppet]
   await create(first, '/kept')
@@ -146,7 +146,7 @@ test('another page deletes the database of one voter: that one stops and says so
     .toEqual((await Promise.all(tabs.map(inspectPuppet))).map((one) => one.replica).sort())
 })
 
-test('one browser is restored from a backup while the others run on: it finds out, does not vote, and counts again once it has everything @slow', async ({
+test('a browser restored from a backup detects it, and does not vote until it has caught up @slow', async ({
   server,
 }) => {
   test.setTimeout(180_000)

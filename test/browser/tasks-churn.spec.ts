@@ -25,7 +25,7 @@ const work = (page: Page, name: string) =>
     )
   }, name)
 
-test('2,000 tasks over tabs of which one a second is crashed or opened all end as they should, each once @slow', async ({
+test('2,000 tasks each end correctly and once, while a tab is crashed or opened every second @slow', async ({
   tabs,
   crash,
 }) => {

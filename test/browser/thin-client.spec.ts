@@ -83,7 +83,7 @@ test('a page without a replica holds its session, ephemeral, watch and lock thro
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })
 
-test('the key of clients makes no page a member, and a client can give no invitation', async ({
+test('the client key does not grant membership, and a client cannot create invitations', async ({
   browsers,
   complaints,
 }) => {
@@ -147,7 +147,7 @@ const LEFT: Readonly<Record<string, (page: Page) => Promise<unknown>>> = {
 }
 
 for (const [how, leave] of Object.entries(LEFT)) {
-  test(`the session of a page without a replica ends at once when the page is ${how}`, async ({ tabs }) => {
+  test(`the session of a page without a replica ends immediately when the page is ${how}`, async ({ tabs }) => {
     const data = mkdtempSync(join(tmpdir(), 'tabkeeper-left-'))
     const gateway = await Gateway.start({ listen: HERE, data })
     const proxy = await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address] })

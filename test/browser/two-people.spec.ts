@@ -40,7 +40,7 @@ test('the next photos do not wait for a friend whose browser has gone', async ({
   expect(await run(10)).toBeLessThan(5000)
 })
 
-test('a page that comes back alone is told whose device to open, and when that is over', async ({ browsers }) => {
+test('a page that returns alone is told which device to open, and when the wait is over', async ({ browsers }) => {
   const [ann, bob] = (await browsers(2)) as [Page, Page]
   await open(ann, 'plans', { ...shared(), device: "Ann's laptop" })
   await open(bob, 'plans', { ...shared(), device: '<b>Bob $& phone</b>' })
@@ -90,7 +90,7 @@ const forget = (page: Page, ensemble: string, force = false): Promise<string> =>
     [ensemble, force] as const,
   )
 
-test('a user signs out: the friend has everything and writes on, and nothing stays in the browser', async ({
+test('a user signs out: the friend has everything and keeps writing, and nothing stays in the browser', async ({
   browsers,
 }) => {
   const [ann, bob] = (await browsers(2)) as [Page, Page]
@@ -119,7 +119,7 @@ test('a user signs out: the friend has everything and writes on, and nothing sta
   expect(took).toBeLessThan(2000)
 })
 
-test('the last page of a group is told for whom signing out would be the end', async ({ browsers }) => {
+test("signing out on a group's last page is refused, naming the devices that depend on it", async ({ browsers }) => {
   const [ann, bob] = (await browsers(2)) as [Page, Page]
   await open(ann, 'diary', shared())
   await open(bob, 'diary', { ...shared(), device: "Bob's phone" })
@@ -134,7 +134,7 @@ test('the last page of a group is told for whom signing out would be the end', a
   expect(await ann.evaluate(() => window.keeper.state)).toBe('closed')
 })
 
-test('a link without signaling says in another browser that it is good only in the one that made it', async ({
+test('a link without signaling reports in another browser that it works only in the one that made it', async ({
   browsers,
 }) => {
   const [ann, bob] = (await browsers(2)) as [Page, Page]
@@ -156,7 +156,7 @@ test('a link without signaling says in another browser that it is good only in t
   expect(await join(tab)).toBe('joined')
 })
 
-test('a link from page to page within the site holds up no write of the friend, nor of its own user', {
+test("navigating between pages of the site stalls neither the friend's writes nor the user's own", {
   tag: '@alone',
 }, async ({ browsers }) => {
   test.setTimeout(120_000)

@@ -27,7 +27,7 @@ const report = (page: Page, id: string): Promise<TaskReport> =>
 const result = (page: Page, id: string): Promise<unknown> =>
   page.evaluate((task) => window.keeper.queue('q').handle('work', task).result({ timeout: 30_000 }), id)
 
-test('after a deployment the tabs of the release before fail no task: those that were opened since do them', async ({
+test('after a deployment, tabs of the old release fail no task: newly opened tabs run them', async ({
   tabs,
   context,
   complaints,

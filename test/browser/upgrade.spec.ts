@@ -69,7 +69,7 @@ test('tabs of the previous build become the current one, one by one, amid writes
   expect(notices.filter((notice) => !notice.startsWith('LinkFailed: '))).toEqual([])
 })
 
-test('a later build takes the database of an open tab: it lets go at once and says so; then the schema is too new for it @slow', async ({
+test('a later build upgrades the database: an open tab releases it, reports it, and cannot reopen it @slow', async ({
   tabs,
 }) => {
   const [page] = (await tabs(1)) as [Page]

@@ -36,7 +36,7 @@ test('ratios are computed only between equal workloads', () => {
   expect(ratiosOf([result('tabs', 1000)], [other])).toEqual([])
 })
 
-test('a ratio says how much time the host has stolen, if that is known', () => {
+test("a ratio reports the host's CPU steal time, if it is known", () => {
   expect(ratiosOf([{ ...result('tabs', 1000), stolen: 0.184 }], [result('servers', 500)])).toEqual([
     "ratio  setData, 1 in flight, 100 B: 2.00 times servers (1,000 / 500 ops/s), 18 % of the cores' time stolen",
   ])

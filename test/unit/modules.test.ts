@@ -109,11 +109,11 @@ describe('modules.json', () => {
 })
 
 describe('files', () => {
-  test('have names that tell what they are for', () => {
+  test('have descriptive names', () => {
     expect(everything.filter((path) => EMPTY_NAMES.test(basename(path)))).toEqual([])
   })
 
-  test('whose code needs each other do not form a circle', () => {
+  test('have no circular runtime dependencies', () => {
     // In src/zab a phase begins the next one, and each of them may end in an election.
     const files = product.filter((path) => moduleOf(path) !== 'zab')
     expect(findCircle(files, (path) => codeImportedBy(path).filter((one) => files.includes(one)))).toBeNull()

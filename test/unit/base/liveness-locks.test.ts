@@ -5,7 +5,7 @@ import { fc } from '../../fast-check.ts'
 
 const ensemble = 'a1'.repeat(16) as EnsembleId
 
-it('the name of a lock gives its session', () => {
+it('a lock name identifies its session', () => {
   fc.assert(
     fc.property(fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n), (id) => {
       const session = id as SessionId
@@ -17,7 +17,7 @@ it('the name of a lock gives its session', () => {
   )
 })
 
-it('the name of the lock that storage takes gives its replica', () => {
+it('the name of the storage lock identifies its replica', () => {
   const replica = 853_164_886_522_113 as ReplicaId
   expect(livenessLockOf(ensemble, replicaLock({ ensemble, replica }))).toEqual({ kind: 'replica', replica })
 })
@@ -32,6 +32,6 @@ it.each([
   `tabkeeper:${ensemble}:session:12`,
   `tabkeeper:${ensemble}:session:000000000000000G`,
   `tabkeeper:${'b'.repeat(32)}:5`,
-])('%j is no life lock of this ensemble', (name) => {
+])('%j is not a liveness lock of this ensemble', (name) => {
   expect(livenessLockOf(ensemble, name)).toBeNull()
 })

@@ -40,7 +40,7 @@ test.each([
   [0, COUNTER_MAX + 1],
   [0.5, 0],
   [0, Number.NaN],
-])('epoch %s, counter %s make no zxid', (e, c) => {
+])('epoch %s, counter %s is not a valid zxid', (e, c) => {
   expect(() => makeZxid(e, c)).toThrow(/out of range/)
 })
 

@@ -18,7 +18,7 @@ function withClient() {
 
 const REFUSED = 'NoAuth: /tk/channels/room: this page needs the permissions read and write there.'
 
-test('a client without the permission for a channel hears and says nothing there, and is told so', async () => {
+test('a client without permission for a channel can neither send nor receive, and gets an error', async () => {
   const { world, member, client, closed } = withClient()
   closed.add('/tk/channels/room')
   const [there, here] = [member.channel(), client.channel()]
@@ -36,7 +36,7 @@ test('a client without the permission for a channel hears and says nothing there
   expect([messages(alsoHere.heard), messages(alsoThere.heard)]).toEqual([['for all'], ['from a client']])
 })
 
-test('a client that loses its permission is out within seconds', async () => {
+test('a client that loses its permission is removed within seconds', async () => {
   const { world, member, client, closed } = withClient()
   const [there, here] = [member.channel(), client.channel()]
   await world.time.advance(1500)

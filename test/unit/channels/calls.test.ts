@@ -37,7 +37,7 @@ async function scene() {
   return { world, tabs, services: (await getting) as [Service, Service, Service] }
 }
 
-test('large calls and answers wait for room, and all arrive', async () => {
+test('large calls and replies wait under backpressure, and all arrive', async () => {
   const { world, services } = await scene()
   const calls = Promise.all(Array.from({ length: 6 }, () => services[0].answer(0, 2 * MIB, new Uint8Array(2 * MIB))))
   await world.time.advance(20_000)

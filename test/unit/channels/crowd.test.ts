@@ -8,7 +8,7 @@ const PAGES = 30
  * Each frame keeps the machine busy for a millisecond. If late answers caused more questions than
  * there are answers, the pages would never be done.
  */
-it('thirty pages that open a channel at once on a busy machine soon know each other', async () => {
+it('thirty pages that open a channel concurrently on a busy machine soon discover each other', async () => {
   const world = new World()
   const tabs = world.tabs(PAGES)
   const voters = tabs.slice(0, VOTERS)

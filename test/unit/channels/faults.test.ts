@@ -56,8 +56,8 @@ function checkHeard(heard: readonly Heard[], from: bigint, last: number): void {
   if (next !== null) expect(next).toBe(last + 1)
 }
 
-describe('ways that change and lose messages', () => {
-  it('never hide a gap, repeat a message or lose a page for good', async () => {
+describe('routes that change and lose messages', () => {
+  it('never hide a gap, repeat a message or lose a page permanently', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 40 }), async (steps) => {
         const world = new World()

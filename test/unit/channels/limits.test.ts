@@ -51,7 +51,7 @@ describe('bounds', () => {
     expect(messages(there.heard)).toEqual(sent)
   })
 
-  it('a link to a page that speaks for another one is closed', async () => {
+  it('a link to a page that impersonates another one is closed', async () => {
     const world = new World()
     const [a, b] = world.tabs(2) as never as Two
     world.link(a, b)
@@ -85,7 +85,7 @@ describe('bounds', () => {
     expect(messages(there?.heard ?? [])).toEqual(['after it'])
   })
 
-  it('the first page in a channel learns of those that come later, and what waited for the link leaves', async () => {
+  it('the first page in a channel discovers later ones, and messages queued for the link are sent', async () => {
     const world = new World()
     const [a, b] = world.tabs(2) as never as Two
     world.link(a, b)

@@ -40,7 +40,7 @@ describe('shared values of several pages', () => {
     expect(shown(here.others)).toEqual(Array(CURSORS).fill(100))
   })
 
-  it('reach a hidden page once a second, and at once when it is visible again', async () => {
+  it('reach a hidden page once a second, and immediately when it is visible again', async () => {
     const { world, viewer, here, changes, move } = cursors()
     await world.time.advance(500)
     viewer.page.view(true)
@@ -52,7 +52,7 @@ describe('shared values of several pages', () => {
     expect(shown(here.others)).toEqual(Array(CURSORS).fill(100))
   })
 
-  it('wake a member as seldom if it has one link and a hidden page', async () => {
+  it('wake a member just as rarely if it has one link and a hidden page', async () => {
     const { world, viewer, moving, move } = cursors()
     const leaf = new Tab(world, 99)
     world.link(viewer, leaf)
@@ -72,7 +72,7 @@ describe('shared values of several pages', () => {
     expect(sent.mock.calls.length).toBeGreaterThan(20)
   })
 
-  it('wake a hidden page of a full mesh as seldom, although each of the others sends to it', async () => {
+  it('wake a hidden page in a full mesh just as rarely, although every other page sends to it', async () => {
     const { world, viewer, here, move } = cursors()
     viewer.page.view(true)
     await world.time.advance(2000)
@@ -84,7 +84,7 @@ describe('shared values of several pages', () => {
     expect(shown(here.others)).toEqual(Array(CURSORS).fill(100))
   })
 
-  it('wake a row of members as seldom while all their pages are hidden, and hurry when the last one is shown', async () => {
+  it('wake a chain of hidden members just as rarely, and speed up when the last one becomes visible', async () => {
     const { world, viewer, move } = cursors()
     const row = [new Tab(world, 97), new Tab(world, 98), new Tab(world, 99)] as const
     const [first, , last] = row
@@ -118,7 +118,7 @@ describe('shared values of several pages', () => {
     expect(sent).toHaveBeenCalledOnce()
   })
 
-  it('come before what the same page says afterwards, also to a hidden page', async () => {
+  it('arrive before later messages from the same page, also at a hidden page', async () => {
     const { world, viewer, here, moving } = cursors()
     await world.time.advance(500)
     viewer.page.view(true)
@@ -133,7 +133,7 @@ describe('shared values of several pages', () => {
     expect(seen).toEqual([1, 2, 3, 4, 5])
   })
 
-  it('are asked for if the last one was lost, and nobody leaves', async () => {
+  it('are requested again if the last one was lost, and no page leaves', async () => {
     const { world, here, moving, viewer } = cursors()
     const sender = moving[0]
     await world.time.advance(500)
@@ -150,7 +150,7 @@ describe('shared values of several pages', () => {
   })
 })
 
-describe('a page whose timers ring late', () => {
+describe('a page whose timers fire late', () => {
   /** Two linked pages. `rate`: how many values arrive in a second, of one every 25 ms. */
   async function pair() {
     const world = new World()
@@ -174,7 +174,7 @@ describe('a page whose timers ring late', () => {
     return { world, rate, isLast: () => theirs.others[0]?.data === value }
   }
 
-  it('sends a third as many values, ends with the last one, and is quick again when its timers are', async () => {
+  it('sends a third as many values, ends with the last one, and speeds up when its timers recover', async () => {
     const { world, rate, isLast } = await pair()
     expect(await rate(1)).toBeGreaterThanOrEqual(29)
     await rate(20)
@@ -191,7 +191,7 @@ describe('a page whose timers ring late', () => {
 })
 
 describe('two linked replicas', () => {
-  it('say nothing to each other while heartbeats show that both live, and go on when these end', async () => {
+  it('exchange no messages while heartbeats show that both are alive, and resume when heartbeats stop', async () => {
     const world = new World()
     const [a, b] = world.tabs(2) as [Tab, Tab]
     const heartbeat = world.link(a, b)

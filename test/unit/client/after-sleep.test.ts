@@ -51,7 +51,7 @@ describe.each([
     expect(page.client.sessionId).not.toBe(before)
   })
 
-  test('a watch goes on in the next session', async () => {
+  test('a watch continues in the next session', async () => {
     await sleep()
     const notices = await awake(() => page.sessions.watch('/a'))
     await tabs.until(page.sessions.connected())
@@ -107,7 +107,7 @@ test('a write that was sent before the page slept is not repeated, because it ma
   expect((await tabs.until(other.client.getChildren('/a'))).children).toHaveLength(1)
 })
 
-test("a keeper's own calls go on in the next session", async () => {
+test("a keeper's own calls continue in the next session", async () => {
   const parts = { options: { ensemble: 'test' }, sessions: page.sessions, context: page }
   const keeper: Keeper = Reflect.construct(Keeper, [parts])
   await sleep()

@@ -7,7 +7,7 @@ beforeEach(() => {
 })
 afterEach(() => tabs.close())
 
-test('a session of 2 s outlives a second in which its page is busy, whenever that begins', async () => {
+test('a session of 2 s survives its page being busy for a second, whenever that begins', async () => {
   const page = await tabs.openLasting(2000)
   const { sessionId } = page.client
   for (let phase = 0; phase < 700; phase += 50) {

@@ -89,7 +89,7 @@ test('closing does not wait for a lost connection, however many calls are unansw
   await Promise.all([closing, ...writes])
 })
 
-test('a write is not applied twice if the numbering of its session has begun anew and the client does not know it', async () => {
+test('a write is not applied twice if request numbering restarted without the client knowing', async () => {
   const network = new Network()
   const client = network.client()
   await client.connected()
@@ -114,7 +114,7 @@ test('a write is not applied twice if the numbering of its session has begun ane
   expect((await network.client().getChildren('/')).children).toEqual(['s-0000000000', 'zookeeper'])
 })
 
-test('reads use up none of the numbers of writes, which begin again after 2^31', async () => {
+test('reads do not consume write numbers, which wrap around after 2^31', async () => {
   const network = new Network()
   const client = network.client()
   await client.create('/a')

@@ -8,7 +8,7 @@ import { ManualClock, ScriptedServer, settled } from './scripted-server.ts'
 import { errorOf, stage } from './stage.ts'
 
 describe('connecting', () => {
-  test('asks for a session and takes what it is given', async () => {
+  test('requests a session and accepts the negotiated values', async () => {
     const { client, server } = await stage({ sessionTimeout: 9000 })
     expect(client.state).toBe('connecting')
     expect(server.last.hello).toMatchObject({ timeOut: 9000, sessionId: 0n, lastZxidSeen: 0 })
@@ -16,7 +16,7 @@ describe('connecting', () => {
     expect([client.state, client.sessionId, client.sessionTimeout]).toEqual(['connected', 99n, 4000])
   })
 
-  test('earlier requests wait, and leave in the first frame', async () => {
+  test('earlier requests are queued and sent in the first frame', async () => {
     const { client, server } = await stage()
     const read = client.exists('/a')
     await server.last.welcome()
@@ -25,7 +25,7 @@ describe('connecting', () => {
     expect(await read).toBeNull()
   })
 
-  test('tries again with pauses that grow, and never gives up', async () => {
+  test('retries with backoff, and never gives up', async () => {
     const [server, clock] = [new ScriptedServer(), new ManualClock()]
     const tries: number[] = []
     const connect = (): Promise<FramePipe> => {
@@ -46,7 +46,7 @@ describe('connecting', () => {
     expect(client.state).toBe('connected')
   })
 
-  test('a server that does not answer is left', async () => {
+  test('abandons a server that does not answer', async () => {
     const { server, clock } = await stage()
     await clock.advance(2100)
     expect(server.connections.length).toBe(2)

@@ -4,7 +4,7 @@ import { encodeReply } from '../../../src/jute/protocol.ts'
 import { STAT } from './scripted-server.ts'
 import { connectedStage } from './stage.ts'
 
-test('what callers ask for after the replies of one frame leaves in one frame, even if some await other promises first', async () => {
+test('requests triggered by one frame of replies share one frame, even if some await other promises', async () => {
   const { client, server } = await connectedStage()
   const calls = [1, 4, 16].map(async (promises) => {
     await client.exists('/a')

@@ -30,7 +30,7 @@ test('reads are all answered, although their answers together are more than a se
   expect(new Set(await tabs.until(Promise.all(reads)))).toEqual(new Set([1_000_000]))
 })
 
-test('reads that were interrupted twice are sent all at once again', async () => {
+test('reads that were interrupted twice are resent together', async () => {
   const tab = await tabs.open()
   await tabs.until(tab.client.create('/x'))
   tabs.lag = () => 50

@@ -85,7 +85,7 @@ test('a read that needs the credentials of the session waits for the next connec
   expect([new TextDecoder().decode(data ?? undefined), one?.op]).toEqual(['mine', 'getData'])
 })
 
-test('waiting calls end at the deadline or by their signal, each with a typed error; the state says until when', async () => {
+test('waiting calls end at the deadline or on abort with a typed error; the state reports the deadline', async () => {
   const { clock, client, changes } = await suspended()
   const deadline = changes.at(-1)?.deadline ?? 0
   expect(deadline).toBe(clock.now() + client.sessionTimeout)

@@ -22,7 +22,7 @@ test('NoNode names the parent that is missing, and the remedy', async () => {
 })
 
 describe('with parents', () => {
-  test('the nodes above come first: persistent, empty and open to everyone, whatever the node is', async () => {
+  test('ancestors are created first: persistent, empty and with an open ACL, whatever the node is', async () => {
     const one = client(new Standalone())
     const acl = [{ scheme: 'world', id: 'anyone', permissions: ['read'] }] as const
     const { path } = await one.create('/a/b/c-', 'x', { parents: true, mode: 'ephemeralSequential', acl })
@@ -52,7 +52,7 @@ describe('with parents', () => {
     expect(path).toBe('/r/s/t')
   })
 
-  test('an ephemeral node has no children with it either, and the node itself must be new', async () => {
+  test('an ephemeral node still cannot have children, and the node itself must be new', async () => {
     const one = client(new Standalone())
     await one.create('/e', null, { mode: 'ephemeral' })
     await expect(one.create('/e/f/g', null, { parents: true })).rejects.toMatchObject({
@@ -71,7 +71,7 @@ describe('with parents', () => {
 })
 
 describe('with ifMissing', () => {
-  test('the first of many creates the node, and all have its stat', async () => {
+  test('the first of many clients creates the node, and all get its stat', async () => {
     const server = new Standalone()
     const many = Array.from({ length: 8 }, () => client(server))
     const made = await Promise.all(many.map((one, i) => one.create('/a/b', `${i}`, { ifMissing: true, parents: true })))

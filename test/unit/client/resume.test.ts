@@ -151,7 +151,7 @@ describe('a write whose reply was lost', () => {
     expect(await lost).toBe('ConnectionLoss, unknown')
   })
 
-  test('may be one of many: the client sends no more at once than the server remembers', async () => {
+  test('may be one of many: the client has no more writes in flight than the server remembers', async () => {
     const network = openNetwork()
     const one = network.client()
     await one.create('/n')
@@ -163,8 +163,8 @@ describe('a write whose reply was lost', () => {
   })
 })
 
-describe('watches of a client that comes back', () => {
-  test('tell what happened meanwhile, each change once, in order', async () => {
+describe('watches of a client that reconnects', () => {
+  test('report each missed change once, in order', async () => {
     const network = openNetwork()
     const [one, other] = [network.client(), network.client()]
     await one.create('/t')
@@ -208,7 +208,7 @@ describe('watches of a client that comes back', () => {
     expect(zxids).toEqual([...zxids].sort((a, b) => a - b))
   })
 
-  test('say resync where the log does not reach back, and go on', async () => {
+  test('emit resync if the log does not reach back far enough, and continue', async () => {
     const network = openNetwork({ changesKept: 8 })
     const [one, other] = [network.client(), network.client()]
     await one.create('/t')
@@ -222,7 +222,7 @@ describe('watches of a client that comes back', () => {
     expect(textsOf(deep)).toEqual(['lost /t', 'resync /t', 'NodeCreated /t/last'])
   })
 
-  test('say lost and resync to a plain client', async () => {
+  test('emit lost and resync for a plain client', async () => {
     const network = openNetwork()
     const [one, other] = [network.client({ plain: true }), network.client()]
     await one.create('/t')

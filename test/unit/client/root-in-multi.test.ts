@@ -15,7 +15,7 @@ const create: Op = { op: 'create', path: '/x' }
 const remove: Op = { op: 'delete', path: '/' }
 
 // The results are those that test/zookeeper/java/RootProgram.java prints with Apache's server.
-test('the server says for each operation of a multi whether it can be done on the root', async () => {
+test('the server decides for each operation of a multi whether it is allowed on the root', async () => {
   const client = connect(new Standalone())
   await expect(client.multi([create, remove, create])).rejects.toMatchObject({
     code: 'BadArguments',
@@ -26,7 +26,7 @@ test('the server says for each operation of a multi whether it can be done on th
   await client.close()
 })
 
-test("within a chroot its own node is meant, as in ZooKeeper's client", async () => {
+test("within a chroot, the root is the chroot node, as in ZooKeeper's client", async () => {
   const server = new Standalone()
   const outside = connect(server)
   await outside.create('/app')

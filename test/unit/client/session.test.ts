@@ -114,7 +114,7 @@ describe('loss', () => {
     expect(changes.map(({ state }) => state)).toEqual(['suspended', 'connected'])
   })
 
-  test('again and again: a read is sent four times at most, because it may be what ends the connections', async () => {
+  test('repeatedly: a read is sent at most four times, because it may be what breaks the connections', async () => {
     const { client, server, clock } = await connectedStage()
     const read = errorOf(client.exists('/a'))
     await settled()
@@ -140,7 +140,7 @@ describe('loss', () => {
     expect(server.last.hello?.lastZxidSeen).toBe(2 ** 33 + 5)
   })
 
-  test('of the session, said by the server', async () => {
+  test('of the session, reported by the server', async () => {
     const { client, server, clock } = await connectedStage()
     await server.last.cut()
     const waiting = errorOf(client.exists('/'))
@@ -176,8 +176,8 @@ describe('loss', () => {
   })
 })
 
-describe('silence', () => {
-  test('is broken by pings, and ends the connection when the server is silent too', async () => {
+describe('an idle connection', () => {
+  test('sends pings, and is closed if the server does not answer', async () => {
     const { client, server, clock } = await connectedStage()
     await clock.advance(2000)
     expect(server.last.kinds()).toEqual(['ping'])
@@ -197,7 +197,7 @@ describe('silence', () => {
 })
 
 describe('closing', () => {
-  test('answers what was asked before, says goodbye, and refuses the rest', async () => {
+  test('answers earlier requests, closes the session, and rejects later requests', async () => {
     const { client, server, clock } = await connectedStage()
     const before = client.delete('/a')
     const closed = client.close()

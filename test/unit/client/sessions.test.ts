@@ -28,7 +28,7 @@ test('when its session is over, a page gets another one, and reports both change
   expect(['resolved', 'SessionExpired']).toContain(await waiting)
 })
 
-test('watches of an application go on: each missed change is reported once, before a read shows it', async () => {
+test('application watches continue: each missed change is reported once, before a read shows it', async () => {
   const page = await tabs.openLasting()
   const other = await tabs.open()
   for (const path of ['/a', '/b', '/c']) await tabs.until(other.client.create(path))
@@ -101,7 +101,7 @@ test('calls that are made while there is no session wait for the next one, for a
   expect(await tabs.until(page.client.exists('/early'))).toBeNull()
 })
 
-test('closed while the session is lost, it asks for no other, and all that wait get an error', async () => {
+test('a client closed while its session is lost requests no new one, and all waiting calls reject', async () => {
   const page = await tabs.openLasting()
   const { sessions, client } = page
   const notices = await tabs.until(sessions.watch('/'))
@@ -120,7 +120,7 @@ test('closed while the session is lost, it asks for no other, and all that wait 
   expect(await reading).toBe('Closed')
 })
 
-test('a connector that has ended for good is not asked for another session', async () => {
+test('a permanently closed connector is not asked for another session', async () => {
   const page = await tabs.open()
   let isOver = false
   const connect = async () => {

@@ -20,7 +20,7 @@ const textOf = (event: WatchNotice): string | null => {
   return node === undefined ? null : fromUtf8(node.data ?? new Uint8Array())
 }
 
-test('the event of a one-shot watch brings the znode as a read would give it, and that of a stream none', async () => {
+test('a one-shot watch event includes the znode as a read would return it, and a stream event does not', async () => {
   const one = client(new Standalone())
   await one.create('/a', 'old')
   const stream = await one.watch('/a')
@@ -35,7 +35,7 @@ test('the event of a one-shot watch brings the znode as a read would give it, an
   expect(textOf((await stream.next()).value as WatchNotice)).toBe(null)
 })
 
-test('a new znode brings the one that belongs to it, only to clients that watch its parent and may read that', async () => {
+test('a create event includes the companion znode only for clients that watch the parent and may read it', async () => {
   const server = new Standalone({ nodeToBringWith: (path) => (path.startsWith('/box/') ? `/t${path.slice(4)}` : null) })
   const [one, other] = [client(server), client(server)]
   await one.create('/box')
@@ -57,7 +57,7 @@ test('a new znode brings the one that belongs to it, only to clients that watch 
   ])
 })
 
-test('no event brings more than half a megabyte, and clients without the additions get none', async () => {
+test('no event includes more than half a megabyte, and clients without the extensions get no data', async () => {
   const server = new Standalone()
   const events: WatchEvent[] = []
   const watch = (event: WatchEvent): void => void events.push(event)

@@ -5,7 +5,7 @@ import { STAT, settled } from './scripted-server.ts'
 import { connectedStage } from './stage.ts'
 
 describe('one-shot watches', () => {
-  test('count from the reply on, are called once, and before the reply that shows the change', async () => {
+  test('are active from the reply on, and fire once, before the reply that shows the change', async () => {
     const { client, server } = await connectedStage()
     const order: string[] = []
     const watch = ({ type, path }: WatchEvent): void => void order.push(`${type} ${path}`)
@@ -24,7 +24,7 @@ describe('one-shot watches', () => {
     expect(order).toEqual(['NodeDataChanged /a', 'reply'])
   })
 
-  test('of a failed read count only for exists', async () => {
+  test('of a failed read are set only for exists', async () => {
     const { client, server } = await connectedStage()
     const seen: string[] = []
     client.getData('/a', { watch: () => seen.push('data') }).catch(() => undefined)
@@ -141,7 +141,7 @@ describe('a stream of changes', () => {
     expect((await stream.next()).value).toMatchObject({ type: 'NodeDataChanged' })
   })
 
-  test('ends quietly by its signal, and with an error with the session', async () => {
+  test('ends quietly on abort, and with an error when the session ends', async () => {
     const quiet = await begin()
     const waiting = quiet.stream.next()
     quiet.abort.abort()
@@ -223,7 +223,7 @@ test('a stream that opens while there is no connection begins with its first cha
 })
 
 describe('removing', () => {
-  test('says which kinds there were, ends streams, and knows when there is nothing', async () => {
+  test('reports which kinds existed, ends streams, and detects when there is nothing to remove', async () => {
     const { client, server } = await connectedStage()
     const opening = client.watch('/a')
     void client.exists('/a', { watch: () => undefined })

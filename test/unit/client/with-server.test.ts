@@ -12,7 +12,7 @@ const client = (server: Standalone, clock: ManualClock, more = {}): Client => {
 }
 afterEach(() => Promise.all(open.splice(0).map((each) => each.close())))
 
-test('a thousand writes of one turn, each in its place', async () => {
+test('a thousand writes of one turn are applied in order', async () => {
   const server = new Standalone()
   const one = client(server, new ManualClock())
   await one.create('/n')
@@ -54,7 +54,7 @@ test('a call that waits while the server is stopped is done after its start', as
   expect((await waiting).path).toBe('/later')
 })
 
-test('a stream reports changes in their order, and goes on after a lost connection', async () => {
+test('a stream reports changes in order, and continues after a lost connection', async () => {
   const server = new Standalone()
   const clock = new ManualClock()
   const [one, other] = [client(server, clock), client(server, clock)]

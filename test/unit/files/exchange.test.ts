@@ -77,7 +77,7 @@ it('the progress of a file never goes back, also if another browser comes while 
   expect(done.at(-1)).toBe(size)
 })
 
-it('a browser without room gets no copy; if none has room, the file is refused at once with the number of missing bytes', async () => {
+it('a full browser gets no copy; if all are full, the file is refused immediately with the shortfall', async () => {
   connect(0, 1)
   connect(0, 2)
   browsers[1].store.free = PIECE
@@ -200,7 +200,7 @@ it('a transfer that is cancelled in the middle stops on all sides and leaves not
   expect(browsers[1].store.files.size).toBe(0)
 })
 
-it('nothing is copied when the page of a holder is reloaded, and a new copy is made when one is gone for good', async () => {
+it('nothing is copied when a holder reloads, and a new copy is made when a holder is permanently gone', async () => {
   let moved = 0
   const count = (frame: Uint8Array): Uint8Array => {
     moved += frame.length

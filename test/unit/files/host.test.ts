@@ -100,7 +100,7 @@ it('files are refused that are too large, have no room, or cannot be read any mo
   expect((await tabs.until(client.getChildren('/tk/files'))).children).toEqual([])
 })
 
-it('keeping a file ends by its signal, and leaves nothing', async () => {
+it('storing a file can be aborted, and leaves nothing behind', async () => {
   const browser = new Browser(tabs)
   const { host } = await browser.tab()
   const stop = new AbortController()

@@ -22,7 +22,7 @@ export function fileStoreContract(
       await draft.close()
     }
 
-    it.each([0, 1, PIECE, 2 * PIECE + 5])('gives back a file of %i bytes, also to another worker', async (size) => {
+    it.each([0, 1, PIECE, 2 * PIECE + 5])('returns a file of %i bytes, also to another worker', async (size) => {
       const { store, again } = await make()
       await write(store, 'a', size)
       const bytes = contentOf(size, 1)
@@ -50,7 +50,7 @@ export function fileStoreContract(
       await next.close()
     })
 
-    it('lists what takes space, and gives it back', async () => {
+    it('lists the files that use space, and frees it', async () => {
       const { store } = await make()
       await write(store, 'a', 10)
       await write(store, 'b', PIECE)

@@ -94,7 +94,7 @@ it.each([
   [-5, '.'],
   [1, ': 1 byte is missing.'],
   [2, ': 2 bytes are missing.'],
-])('says how much room is missing only where that is known: %d', (missing, end) => {
+])('reports how much space is missing only if that is known: %d', (missing, end) => {
   expect(noRoom(missing)).toMatchObject({
     message: `This browser has no room for the file${end}`,
     cause: { missing: Math.max(0, missing) },

@@ -63,7 +63,7 @@ it('a receiver that falls silent holds up other links for about a second', async
   expect(world.now - 3000).toBeLessThan((10 * PIECE * 1.08) / 2500 + 2000)
 })
 
-it('requests and small files pass the pieces that wait', async () => {
+it('requests and small files overtake queued pieces', async () => {
   const { world, links } = open()
   const [{ sender, lengths }] = links
   for (const length of [PIECE, PIECE, 100_000, 50]) sender.push(new Uint8Array(length))

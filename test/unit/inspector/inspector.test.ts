@@ -79,7 +79,7 @@ test('a job shows its progress and can be cancelled, and a task shows its input'
   await find(root, '.jobs > li', '1 cancelled')
 })
 
-test('tasks that wait say why, and are cancelled by their button; a pause is said and ended', async () => {
+test('waiting tasks show why and can be cancelled by their button; a pause is shown and can be ended', async () => {
   const queue = keeper.queue('photos')
   const task = await queue.add('resize', 'a.jpg')
   const root = await show({ view: 'queues' })
@@ -136,7 +136,7 @@ test('of a node with many children only some are read', async () => {
   await find(root, '[aria-selected="true"]', '0100')
 })
 
-test('a notice that is over is marked, and is not counted as unseen', async () => {
+test('a resolved notice is marked, and is not counted as unseen', async () => {
   const root = await show()
   const notice = (detail: KeeperEvents['notice']): boolean =>
     keeper.dispatchEvent(new CustomEvent('notice', { detail }))
@@ -152,7 +152,7 @@ test('a notice that is over is marked, and is not counted as unseen', async () =
   expect(root.querySelector<HTMLElement>('[role="tab"] .tag')?.hidden).toBe(true)
 })
 
-test('it reads nothing while it cannot be seen, and says that its keeper is closed', async () => {
+test('it reads nothing while hidden, and shows that its keeper is closed', async () => {
   const root = await show({ view: 'members' })
   await find(root, '.lead', 'This page is a client')
   const inspect = vi.spyOn(keeper, 'inspect')
@@ -174,7 +174,7 @@ test('it reads nothing while it cannot be seen, and says that its keeper is clos
   expect(element.children).toHaveLength(0)
 })
 
-test('a page that has lost its session says so, and shows the rest as it was', async () => {
+test('a page that has lost its session shows that, and keeps the rest of its view', async () => {
   await keeper.queue('photos').add('resize', 'a.jpg')
   const root = await show({ view: 'queues' })
   await find(root, '.tasks > li', 'resize')

@@ -28,7 +28,7 @@ const plain = (value: unknown): unknown =>
 
 const KINDS = Object.keys(responses) as ResponseKind[]
 
-describe('what was written is read back', () => {
+describe('encoding round trips', () => {
   test('requests', () => {
     fc.assert(
       fc.property(xid, request, (id, asked) => {
@@ -90,7 +90,7 @@ describe('what was written is read back', () => {
   })
 })
 
-describe('bytes that are wrong', () => {
+describe('malformed bytes', () => {
   const survives = (read: () => unknown): void => {
     try {
       read()

@@ -70,7 +70,7 @@ const frameOf = (all: readonly Uint8Array[]) => {
 }
 
 describe('a client over a data channel', () => {
-  it('sends pieces that every browser can send, and gives whole packets however the pieces are cut', () => {
+  it('sends chunks that every browser supports, and reassembles packets however they are split', () => {
     const channel = new Channel()
     pipeOver(channel).pipe.send(frameOf(packets))
     expect(Math.max(...channel.out.map(({ length }) => length))).toBe(LIMITS.frameBytesMax)
@@ -89,7 +89,7 @@ describe('a client over a data channel', () => {
     ['a negative length', bufferOf(new Uint8Array([0xff, 0xff, 0xff, 0xff]))],
     ['text', 'hello'],
     ['a blob', new Blob(['x'])],
-  ])('is ended once by %s, and gives nothing of it to the client', (_, data) => {
+  ])('is closed once by %s, and passes none of it to the client', (_, data) => {
     const channel = new Channel()
     const { frames, ends } = pipeOver(channel)
     channel.hear(data)
@@ -97,7 +97,7 @@ describe('a client over a data channel', () => {
     expect([frames, ends.length, channel.readyState]).toEqual([[], 1, 'closed'])
   })
 
-  it('waits for a slow reader, goes on when that has read, and closes if the other side reads nothing', () => {
+  it('waits for a slow reader, resumes when it has read, and closes if the other side reads nothing', () => {
     const channel = new Channel()
     channel.bufferedAmount = LIMITS.linkBufferedBytesMax
     const { pipe, ends } = pipeOver(channel)
@@ -135,7 +135,7 @@ describe('a client over a data channel', () => {
     await client.close()
   })
 
-  it('does not close because of many answers that leave at once', () => {
+  it('does not close when many replies are sent together', () => {
     const channel = new Channel()
     channel.bufferedAmount = LIMITS.linkBufferedBytesMax
     const { pipe, ends } = pipeOver(channel)

@@ -47,14 +47,14 @@ function fullRelay(): Dialing {
   return mesh
 }
 
-test('a member with too many links says so, once for each attempt, to one that dials and to one that asks', () => {
+test('a member with too many links reports that once per attempt, both to dialling and to requesting peers', () => {
   const mesh = fullRelay()
   expect(mesh.stepArrived(id(9000), 1, 7, 0)).toEqual([{ kind: 'full', to: id(9000) }])
   expect(mesh.stepArrived(id(9000), 1, 7, 1)).toEqual([])
   expect(mesh.announced(id(10), 1, false, 0, 'observes', true)).toEqual([{ kind: 'full', to: id(10) }])
 })
 
-test('an observer that is refused tries the next relay at once, and asks who is here when it knows no other one', () => {
+test('a refused observer tries the next relay immediately, and starts discovery when it knows no other', () => {
   const mesh = new Dialing(id(5000), () => 0.5)
   mesh.statusChanged(SEEKER, 0)
   mesh.ticked(0)

@@ -37,7 +37,7 @@ describe('dialling', () => {
     expect(low.stepArrived(HIGH, 8, 1, 2).map(({ kind }) => kind)).toEqual(['close', 'accept'])
   })
 
-  it('dials again without an answer if signals reach others now, or the other one asks for it', () => {
+  it('redials an unanswered attempt when signaling is restored, or when the other member asks for it', () => {
     const signs = [
       (mesh: Dialing, now: number) => mesh.reached(now),
       (mesh: Dialing, now: number) => mesh.announced(LOW, 1, false, now, null, true),
@@ -105,7 +105,7 @@ describe('attempts', () => {
 })
 
 describe('after a failure', () => {
-  it('waits longer each time, up to a limit', () => {
+  it('backs off longer each time, up to a limit', () => {
     const mesh = new Dialing(HIGH, random)
     let now = 0
     let attempt = attemptOf(mesh.announced(LOW, 1, false, now))
@@ -143,7 +143,7 @@ describe('after a failure', () => {
     ])
   })
 
-  it('begins with short pauses again after a link that stayed open', () => {
+  it('resets the backoff after a link that stayed open', () => {
     const mesh = new Dialing(HIGH, random)
     let attempt = attemptOf(mesh.announced(LOW, 1, false, 0))
     for (let i = 0; i < 5; i++) {
@@ -155,7 +155,7 @@ describe('after a failure', () => {
     expect(dialled(mesh.ticked(25_000 + DIALING.steady + DIALING.backoffMin))).toHaveLength(1)
   })
 
-  it('waits for the longest pause after a refusal', () => {
+  it('uses the maximum backoff after a refusal', () => {
     const mesh = new Dialing(HIGH, random)
     mesh.closed(LOW, attemptOf(mesh.announced(LOW, 1, false, 0)), true, 0)
     expect(dialled(mesh.ticked(DIALING.backoffMax / 2 - 1))).toEqual([])
@@ -199,7 +199,7 @@ describe('a member that is gone', () => {
   })
 })
 
-it('announces itself from time to time', () => {
+it('announces itself periodically', () => {
   const mesh = new Dialing(HIGH, random)
   const told = (now: number) => mesh.ticked(now).some(({ kind }) => kind === 'announce')
   expect(told(0)).toBe(true)
@@ -230,7 +230,7 @@ it('announces itself rarely as an observer that is served, if many members are k
   expect(told(64)).toBeGreaterThan(50)
 })
 
-it('dials at once when signals reach others again', () => {
+it('dials immediately when signaling is restored', () => {
   const mesh = new Dialing(HIGH, random)
   mesh.closed(LOW, attemptOf(mesh.announced(LOW, 1, false, 0)), true, 0)
   expect(dialled(mesh.ticked(1000))).toEqual([])

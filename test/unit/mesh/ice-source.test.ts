@@ -6,11 +6,11 @@ afterEach(() => void vi.useRealTimers())
 const failed = vi.fn<(why: string) => void>()
 const server = (urls: string) => [{ urls }]
 
-it('gives a list as it was given', () => {
+it('returns a static list unchanged', () => {
   expect(new IceSource(server('stun:a'), failed).servers()).toEqual(server('stun:a'))
 })
 
-it('calls a function, calls it again after a minute, and gives the last answer when it throws', async () => {
+it('calls a function, calls it again after a minute, and returns the last result when it throws', async () => {
   let asked = 0
   const source = new IceSource(async () => {
     asked += 1

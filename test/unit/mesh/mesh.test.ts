@@ -170,7 +170,7 @@ it('answers no routine announcement, unless it announces itself so seldom that o
   expect(announce(50, true)).toEqual(['here to 50'])
 })
 
-it('dials a member at once that is needed for a file', async () => {
+it('immediately dials a member that is needed for a file', async () => {
   const { mesh, done, head, hear } = await page()
   mesh.statusChanged(served('leads'))
   hear({ ...head, kind: 'here', to: self, stands: 'observes' })

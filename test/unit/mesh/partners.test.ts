@@ -108,7 +108,7 @@ describe('dialling by role', () => {
     expect(kinds(mesh.ticked(2 * DIALING.askEvery))).not.toContain('askToDial')
   })
 
-  it('a member that learns now that it is an observer asks the larger voter to dial at once, because that cannot know of the need', () => {
+  it('a member that becomes an observer immediately asks the larger voter to dial, which cannot know the need', () => {
     const mesh = new Dialing(SELF, () => 0.5)
     expect(kinds(mesh.announced(HIGH, 1, false, 0, 'leads'))).not.toContain('askToDial')
     mesh.statusChanged(me(), 10)
@@ -159,7 +159,7 @@ describe('dialling by role', () => {
     expect(closed).toEqual([])
   })
 
-  it('of many observers with room only some announce it at once, and those without room seldom answer a newcomer', () => {
+  it('only some observers with spare capacity announce it immediately, and full ones rarely answer a newcomer', () => {
     const mesh = new Dialing(SELF, () => 0.5)
     mesh.statusChanged(me(), 0)
     for (let n = 0; n < 4 * DIALING.knownEnough; n++) mesh.announced(id(1000 + n), 1, false, 0, 'relays')
@@ -173,14 +173,14 @@ describe('dialling by role', () => {
     expect(kinds(mesh.announced(id(5001), 1, true, 200, 'observes'))).toContain('answer')
   })
 
-  it('a newcomer is answered by a member that knows as many others as it can', () => {
+  it('a member whose peer list is full still answers a newcomer', () => {
     const mesh = new Dialing(SELF, () => 0.5)
     mesh.statusChanged(me({ stands: 'leads', voters: [SELF] }), 0)
     for (let n = 0; n < DIALING.peersMax; n++) mesh.announced(id(1000 + n), 1, false, 0, 'observes')
     expect(kinds(mesh.announced(id(5000), 1, true, 0, 'observes'))).toContain('answer')
   })
 
-  it('a member that knows as many others as it can still learns of voters, of relays and of those that need it', () => {
+  it('a member whose peer list is full still learns of voters, relays and members that need it', () => {
     const mesh = observer()
     for (let n = 0; n < DIALING.peersMax; n++) mesh.announced(id(1000 + n), 1, false, 0, 'observes')
     mesh.announced(id(1), 1, false, 0, 'observes')
@@ -205,7 +205,7 @@ describe('dialling by role', () => {
     expect(closed(100_000)).toEqual([])
   })
 
-  it('a member has only as many connections as a browser has room for, except to other voters', () => {
+  it("a member stays within the browser's connection limit, except for links to other voters", () => {
     const mesh = new Dialing(id(5000), () => 0.5)
     mesh.statusChanged(me({ stands: 'votes', voters: [id(5000)] }), 0)
     const dials = (from: number, stands: Standing) =>
@@ -215,7 +215,7 @@ describe('dialling by role', () => {
     expect(dials(1001, 'votes')).toBe(1)
   })
 
-  it('a member announces a new role at once', () => {
+  it('a member announces a new role immediately', () => {
     const mesh = observer()
     mesh.ticked(0)
     expect(kinds(mesh.ticked(250))).not.toContain('announce')

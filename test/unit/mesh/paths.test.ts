@@ -84,7 +84,7 @@ describe('an attempt', () => {
     expect(bound).toEqual([{ dialed: true, mine: 'sha-256 AA:BB', theirs: 'sha-256 CC:DD' }])
   })
 
-  it('that fails after both sides have described themselves gives the notice NoPath once', async () => {
+  it('that fails after both descriptions were exchanged emits the notice NoPath once', async () => {
     const { say, head, introduce, notices, connections, pass } = await dialer()
     say({ ...head, kind: 'announce' })
     introduce()
@@ -105,7 +105,7 @@ describe('an attempt', () => {
     expect(notices).toEqual([])
   })
 
-  it('gives that notice again for a member that was connected meanwhile', async () => {
+  it('emits that notice again for a member that was connected meanwhile', async () => {
     const { mesh, say, head, introduce, notices, connections, pass, attempt } = await dialer()
     say({ ...head, kind: 'announce' })
     introduce()
@@ -120,7 +120,7 @@ describe('an attempt', () => {
     expect(notices.map((one) => one.split(':')[0])).toEqual(['NoPath', 'NoPath'])
   })
 
-  it('without an answer, or that the other side ended, gives the notice LinkFailed', async () => {
+  it('that is unanswered, or that the other side ended, emits the notice LinkFailed', async () => {
     const { say, head, introduce, notices, connections, pass } = await dialer()
     say({ ...head, kind: 'announce' })
     connections.at(-1)?.onclose(FAILED)
@@ -130,7 +130,7 @@ describe('an attempt', () => {
     expect(notices.map((one) => one.split(':')[0])).toEqual(['LinkFailed', 'LinkFailed'])
   })
 
-  it('that ends because the browser refuses a description gives the notice LinkFailed: no TURN server helps', async () => {
+  it('whose description the browser refuses emits the notice LinkFailed, since no TURN server would help', async () => {
     const { say, head, introduce, notices, connections } = await dialer()
     say({ ...head, kind: 'announce' })
     introduce()

@@ -72,7 +72,7 @@ async function acceptor() {
   return { made, said, seek, offer, ends, closed, time, log, channels, hear: (signal: Signal) => hear(signal) }
 }
 
-test('the number of clients is limited, and a place that becomes free is given to another one', async () => {
+test('the number of clients is limited, and a freed slot goes to another client', async () => {
   const { seek, offer, ends, said } = await acceptor()
   for (let client = 2; client < 2 + 2 * LIMITS.clientLinksMax; client++) await offer(client)
   expect(ends).toHaveLength(LIMITS.clientLinksMax)
@@ -86,7 +86,7 @@ test('the number of clients is limited, and a place that becomes free is given t
   expect(ends).toHaveLength(LIMITS.clientLinksMax + 1)
 })
 
-test('a client has one place, however often it connects, and loses it if the connection does not open', async () => {
+test('a client has one slot, however often it connects, and loses it if the connection does not open', async () => {
   const { made, offer, seek, ends, closed, time } = await acceptor()
   for (let attempt = 1; attempt <= 200; attempt++) await offer(2, { attempt })
   expect([ends.length, closed.length]).toEqual([200, 199])

@@ -41,7 +41,7 @@ const codeOf = (promise: Promise<unknown>): Promise<unknown> =>
     (error: { readonly code?: string }) => error.code ?? 'no connection',
   )
 
-test('the error tells whether no member has a place, or none answers', async () => {
+test('the error distinguishes between all members being full and none answering', async () => {
   const { made, clock, answer } = await connector()
   const code = codeOf(made.connect())
   answer('full', 1)
@@ -53,7 +53,7 @@ test('the error tells whether no member has a place, or none answers', async () 
   expect(await silent).toBe('no connection')
 })
 
-test('a member that has a place is chosen, whichever others are full', async () => {
+test('a member with a free slot is chosen, whichever others are full', async () => {
   const { made, clock, answer } = await connector()
   const code = codeOf(made.connect())
   answer('full', 1)
@@ -66,7 +66,7 @@ test('a member that has a place is chosen, whichever others are full', async () 
   expect(await code).toBe('no connection')
 })
 
-test('if another client gets the place meanwhile, connecting ends at once', async () => {
+test('connecting fails immediately if another client takes the slot meanwhile', async () => {
   const { made, clock, answer, closed } = await connector()
   const code = codeOf(made.connect())
   answer('here', 2)

@@ -80,7 +80,7 @@ export function testOptions<C>(
           expect(isNamed ? path : said).toBe(path)
         })
 
-        test('an undefined option is as one that is left out', async () => {
+        test('an undefined option is treated as omitted', async () => {
           const nothing = Object.fromEntries(names.map((key) => [key, undefined]))
           const said = await outcome(call, { ...nothing, ...needed })
           expect(said).not.toContain('BadArguments')

@@ -19,7 +19,7 @@ async function render(keeper: Keeper, component: () => null): Promise<() => Prom
 
 const until = (check: () => void): Promise<void> => act(() => vi.waitFor(check, 10_000))
 
-test('components talk, show a value while they are mounted, and send an equal one once', async () => {
+test('components exchange messages, share a value while mounted, and send an equal value only once', async () => {
   const [a, b] = [await ensemble.open(), await ensemble.open()]
   const seen: { others: readonly unknown[]; lines: unknown[]; post: (text: string) => void } = {
     others: [],

@@ -36,7 +36,7 @@ test('of two tabs with one id the second one waits, and takes the place when the
   expect(list.now).toMatchObject([{ id: 'ann', data: 'here' }])
 })
 
-test('another group is joined, and the last one left', async () => {
+test('changing the group joins the new one and leaves the old one', async () => {
   const a = await stage.keeper()
   const me = await stage.show(a, (group: string | null) => useMembership(group), 'x')
   const count = async (group: string): Promise<number> => (await stage.until(a.membership(group).members())).length

@@ -127,7 +127,7 @@ test('a job of another page shows its results as they come, and then its first f
   await page.unmount()
 })
 
-test('equal bytes that a component makes anew in each render are written once', async () => {
+test('equal bytes that a component recreates in each render are written once', async () => {
   const page = await stage.show(
     here,
     (byte: number) => {

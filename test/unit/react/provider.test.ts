@@ -70,7 +70,7 @@ test('every hook has the error in `error` if a keeper cannot be opened', async (
 
 const Theme = (): ReactNode => `${useKeeperState().state}: ${useValue('/theme', 'light')[0]}`
 
-test('the browser goes on from what a server has rendered', async () => {
+test('the browser hydrates what a server has rendered', async () => {
   const stage = new Stage()
   const keeper = await stage.keeper()
   await stage.until(keeper.create('/theme', '"dark"'))
@@ -88,7 +88,7 @@ test('the browser goes on from what a server has rendered', async () => {
   await stage.close()
 })
 
-test('a keeper that could not be opened is opened anew for the next one that needs it', async () => {
+test('a keeper that failed to open is opened again for the next consumer', async () => {
   const opened = { close: async () => undefined, addEventListener: () => undefined, state: 'connected' }
   const attempts: string[] = []
   const open = async (): Promise<Keeper> => {

@@ -30,7 +30,7 @@ function Everything(): ReactNode {
   return JSON.stringify(all)
 }
 
-test('a server renders the first state of every hook, and nothing begins there', () => {
+test('server rendering shows the initial state of every hook, and starts nothing', () => {
   expect('document' in globalThis).toBe(false)
   const page = createElement(KeeperProvider, { ensemble: 'app' }, createElement(Everything))
   const text = renderToString(page).replaceAll('&quot;', '"')
@@ -49,6 +49,6 @@ test('a server renders the first state of every hook, and nothing begins there',
 
 const Lonely = (): ReactNode => useKeeper()?.ensemble
 
-test('a hook without a provider says what is missing', () => {
+test('a hook without a provider reports what is missing', () => {
   expect(() => renderToString(createElement(Lonely))).toThrow('<KeeperProvider>')
 })

@@ -31,7 +31,7 @@ test('a task shows its progress on a page that knows only its id, and then its r
   expect(page.now).toMatchObject({ report: { state: 'done' }, result: 'hello world', isPending: false, error: null })
 })
 
-test('`error` says why a task failed, or that it does not exist', async () => {
+test('`error` reports why a task failed, or that it does not exist', async () => {
   await stage.tabs.dispatch()
   const a = await stage.keeper()
   const fail = (): never => {

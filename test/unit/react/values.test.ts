@@ -68,7 +68,7 @@ test('parts that did not change keep their identity, and without a change nothin
   expect(page.now.fonts).toBe(now.fonts)
 })
 
-test('another path shows its own value at once, and the setter of a path stays the same function', async () => {
+test('a new path shows its value immediately, and the setter of a path keeps its identity', async () => {
   const a = await stage.keeper()
   await stage.until(a.create('/x', '1'))
   await stage.until(a.create('/y', '2'))
@@ -84,7 +84,7 @@ test('another path shows its own value at once, and the setter of a path stays t
   expect(new TextDecoder().decode((await stage.until(a.getData('/x'))).data ?? undefined)).toBe('1')
 })
 
-test('a change that is refused is taken back, and the field says why', async () => {
+test('a refused change is rolled back, and the error field has the reason', async () => {
   const a = await stage.keeper()
   const page = await stage.show(a, () => useValue('/big', 'small'))
   act(() => page.now[1]('x'.repeat(2 ** 21)))
@@ -97,7 +97,7 @@ test('a change that is refused is taken back, and the field says why', async () 
   expect(page.now[2].error).toBeNull()
 })
 
-test('text is text, also where it is empty or looks like JSON', async () => {
+test('text stays text, even if it is empty or looks like JSON', async () => {
   const [a, b] = [await stage.keeper(), await stage.keeper()]
   await stage.until(a.create('/title', '12'))
   const text = await stage.show(a, () => useValue('/title', 'untitled', { as: 'text' }))
@@ -137,7 +137,7 @@ test('a change made while the session is over is written in the next one', async
   expect(page.now[0]).toBe('read')
 })
 
-test('a change is written although its component unmounts at once', async () => {
+test('a change is written although its component unmounts immediately', async () => {
   const a = await stage.keeper()
   const page = await stage.show(a, () => useValue('/last', ''))
   act(() => {

@@ -148,7 +148,7 @@ describe('after a sleep, without any code of the application', () => {
     await tabs.until(cache.close())
   })
 
-  test('a candidate that waits is one again, and so is a leader with `rejoin`; a leader without it is not', async () => {
+  test('a waiting candidate rejoins, as does a leader with `rejoin`; a leader without it does not', async () => {
     const first = new AbortController()
     const led: string[] = []
     const lead = (at: Tab, id: string, options = {}) =>

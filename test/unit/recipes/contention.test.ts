@@ -107,7 +107,7 @@ test('a cell without a value is watched, not polled', async () => {
   await tabs.until(reading)
 })
 
-test('additions of one page do not refuse one another', async () => {
+test('concurrent additions from one page do not conflict', async () => {
   const [a, b] = (await pages(2)) as [Tab, Tab]
   await tabs.until(new Counter(a, 'n').add(1))
   let frames = 0
@@ -129,7 +129,7 @@ test('work on an item may resolve with null', async () => {
 })
 
 describe('marks', () => {
-  test('are as many as are in use at once, however many objects a page makes', async () => {
+  test('are only as many as are in use concurrently, however many objects a page creates', async () => {
     const [a] = (await pages(1)) as [Tab]
     for (let i = 0; i < 20; i++) await tabs.until(new Counter(a, 'n').add(1))
     expect(await tabs.until(a.client.getEphemerals('/tk/marks'))).toHaveLength(1)
@@ -239,7 +239,7 @@ describe('a partition', () => {
     return { run, stop, shares }
   }
 
-  test('goes on with an item whose lock was lost, or taken away', async () => {
+  test('resumes an item whose lock was lost or revoked', async () => {
     const [a, b] = (await pages(2)) as [Tab, Tab]
     const log: string[] = []
     const one = member(a, 'a', log)

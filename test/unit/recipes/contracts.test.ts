@@ -31,7 +31,7 @@ describe.each(CONTRACTS)('$name', ({ run, pitfall }) => {
     await tabs.until(run(await stageOf(tabs), OURS, pitfall))
   })
 
-  test(`is broken by the naive one: ${pitfall}`, async () => {
+  test(`is violated by the naive implementation: ${pitfall}`, async () => {
     await expect(tabs.until(run(await stageOf(tabs), NAIVE, pitfall))).rejects.toThrow(pitfall)
   })
 })

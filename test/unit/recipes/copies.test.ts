@@ -79,7 +79,7 @@ describe('a cache', () => {
     expect(types.at(-1)).toBe('ready')
   })
 
-  test('may have more data than a server sends to another browser at once', async () => {
+  test('may hold more data than a server sends to another browser in one go', async () => {
     const own = await tabs.open()
     const data = new Uint8Array(1_000_000)
     await tabs.until(own.client.create('/large'))
@@ -106,7 +106,7 @@ describe('a cache', () => {
     expect((await tabs.until(waiting)).size).toBe(202)
   })
 
-  test('tells a reader that is too slow by one event that it missed some', async () => {
+  test('emits one event to a slow reader to report that it missed changes', async () => {
     const [a, b] = (await Promise.all([tabs.open(), tabs.open()])) as [Tab, Tab]
     await tabs.until(b.client.create('/m'))
     const cache = await tabs.until(new Cache(a, '/m').ready())
@@ -215,7 +215,7 @@ describe('services', () => {
     await tabs.until(provider.close())
   })
 
-  test('are found while they are offered; a provider takes them in turn, and leaves out those that fail', async () => {
+  test('are discoverable while offered; a provider picks them round-robin, and skips those that fail', async () => {
     const [a, b, c] = (await Promise.all([tabs.open(4000), tabs.open(60_000), tabs.open(60_000)])) as [Tab, Tab, Tab]
     await tabs.until(new Services(a).offer('render', { gpu: true }, { id: 'a' }))
     await tabs.until(new Services(b).offer('render', { gpu: false }, { id: 'b' }))

@@ -139,7 +139,7 @@ test('no exported class of the recipes, the queue and the client is taken for a 
   expect(classes).toBeGreaterThan(17)
 })
 
-test('whatever is read can be made JSON, and is compared, spread and cloned as before', async () => {
+test('read results can be serialized as JSON, and are compared, spread and cloned as before', async () => {
   const keeper = keeperOf(page)
   await tabs.until(keeper.create('/own', 'x', { mode: 'ephemeral' }))
   await tabs.until(keeper.locks.acquire('mine'))

@@ -29,7 +29,7 @@ test.each([
   expect(() => toJson(value)).toThrow(expect.objectContaining({ code: 'BadArguments', path: 'value' }))
 })
 
-test('what arrives usable is written as before', () => {
+test('values that survive serialization are written as before', () => {
   const usable = {
     date: new Date(0),
     url: new URL('https://example.org/'),

@@ -43,7 +43,7 @@ describe('the queue of a lock', () => {
   })
 })
 
-test('any name becomes one path element, and back', () => {
+test('any name round-trips through one path element', () => {
   for (const name of ['doc:7', 'a/b', '..', '.', 'zookeeper', 'ä 🜁', '%', 'x'.repeat(256)]) {
     const element = toNodeName('name', name)
     expect(element).not.toMatch(/\/|^\.{1,2}$|^zookeeper$/)

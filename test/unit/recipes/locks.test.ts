@@ -27,7 +27,7 @@ describe('an exclusive lock', () => {
     expect(await tabs.until((pages[0] as Locks).query())).toEqual({ held: [], pending: [] })
   })
 
-  test('has a token that grows and a guard that is refused afterwards', async () => {
+  test('has an increasing fencing token and a guard that is refused after release', async () => {
     const [a, b] = [await tabs.open(), await tabs.open()]
     const first = await tabs.until(new Locks(a).acquire('doc'))
     await tabs.until(a.client.multi([first.guard(), { op: 'create', path: '/mine' }]))
@@ -41,7 +41,7 @@ describe('an exclusive lock', () => {
     await tabs.until(second.release())
   })
 
-  test('has a token that grows, also for a page that has waited since before the lock was stolen', async () => {
+  test('has an increasing fencing token, also for a page that waited since before a steal', async () => {
     const [a, b, c] = [await tabs.open(), await tabs.open(), await tabs.open()]
     const first = await tabs.until(new Locks(a).acquire('doc'))
     const waiting = new Locks(b).acquire('doc')
@@ -52,7 +52,7 @@ describe('an exclusive lock', () => {
     expect(last.token.zxid).toBeGreaterThan(stolen.zxid)
   })
 
-  test('comes free when the session of its holder expires', async () => {
+  test('is released when the session of its holder expires', async () => {
     const [a, b] = [await tabs.open(4000), await tabs.open(60_000)]
     const hold = await tabs.until(new Locks(a).acquire('doc'))
     a.freeze()
@@ -82,7 +82,7 @@ describe('an exclusive lock', () => {
     expect(await tabs.until(locks.request('doc', { ifAvailable: true }, (got) => got === null))).toBe(false)
   })
 
-  test('is lost with the connection or only with the session, as `lossPolicy` says', async () => {
+  test('is lost with the connection or only with the session, according to `lossPolicy`', async () => {
     const a = await tabs.open()
     const locks = new Locks(a)
     const careful = await tabs.until(locks.acquire('careful'))

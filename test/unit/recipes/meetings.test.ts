@@ -14,7 +14,7 @@ const pages = (count: number, timeout = 10_000): Promise<Tab[]> =>
   Promise.all(Array.from({ length: count }, () => tabs.open(timeout)))
 
 describe('a barrier', () => {
-  test('lets pages go on that wait for it, even if it is closed again at once', async () => {
+  test('releases waiting pages, even if it is closed again immediately', async () => {
     const [a, b] = (await pages(2)) as [Tab, Tab]
     const barrier = new Barrier(a, 'start')
     await tabs.until(barrier.wait())
@@ -31,7 +31,7 @@ describe('a barrier', () => {
 })
 
 describe('a double barrier', () => {
-  test('begins with the last to enter, ends with the last to leave, and then again', async () => {
+  test('opens when the last page enters, ends when the last one leaves, and can be reused', async () => {
     const all = await pages(3)
     for (const round of [1, 2]) {
       let inside = 0
@@ -92,7 +92,7 @@ describe('a double barrier', () => {
     await tabs.until(Promise.all(attendances.map((one) => one.leave())))
   })
 
-  test('does not begin by a reconnect, nor count a member that gave up', async () => {
+  test('is not opened by a reconnect, and does not count a member that gave up', async () => {
     const [a, b, c] = (await pages(3)) as [Tab, Tab, Tab]
     const first = new DoubleBarrier(a, 'game', 2).enter({ timeout: 500 })
     await tabs.pass(100)

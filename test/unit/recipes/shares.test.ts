@@ -134,8 +134,8 @@ describe('several locks together', () => {
   })
 })
 
-describe('a lock that is taken away', () => {
-  test('is asked for first, then taken away: its guard is refused from then on', async () => {
+describe('a revoked lock', () => {
+  test('is requested first, then revoked: its guard is refused from then on', async () => {
     const [a, b] = (await pages(2)) as [Tab, Tab]
     const hold = await tabs.until(new Locks(a).acquire('doc'))
     const revoking = new Locks(b).revoke('doc', { reason: 'maintenance', grace: 1000 })
@@ -161,7 +161,7 @@ describe('a lock that is taken away', () => {
     expect(hold.signal.aborted).toBe(false)
   })
 
-  test('may be released in time, which ends the rest of the grace', async () => {
+  test('may be released in time, which ends the grace period early', async () => {
     const [a, b] = (await pages(2)) as [Tab, Tab]
     const hold = await tabs.until(new Locks(a).acquire('doc'))
     hold.asked.addEventListener('abort', () => hold.release())

@@ -36,7 +36,7 @@ describe('a counter', () => {
     expect(await tabs.until(new Counter(page as never, 'n').get())).toBe(45)
   })
 
-  test('refuses what is no whole number, before it writes', async () => {
+  test('rejects non-integers before it writes', async () => {
     const counter = new Counter(await tabs.open(), 'n')
     expect(await tabs.until(codeOf(counter.add(0.5)))).toBe('BadArguments')
     await tabs.until(counter.add(Number.MAX_SAFE_INTEGER))
@@ -70,7 +70,7 @@ describe('a cell', () => {
     expect(version).toBe(6)
   })
 
-  test('is written over one version only, and its versions go on counting after `delete`', async () => {
+  test('is overwritten only at the expected version, and its versions keep counting after `delete`', async () => {
     const page = await tabs.open()
     const cell = new Cell<number>(page, 'c')
     const first = await tabs.until(cell.set(1, { ifVersion: null }))
@@ -84,7 +84,7 @@ describe('a cell', () => {
     expect(await tabs.until(codeOf(cell.set(undefined as never)))).toBe('BadArguments')
   })
 
-  test('is written over any version with −1, as in ZooKeeper, and says which version it has then', async () => {
+  test('is overwritten at any version with −1, as in ZooKeeper, and returns the new version', async () => {
     const page = await tabs.open()
     const cell = new Cell<number>(page, 'c')
     for (const n of [1, 2, 3]) await tabs.until(cell.set(n))
@@ -142,7 +142,7 @@ describe('a countdown latch', () => {
     )
   })
 
-  test('lets pages go on that were frozen while it opened and was reset, also if an earlier build has made it', async () => {
+  test('releases pages that were frozen while it opened and was reset, even if an older build created it', async () => {
     const [a, b] = [await tabs.open(60_000), await tabs.open(60_000)]
     const [mine, theirs] = [new CountdownLatch(a, 'r', 2), new CountdownLatch(b, 'r', 2)]
     // As an earlier build has left it after one of two counts.
@@ -162,7 +162,7 @@ describe('a countdown latch', () => {
 })
 
 describe('a lease', () => {
-  test('ends by time, survives its page, and has one holder at a time', async () => {
+  test('expires after its duration, survives its page, and has one holder at a time', async () => {
     const [a, b] = [await tabs.open(4000), await tabs.open(60_000)]
     const mine = await tabs.until(new LeaseRecipe(a).obtain('printer', 5000, { holder: 'a' }))
     expect(mine).not.toBeNull()

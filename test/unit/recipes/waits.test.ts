@@ -150,7 +150,7 @@ for (const [name, wait] of HOLDING) {
   })
 }
 
-test('a page that waits again and again, each time for a short while, leaves one watch and not one for each wait', async () => {
+test('a page that waits briefly many times leaves one watch, not one per wait', async () => {
   const tab = await tabs.open()
   const listeners = new Set<unknown>()
   const getData = tab.client.getData.bind(tab.client)
@@ -212,7 +212,7 @@ test('a cache can be closed while no server answers, and calls that wait for it 
   await tabs.pass(5000)
 })
 
-test('the node of a presence goes with its signal, also if that aborts before the node exists', async () => {
+test("a presence's node is deleted on abort, even if the abort comes before the node exists", async () => {
   const [a, b] = [await tabs.open(60_000), await tabs.open(60_000)]
   const stop = new AbortController()
   const presence = await tabs.until(keepPresent(a, '/p', null, { signal: stop.signal }))

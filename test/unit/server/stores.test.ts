@@ -44,7 +44,7 @@ test('pipelined blocks after a lost race are all refused, and do not count', asy
   expect(a.logs.bytes).toBe(0)
 })
 
-test('blocks that another process has replaced are not taken for damage', async () => {
+test('blocks that another process has replaced are not mistaken for corruption', async () => {
   const store = new MemoryStore()
   const a = await start(store)
   await a.append(block(0))

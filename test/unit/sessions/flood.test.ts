@@ -67,7 +67,7 @@ test('sessions of pages that have gone count towards the limit of their replica;
   expect([refused(), refused()]).toEqual([false, true])
 })
 
-test('when a member requests sessions without end, the ensemble creates a limited number; further clients are refused, and existing sessions go on', () => {
+test('a flood of session requests is capped: new clients are refused, and existing sessions continue', () => {
   const pair = new Pair()
   const mine = pair.session(1, 1).sessionId
   const password = new Uint8Array(16)

@@ -21,7 +21,7 @@ const resume = (last: boolean): Request => ({
   last,
 })
 
-test('a client that sets its watches in very many packets ends no replica', () => {
+test('a client that sets its watches in very many packets crashes no replica', () => {
   const pair = new Pair()
   pair.connect(0, 1, 0n, new Uint8Array(16), 0, 5)
   pair.commit()
@@ -48,7 +48,7 @@ test.each(['peer', 'tcp'] as const)(
   },
 )
 
-test('what a client has authenticated as makes neither a request nor a txn too large for a link', () => {
+test("a client's identities cannot make a request or a txn too large for a link", () => {
   const pair = new Pair()
   pair.session(0, 1)
   const sizes: number[] = []

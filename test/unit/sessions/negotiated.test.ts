@@ -30,7 +30,7 @@ function numbered(pair: Pair) {
 }
 
 describe('a connection on which a client offers to number its requests', () => {
-  it('learns whether the numbering goes on; a client that offers nothing is answered as by ZooKeeper', () => {
+  it('learns whether the numbering continues; a client that offers nothing is answered as by ZooKeeper', () => {
     const pair = new Pair()
     const { sessionId, passwd, grant } = numbered(pair)
     expect(grant).toEqual({ version: 3, continued: false })

@@ -72,7 +72,7 @@ describe('order within a session', () => {
     ])
   })
 
-  it('answers pings at once', () => {
+  it('answers pings immediately', () => {
     const pair = new Pair()
     pair.session(1, 1)
     pair.ask(1, 1, [1, create('/a')], [-2, { kind: 'ping' }])
@@ -260,7 +260,7 @@ describe('connections', () => {
     expect(pair.closed.get(3)).toBe('not serving')
   })
 
-  it('are closed when bytes are no request, and other connections go on', () => {
+  it('are closed on a malformed request, and other connections continue', () => {
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 80 }), fc.boolean(), (bytes, framed) => {
         const pair = new Pair()

@@ -33,7 +33,7 @@ it('reaches the other members of its topic, and no others', async () => {
   expect(other.heard).toEqual([])
 })
 
-it('drops what is no signal', async () => {
+it('drops messages that are not signals', async () => {
   const a = await member('t3')
   const stranger = new BroadcastChannel('tabkeeper:t3')
   for (const garbage of [null, 1, 'bye', { kind: 'bye' }, new Uint8Array(9)]) stranger.postMessage(garbage)

@@ -95,7 +95,7 @@ test('a medium that is not ready does not delay the others, and calls `onreach` 
   expect(reached).toBe(1)
 })
 
-test('a medium sends only when it has joined, and is left at once if it joins too late', async () => {
+test('a medium sends only after joining, and is left immediately if it joins too late', async () => {
   const { several, ready, done } = quickAndSlow()
   const say = () => several.send({ kind: 'announce', ensemble, from: ann, incarnation: 1 })
   await several.join('t', () => undefined, ann)

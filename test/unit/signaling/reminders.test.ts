@@ -53,7 +53,7 @@ function server() {
   return { servers: new SignalServers(['ws://x'], { connect, after, random: () => 0.5 }), pass, silence, timers }
 }
 
-test('an ensemble is not founded again after its page was open for longer than a server remembers', () => {
+test('an ensemble is not created again after its page was open for longer than a server remembers', () => {
   const { servers, pass, silence, timers } = server()
   servers.report('t', 'e'.repeat(32))
   pass(8 * DAY)

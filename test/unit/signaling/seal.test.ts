@@ -44,7 +44,7 @@ async function met(): Promise<[Seal, Seal]> {
 }
 
 describe('the keys of a secret', () => {
-  it('differ by secret and by name, and are the same for the same', async () => {
+  it('differ by secret and by name, and are deterministic', async () => {
     const all = await Promise.all([
       deriveSecretKeys(bytes(7), 'room', subtle),
       deriveSecretKeys(bytes(8), 'room', subtle),
@@ -99,7 +99,7 @@ describe('a seal', () => {
     expect((await b.open(sealed)).kind).toBe('signal')
   })
 
-  it('is refused if it was cut or lengthened, or is no seal', async () => {
+  it('is refused if it was truncated or extended, or is not a seal', async () => {
     const [a, b] = await met()
     const { box, ...rest } = await made(a, announce(ann))
     const whole = fromBase64(box) as Uint8Array
@@ -132,14 +132,14 @@ describe('a seal', () => {
     expect(await seal(bob).open(await made(seal(ann), later))).toEqual({ kind: 'unknown' })
   })
 
-  it('counts once, in whatever order', async () => {
+  it('is accepted only once, in any order', async () => {
     const [a, b] = await met()
     const all = await Promise.all(Array.from({ length: 20 }, (_, i) => made(a, offer(ann, bob, i))))
     for (const one of [...all].reverse()) expect((await b.open(one)).kind).toBe('signal')
     for (const one of all) expect(await b.open(one)).toEqual({ kind: 'replayed' })
   })
 
-  it('counts only for the life of the sender and of the receiver that it was made for', async () => {
+  it('is valid only for the sender and receiver incarnations that it was made for', async () => {
     const [a, b] = await met()
     const said = await made(a, offer(ann, bob))
     const again = seal(bob)
@@ -159,7 +159,7 @@ describe('a seal', () => {
   })
 })
 
-it('each number is new once, and numbers below the window never are', () => {
+it('each number is accepted once, and numbers below the window never are', () => {
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 2000 }), { maxLength: 400 }), (numbers) => {
       const seen = new ReplayWindow()

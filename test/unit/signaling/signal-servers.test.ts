@@ -92,7 +92,7 @@ describe('signaling by servers', () => {
     await expect.poll(() => first.heard).toEqual([announce(bob)])
   })
 
-  it('drops what is no signal', async () => {
+  it('drops messages that are not signals', async () => {
     const one = await server()
     const a = await member(page(urlOf(one)), ann)
     await expect.poll(() => one.health.topics).toBe(2)
@@ -105,7 +105,7 @@ describe('signaling by servers', () => {
     await expect.poll(() => a.heard).toEqual([announce(bob)])
   })
 
-  it('lets one of two pages found an ensemble', async () => {
+  it('lets only one of two pages create an ensemble', async () => {
     const one = await server()
     const [a, b] = [page(urlOf(one)), page(urlOf(one))]
     for (const servers of [a, b]) await expect.poll(() => servers.status[0]?.open).toBe(true)
@@ -188,7 +188,7 @@ describe('a connection to a server', () => {
     return { line, sockets, timers, log, open, fire }
   }
 
-  it('waits longer after each failure, up to a limit, and begins with short pauses when the server has sent something', () => {
+  it('backs off after each failure, up to a limit, and resets the backoff when the server has sent something', () => {
     const { sockets, open, fire, timers } = stage()
     const pauses: number[] = []
     for (let i = 0; i < 9; i++) {
@@ -227,7 +227,7 @@ describe('a connection to a server', () => {
     line.end()
   })
 
-  it('reports once why the server has no place, until it has one', () => {
+  it('reports once why the server is full, until it is admitted', () => {
     const { line, log, open, fire } = stage()
     const refuse = () => {
       open().onclose?.({ code: 1013, reason: 'too many' } as never)
@@ -260,7 +260,7 @@ describe('a connection to a server', () => {
     expect(log).toEqual(['opened', 'received'])
   })
 
-  it('ends for good', () => {
+  it('closes permanently', () => {
     const { line, sockets, open, timers } = stage()
     const socket = open()
     line.end()

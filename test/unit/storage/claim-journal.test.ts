@@ -87,7 +87,7 @@ it('a fork begins with the entries of the journal, too', async () => {
   expect([parents, forked.recovered.forkedFrom?.zxid]).toEqual([[makeZxid(1, 3)], makeZxid(1, 3)])
 })
 
-it('while a journal cannot be read, no log is opened, nothing is founded, and nothing changes', async () => {
+it('while a journal is unreadable, no log is opened, no ensemble is created, and nothing changes', async () => {
   const here = pagesWithJournals()
   const only = await here.claim()
   await append(only, txn(1))
@@ -100,7 +100,7 @@ it('while a journal cannot be read, no log is opened, nothing is founded, and no
   expect(last(await here.claim())).toBe(makeZxid(1, 1))
 })
 
-it('a log that is deleted takes its journal along', async () => {
+it('deleting a log also deletes its journal', async () => {
   const here = pagesWithJournals()
   const only = await here.claim()
   await append(only, txn(1))

@@ -40,7 +40,7 @@ describe('an ensemble that is opened with a secret', () => {
     expect(await code(claim())).toBe(ensemble)
   })
 
-  it('can be opened with any secret if it was founded without one, because the first secret may have been mistyped', async () => {
+  it('accepts any secret if it was created without one, because the first secret may be mistyped', async () => {
     const { claim } = browser()
     const plain = await claim()
     await plain.release()

@@ -25,7 +25,7 @@ const databaseNames = async (databases: globalThis.IDBFactory) =>
   (await databases.databases()).flatMap(({ name }) => (identityOf('shop', name ?? '') === null ? [] : [name]))
 
 describe('claimReplica', () => {
-  it('founds an ensemble if there is no log, with the founding records in the new one', async () => {
+  it('creates an ensemble if there is no log, and writes the bootstrap records to the new log', async () => {
     const claim = await browser().claim()
     expect(claim).toMatchObject({ founded: true })
     expect(claim.recovered.entries).toEqual(bootstrapLog(claim.recovered.ensemble, claim.recovered.replica))
@@ -62,7 +62,7 @@ describe('claimReplica', () => {
     expect((await claim({ isUnused })).joinsUnused).toBe(false)
   })
 
-  it('decides that by the log of the founder, not by one that may lack entries', async () => {
+  it("decides whether it is unused from the creator's log, not from one that may lack entries", async () => {
     const { claim, databases } = browser()
     const isUnused: ClaimOptions['isUnused'] = ({ entries, replica }) =>
       entries.length === 2 && new TextDecoder().decode(entries[0]?.bytes) === String(replica)
@@ -109,7 +109,7 @@ describe('claimReplica', () => {
     expect((await claim()).recovered.replica).toBe(observer.recovered.replica)
   })
 
-  it('deletes logs that are not needed: that of a replica without its former vote at once, that of an observer after a week', async () => {
+  it('deletes unneeded logs: that of a former voter immediately, that of an observer after a week', async () => {
     vi.useFakeTimers({ toFake: ['Date'], now: Date.UTC(2026, 5, 1) })
     try {
       const { databases, claim } = browser()
@@ -177,7 +177,7 @@ describe('claimReplica', () => {
     expect(await claimIdentity({ ...TERMS, databases, locks }, { ensemble, replica })).toBeNull()
   })
 
-  it('deletes what a founder left that crashed, and founds an ensemble', async () => {
+  it('deletes the remains of a crashed creator, and creates an ensemble', async () => {
     const { claim, databases } = browser()
     const left = databaseName('shop', { ensemble: 'f'.repeat(32) as EnsembleId, replica: 5 as ReplicaId })
     ;(await openDatabase(databases, left)).close()
@@ -186,7 +186,7 @@ describe('claimReplica', () => {
     expect(await databaseNames(databases)).toEqual([databaseName('shop', claimed.recovered)])
   })
 
-  it('opens a log even if the remains of a crashed founder cannot be deleted', async () => {
+  it('opens a log even if the remains of a crashed creator cannot be deleted', async () => {
     const { claim, databases } = browser()
     const first = await claim()
     await first.release()
@@ -207,14 +207,14 @@ describe('claimReplica', () => {
     expect((await locks.query()).held).toEqual([])
   })
 
-  it("refuses 'never' if there is no log, and founds nothing", async () => {
+  it("rejects 'never' if there is no log, and creates nothing", async () => {
     const { claim, databases } = browser()
     await expect(claim({ create: 'never' })).rejects.toMatchObject({ code: 'NoNode' })
     expect(await databaseNames(databases)).toEqual([])
     expect((await claim()).founded).toBe(true)
   })
 
-  it('leaves a database of a later schema alone, and founds no other ensemble', async () => {
+  it('leaves a database of a later schema alone, and creates no other ensemble', async () => {
     const { claim, databases } = browser()
     const name = databaseName('shop', { ensemble: 'e'.repeat(32) as EnsembleId, replica: 5 as ReplicaId })
     await new Promise<void>((resolve) => {
@@ -366,7 +366,7 @@ describe('claimReplica', () => {
     await opened.discard()
   })
 
-  it('founds no other ensemble where the only log is damaged', async () => {
+  it('creates no other ensemble if the only log is damaged', async () => {
     const { claim, databases } = browser()
     const only = await claim()
     await only.log.saveSnapshot(makeZxid(0, 2), only.recovered.entries[0] as Entry, [utf8('tree')], makeZxid(0, 2))

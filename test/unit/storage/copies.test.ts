@@ -62,7 +62,7 @@ test('the next copy has another id than one that was removed', async () => {
   await release()
 })
 
-test('a copy is no log: the browser opens none in its place', async () => {
+test('a copy is never opened in place of a log', async () => {
   const { claim } = browser()
   const first = await claim()
   await first.log.keepCopy(makeZxid(3, 1), [utf8('one')])

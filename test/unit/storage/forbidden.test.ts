@@ -10,7 +10,7 @@ it('a page whose browser forbids locks is told what is forbidden, and what helps
   await expect(claim()).rejects.toMatchObject(said)
 })
 
-it('the same where it forbids databases, at once or by an event', async () => {
+it('a page gets the same explanation if databases are forbidden, synchronously or by an event', async () => {
   const { claim, databases } = browser()
   const { open } = databases
   databases.open = () => {

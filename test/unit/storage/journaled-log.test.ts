@@ -111,7 +111,7 @@ it('`writeNow` has txns on the disk when it returns, and writes nothing that mus
   expect((await open()).recovered.entries).toEqual([MARK, ...run(1, 1, 2)])
 })
 
-it('the journal is moved at once when anything but txns is written, and for a snapshot', async () => {
+it('the journal is moved immediately when anything but txns is written, and for a snapshot', async () => {
   const { open, inDatabase } = await logWithJournal()
   const { log } = await open()
   await write(log, entry(1, 1))
@@ -135,7 +135,7 @@ it('a log that is closed leaves an empty journal, so that the next worker needs 
 it.each([
   ['the disk is full', (journals: MemoryJournals) => journals.fill(150)],
   ['the browser takes the file away', (journals: MemoryJournals) => journals.takeAway()],
-])('a log goes on in IndexedDB alone when %s', async (_, happens) => {
+])('a log continues in IndexedDB alone when %s', async (_, happens) => {
   const { open, journals, inDatabase } = await logWithJournal()
   const { log } = await open()
   await write(log, ...run(1, 1, 2))

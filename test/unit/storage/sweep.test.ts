@@ -49,7 +49,7 @@ const isDeleted = (one: IdentityCandidate, by: IdentityCandidate = chosen): bool
 const retired = (shape: Shape = {}) => log(2, { config: config(3, '1,2'), last: makeZxid(3, 4), ...shape })
 
 describe('the log of a replica that has lost its vote', () => {
-  it('is deleted at once', () => {
+  it('is deleted immediately', () => {
     expect(isDeleted(retired())).toBe(true)
   })
 

@@ -104,7 +104,7 @@ it('a batch of entries is written as one record', async () => {
   expect(await db.getAllKeys('log')).toEqual([1, 4, 7].map((n) => makeZxid(1, n)))
 })
 
-it('a damaged record at the very end is removed for good, and the replica is demoted, because it may have acknowledged it', async () => {
+it('a damaged last record is dropped permanently, and the replica demoted, as it may have acked it', async () => {
   const subject = await threeRecords()
   await garble(subject, makeZxid(1, 7), flip)
   const { log, recovered } = await subject.open()
@@ -165,7 +165,7 @@ it('the incarnation is higher than ever before, even after the identity was rest
   }
 })
 
-it('a log reports once that its database was claimed anew, but not if the log was closed before', async () => {
+it('a log reports once that its database was claimed again, but not if the log was closed before', async () => {
   const subject = await onDisk()
   const first = (await subject.open()).log
   const reported: string[] = []
@@ -207,7 +207,7 @@ it('if the browser refuses one record of a write, nothing of that write is kept'
   expect((await subject.open()).recovered.entries).toEqual(run(1, 1, 9))
 })
 
-it('of a view only the visible part is stored, not the whole buffer', async () => {
+it('only the bytes of a view are stored, not its whole buffer', async () => {
   const subject = await onDisk()
   const { log } = await subject.open()
   const buffer = new Uint8Array(1_000_000)

@@ -10,12 +10,12 @@ afterEach(async () => {
   expect(tabs.problems).toEqual([])
 })
 
-describe('a queue that is deleted', () => {
+describe('deleting a queue', () => {
   beforeEach(() => {
     tabs.isInLeadersProcess = true
   })
 
-  test('is gone with all that it had, and the next task makes a new one', async () => {
+  test('removes all its data, and the next task creates a new queue', async () => {
     await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
     const other = await tabs.openQueue()
@@ -43,7 +43,7 @@ describe('a queue that is deleted', () => {
     expect(await tabs.until(queue.config())).toEqual({})
   })
 
-  test('is whole for pages that add tasks meanwhile', async () => {
+  test('leaves a consistent queue for pages that add tasks concurrently', async () => {
     await tabs.dispatch()
     const { queue } = await tabs.openQueue()
     const other = await tabs.openQueue()
@@ -65,7 +65,7 @@ describe('a queue that is deleted', () => {
   })
 })
 
-test('deadLetters gives the latest first', async () => {
+test('deadLetters returns the newest first', async () => {
   await tabs.dispatch()
   const { queue } = await tabs.openQueue()
   const slow = (): never => {

@@ -24,7 +24,7 @@ const doubles = (...inputs: readonly number[]) => inputs.map((input) => ({ name:
 
 const counts = { open: 0, done: 0, failed: 0, cancelled: 0, collected: 0 }
 
-test('a batch gives its results in the order of the items, and reports its progress', async () => {
+test('a batch returns its results in item order, and reports its progress', async () => {
   const { queue } = await queueWithWorker()
   // The last item is done first.
   const items = doubles(3, 1, 2).map((item, i) => ({ ...item, options: { delay: 2000 * (3 - i) } }))
@@ -42,7 +42,7 @@ test('a batch gives its results in the order of the items, and reports its progr
   expect(open).toEqual([...open].sort((a, b) => b - a))
 })
 
-test('a failed task rejects the result of the batch, while the others go on', async () => {
+test('a failed task rejects the result of the batch, while the other tasks continue', async () => {
   const { queue } = await queueWithWorker()
   const items = [
     ...doubles(1, -1),
@@ -61,7 +61,7 @@ test('a failed task rejects the result of the batch, while the others go on', as
   expect(await tabs.until(ends)).toEqual({ ...counts, total: 4, done: 2, failed: 1, cancelled: 1 })
 })
 
-test('waits for a batch end by their signal and their timeout', async () => {
+test('waiting for a batch can be aborted or time out', async () => {
   const { queue } = await tabs.openQueue()
   const batch = await tabs.until(queue.addAll(doubles(1, 2)))
   expect(await tabs.codeOf(batch.result({ timeout: 1000 }))).toBe('Timeout')
@@ -94,7 +94,7 @@ test('a batch is an ordinary list of handles', async () => {
   expect(await tabs.until(empty.progress())).toEqual({ ...counts, total: 0 })
 })
 
-test('no signal gets a listener for each task of a large batch, which would cost the square of their number', async () => {
+test('a large batch does not add one abort listener per task, which would take quadratic time', async () => {
   const { queue } = await queueWithWorker()
   const listeners = new Map<unknown, number>()
   const add = AbortSignal.prototype.addEventListener

@@ -41,7 +41,7 @@ test('a queue has the buckets that its tasks need, in any order in which they ar
   expect(made).toBeLessThan(70)
 })
 
-test('a queue that was deleted and is used again gets its buckets again', async () => {
+test('a deleted queue recreates its buckets when it is used again', async () => {
   tabs.isInLeadersProcess = true
   await tabs.dispatch()
   const { queue } = await openMail()
@@ -52,7 +52,7 @@ test('a queue that was deleted and is used again gets its buckets again', async 
   }
 })
 
-test('a queue gets all buckets for a schedule, and only then', async () => {
+test('a queue creates all buckets only when it has a schedule', async () => {
   await tabs.dispatch()
   const { queue } = await openMail()
   await tabs.until(queue.configure({}))
@@ -61,7 +61,7 @@ test('a queue gets all buckets for a schedule, and only then', async () => {
   expect(await bucketsOf('mail')).toBe(512)
 })
 
-test('a new dispatcher reads few queues at once: urgent ones first, then in the order in which they ask', async () => {
+test('a new dispatcher loads few queues concurrently: urgent ones first, then in request order', async () => {
   const loads = new Loads(4)
   const began: number[] = []
   const ends: (() => void)[] = []

@@ -30,7 +30,7 @@ test('JSON and bytes are stored as they are, and no other value can be mistaken 
   expect(text(toValue('input', { x: [-0] }, 100).bytes)).toBe('{"x":[-0]}')
 })
 
-test('a task whose input is more than JSON is not given to a worker without the label, and its report says so', async () => {
+test('a task with non-JSON input is not assigned to a worker without the label, and its report shows why', async () => {
   await tabs.dispatch()
   const { tab, queue } = await tabs.openQueue()
   // It has a second slot, which stays free.
@@ -54,7 +54,7 @@ test('a task whose input is more than JSON is not given to a worker without the 
   expect(await tabs.until(task.result())).toEqual(new Set(['x']))
 })
 
-test('after a checkpoint that is more than JSON, the next attempt needs a worker that can read it', async () => {
+test('after a non-JSON checkpoint, the next attempt needs a worker that can read it', async () => {
   await tabs.dispatch()
   const { tab, queue } = await tabs.openQueue()
   const checkpoints: unknown[] = []
@@ -89,7 +89,7 @@ test('a stored task of the first release gets its result, and new nonces keep th
   expect(await tabs.until(queue.handle('slow', 'stored').result())).toBe('x!')
 })
 
-test('with 32 labels of its own, a worker does not get the label of this build, and a task is refused if its input is more than JSON', async () => {
+test("a worker with 32 custom labels lacks the build's label, and a task with non-JSON input is refused", async () => {
   const { tab, queue } = await tabs.openQueue()
   const labels = Object.fromEntries(Array.from({ length: 32 }, (_, i) => [`l${i}`, true]))
   const { id } = await tabs.until(queue.worker({ slow: (text) => text }, { labels }))

@@ -55,7 +55,7 @@ test.each([
   expect(chooseWorker(workers, asked, { affinity })?.wid ?? null).toBe(wid)
 })
 
-test('of thousands of free workers only some are compared', () => {
+test('only a sample of thousands of free workers is compared', () => {
   let looked = 0
   const open = function* (): Generator<WorkerLoad> {
     for (; looked < 10_000; looked++) yield worker(`w${looked}`, { used: looked === 9 ? 0 : 1 })
@@ -71,7 +71,7 @@ test('a worker that a task avoids does not get it while another one is only busy
   expect(chooseWorker([failed], demand, { avoid: 'x' }, [failed])).toBe(failed)
 })
 
-test('if a worker goes, only its affinities move', () => {
+test('when a worker leaves, only its own affinities move', () => {
   const workers = ['x', 'y', 'z', 'v'].map((wid) => worker(wid))
   const home = (key: string, all: readonly WorkerLoad[]) => chooseWorker(all, demand, { affinity: key })?.wid
   const homes = new Set<string | undefined>()

@@ -48,7 +48,7 @@ describe.each([
     expect(ran.filter((n) => n === 2)).toHaveLength(3)
   })
 
-  test('a throttle lasts for its time', async () => {
+  test('a throttle lasts for its configured duration', async () => {
     const { queue, ran } = await page()
     const add = () => tabs.until(queue.add('double', 1, { dedup: { key: 'k', throttle: 30_000 } }))
     for (let n = 0; n < 5; n++) {
@@ -62,7 +62,7 @@ describe.each([
     expect(ran).toHaveLength(2)
   })
 
-  test('of a burst only the last task runs', async () => {
+  test('only the last task of a burst runs', async () => {
     const { queue, ran } = await page()
     for (let n = 0; n < 4; n++) {
       await tabs.until(queue.add('double', n, { delay: 1000, dedup: { key: 'k', mode: 'debounce' } }))
@@ -72,7 +72,7 @@ describe.each([
     expect(ran).toEqual([3])
   })
 
-  test('the report of a delayed task says so', async () => {
+  test('the report of a delayed task shows the delay', async () => {
     const { queue } = await page()
     const task = await tabs.until(queue.add('double', 1, { delay: 10 * MINUTE }))
     expect(await tabs.until(task.state())).toBe('delayed')
@@ -87,7 +87,7 @@ describe('a dispatcher whose clock is ahead', () => {
     ['an interval', { every: MINUTE }],
     ['an interval with a start', { every: MINUTE, start: 7 }],
     ['a cron line', { cron: '* * * * *' }],
-  ])('silences no schedule for longer than it leads, nor when its own times come: %s', async (_, times) => {
+  ])('suppresses a schedule only while it leads, not when its future timestamps are reached: %s', async (_, times) => {
     const tab = await tabs.open()
     const fast = new Dispatcher(watchQueues({ ...tab, wallTime: () => tabs.server.wall + 20 * MINUTE }), {
       onProblem: console.error,
@@ -135,7 +135,7 @@ describe('a dispatcher whose clock is ahead', () => {
 test.each([
   ['forward', HOUR],
   ['back', -HOUR],
-])('a dispatcher whose clock is set %s by an hour ends no run', async (_, by) => {
+])('a dispatcher whose clock is set %s by an hour aborts no run', async (_, by) => {
   const tab = await tabs.open()
   let ahead = 0
   const world = watchQueues({ ...tab, wallTime: () => tabs.server.wall + ahead })
@@ -156,7 +156,7 @@ test.each([
   expect(ran).toBe(1)
 })
 
-test('a dispatcher whose clock is behind that of the leader goes on while nothing is written', async () => {
+test("a dispatcher whose clock is behind the leader's keeps working while nothing is written", async () => {
   const tab = await tabs.open()
   // Browsers count fractions of a millisecond. The times of schedules must be whole ones.
   const clock = { ...tab.clock, now: () => tab.clock.now() + 0.25 }
@@ -181,7 +181,7 @@ test('a page that may not write uses its own clock', async () => {
   expect(await tabs.until(report)).toMatchObject({ state: 'delayed' })
 })
 
-describe('a time that came too early, by a clock that was ahead,', () => {
+describe('a scheduled time that fired early because a clock was ahead', () => {
   const template = newRecord('a', NO_VALUE, 'n', {})
   const nine = Date.UTC(2026, 5, 1, 9)
   const daily = newSchedule({ cron: '0 9 * * *' }, 'once', template, nine)

@@ -33,7 +33,7 @@ async function recording() {
 }
 
 describe('dependencies', () => {
-  test('are waited for, over many steps and many at once', async () => {
+  test('are awaited, both in long chains and in large numbers', async () => {
     const { queue, ran } = await recording()
     const tasks = await tabs.until(
       queue.addAll([
@@ -105,7 +105,7 @@ describe('dependencies', () => {
 })
 
 describe('a deduplication key', () => {
-  test('joins or refuses while its task has not ended', async () => {
+  test('joins or rejects a duplicate while its task is unfinished', async () => {
     const { queue, ran } = await recording()
     const first = await tabs.until(queue.add('double', 1, { delay: 1000, dedup: { key: 'k' } }))
     const second = await tabs.until(queue.add('double', 2, { dedup: { key: 'k' } }))
@@ -198,7 +198,7 @@ describe('a deduplication key', () => {
   test.each([
     ['cancelled', {}],
     ['expired', { expires: 100 }],
-  ])('belongs to the run before when the rerun that waited for it was %s', async (how, options) => {
+  ])('returns to the previous run when the pending rerun was %s', async (how, options) => {
     await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
     const work = async (n: number): Promise<number> => {
@@ -278,7 +278,7 @@ describe('a deduplication key', () => {
     expect(ran).toEqual([1, 3])
   })
 
-  test('in 60 adds of three pages at once is one task', async () => {
+  test('yields one task for 60 concurrent adds from three pages', async () => {
     const { queue, ran } = await recording()
     const pages = await Promise.all([tabs.openQueue(), tabs.openQueue(), tabs.openQueue()])
     const adding = Array.from({ length: 60 }, (_, n) =>
@@ -293,7 +293,7 @@ describe('a deduplication key', () => {
 })
 
 describe('bad input', () => {
-  test('is refused by add, which names it', async () => {
+  test('is rejected by add with the name of the argument', async () => {
     const { queue } = await tabs.openQueue()
     const wrong = [
       { group: 'a/b' },
@@ -334,7 +334,7 @@ describe('bad input', () => {
     expect(await tabs.until(later.result())).toBe(4)
   })
 
-  test('a task for which there is no worker says so', async () => {
+  test('a task reports that no worker can run it', async () => {
     const { queue } = await tabs.openQueue()
     const task = await tabs.until(queue.add('slow', 'x', { requires: { gpu: true } }))
     expect((await tabs.until(task.report())).reason).toBe('no dispatcher is in charge of this queue now')

@@ -96,7 +96,7 @@ describe('on the days when the clocks change', () => {
     ['America/Sao_Paulo', 2018],
     // From 23:00 to midnight.
     ['America/Nuuk', 2026],
-  ])('each line runs when it should in %s', (tz, year) => {
+  ])('each cron expression fires at the right times in %s', (tz, year) => {
     const days = changes(tz, year)
     expect(days).toHaveLength(2)
     const show = wallClock(tz)
@@ -117,7 +117,7 @@ describe('on the days when the clocks change', () => {
   })
 })
 
-test('a date is a line with one time', () => {
+test('a date is a cron expression that fires once', () => {
   const at = Date.UTC(2027, 5, 1, 7)
   for (const date of ['2027-06-01T09:00:00', '2027-06-01T07:00:00Z']) {
     expect(cronAfter(date, 'Europe/Vienna', at - 1)).toBe(at)
@@ -127,7 +127,7 @@ test('a date is a line with one time', () => {
   }
 })
 
-test('a line with years ends', () => {
+test('a cron expression with years stops firing after them', () => {
   const [first, last] = [Date.UTC(2027, 0, 1), Date.UTC(2028, 0, 1)]
   expect(cronAfter('0 0 0 1 1 * 2027-2028', 'UTC', 0)).toBe(first)
   expect(cronAfter('0 0 0 1 1 * 2027-2028', 'UTC', last)).toBe(0)

@@ -7,7 +7,7 @@ const worker = (slots: number, names = ['a'], labels = {}) => ({ slots, names, l
 const assigned = (state: DispatcherState, now = 1): string[] =>
   state.orders(now).assigns.map(({ id, wid }) => `${id}>${wid}`)
 
-describe('what is assigned', () => {
+describe('task assignment', () => {
   test('by priority, then in the order of arrival, to the worker with most free slots', () => {
     const state = new DispatcherState(10)
     state.worker('w1', worker(1), 0)
@@ -33,7 +33,7 @@ describe('what is assigned', () => {
     expect(assigned(state)).toEqual(['gpu>w2'])
   })
 
-  test('by turns of the groups, however many kinds of tasks one of them has', () => {
+  test('round-robin across groups, however many kinds of tasks one of them has', () => {
     const state = new DispatcherState(10)
     const kinds = Array.from({ length: 20 }, (_, i) => `kind${i}`)
     state.worker('w1', worker(12, [...kinds, 'a']), 0)
@@ -54,7 +54,7 @@ describe('what is assigned', () => {
     },
   )
 
-  test('a batch is at most 32', () => {
+  test('a batch has at most 32 assignments', () => {
     const state = new DispatcherState(10)
     state.worker('w1', worker(100), 0)
     for (let i = 0; i < 50; i++) state.record(task(`t${i}`, i + 1))
@@ -74,7 +74,7 @@ describe('what is assigned', () => {
     expect(assigned(state, 500)).toEqual(['later>w1'])
   })
 
-  test('an assignment that was refused may be made again, one of unknown outcome may not', () => {
+  test('a refused assignment may be retried, but one with an unknown outcome may not', () => {
     const state = new DispatcherState(10)
     state.worker('w1', worker(1), 0)
     state.record(task('x', 1))
@@ -85,7 +85,7 @@ describe('what is assigned', () => {
   })
 })
 
-describe('when a lease goes', () => {
+describe('when a lease is deleted', () => {
   test('the task waits until its record was read again', () => {
     const state = new DispatcherState(10)
     state.worker('w1', worker(1), 0)
@@ -100,7 +100,7 @@ describe('when a lease goes', () => {
     ])
   })
 
-  test('the record with the next attempt shows it, too, and the late notice changes nothing', () => {
+  test('a record with the next attempt also releases the task, and the late notification is ignored', () => {
     const state = new DispatcherState(10)
     state.worker('w1', worker(1), 0)
     state.record(task('x', 1))
@@ -137,7 +137,7 @@ describe('retention', () => {
     state.record(task(id, zxid, { state: 'done', mtime: 500 }))
   const collected = (state: DispatcherState, now = 20_000): string[] => state.orders(now).collects.map(({ id }) => id)
 
-  test('goes on, however many older tasks are kept because others wait for them', () => {
+  test('continues, however many older tasks are kept because others depend on them', () => {
     const state = new DispatcherState(0)
     for (let i = 0; i < 100; i++) {
       ended(state, `needed${i}`, i + 1)
@@ -176,7 +176,7 @@ describe('retention', () => {
   })
 })
 
-describe('what is cleaned up', () => {
+describe('cleanup', () => {
   test('leases of a dead worker are revoked once, then its mailbox is deleted', () => {
     const state = new DispatcherState(10)
     state.worker('w1', worker(2), 0)
@@ -193,7 +193,7 @@ describe('what is cleaned up', () => {
     expect(state.orders(6).emptyMailboxes).toEqual([])
   })
 
-  test('what a new dispatcher finds: mailboxes without a worker, and their leases', () => {
+  test('a new dispatcher cleans up orphaned mailboxes and their leases', () => {
     const state = new DispatcherState(10)
     state.lease({ wid: 'dead', id: 'x', attempt: 2 })
     state.lease({ wid: 'w1', id: 'y', attempt: 0 })

@@ -12,7 +12,7 @@ afterEach(async () => {
 })
 
 describe('dispatchers', () => {
-  test('take over from one that has frozen, and it assigns nothing any more when it goes on', async () => {
+  test('take over from a frozen one, which assigns nothing after it resumes', async () => {
     const first = await tabs.dispatch()
     const second = await tabs.dispatch()
     const { queue } = await tabs.openQueue()
@@ -36,7 +36,7 @@ describe('dispatchers', () => {
     expect([runs, await tabs.until(three.state())]).toEqual([2, 'waiting'])
   })
 
-  test('the one of the leader deposes another at once, which then waits as a candidate', async () => {
+  test("the leader's dispatcher immediately deposes another, which then waits as a candidate", async () => {
     const page = await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
     await tabs.until(queue.worker({ double: (n, { attempt }) => n * 2 + attempt }))
@@ -68,7 +68,7 @@ describe('dispatchers', () => {
     expect(lead?.ephemeralOwner).toBe(tab.client.sessionId)
   })
 
-  test('one that follows another with a fast clock goes by its own clock', async () => {
+  test('the successor of one with a fast clock uses its own clock', async () => {
     const { queue } = await tabs.openQueue()
     const first = await tabs.dispatch()
     await tabs.until(queue.worker({ double: (n) => n * 2 }))
@@ -86,7 +86,7 @@ describe('dispatchers', () => {
     expect((await tabs.until(later.report())).state).not.toBe('done')
   })
 
-  test('one whose clock is set right while it leads gives what is added afterwards its times', async () => {
+  test('one whose clock is corrected while it leads uses the corrected time for tasks added later', async () => {
     await tabs.dispatch()
     const { queue } = await tabs.openQueue()
     await tabs.until(queue.worker({ double: (n) => n * 2 }))

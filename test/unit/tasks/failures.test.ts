@@ -50,7 +50,7 @@ const ODD: Readonly<Record<string, () => unknown>> = {
   'a function': () => () => 1,
 }
 
-describe('a worker goes on after a handler', () => {
+describe('a worker survives a handler', () => {
   let tabs: QueueTabs
   beforeEach(() => {
     tabs = new QueueTabs()
@@ -88,7 +88,7 @@ describe('a worker goes on after a handler', () => {
       context.progress(ODD[kind]?.())
     }, Object.keys(ODD)))
 
-  test('that wants any kind of operation committed', () =>
+  test('that asks to commit any kind of operation', () =>
     survives((kind, context) => context.alsoCommit([ODD[kind]?.() as never]), Object.keys(ODD)))
 
   test('unless the worker itself fails: then its node is deleted, and other workers get its tasks', async () => {
@@ -144,7 +144,7 @@ describe('a failure', () => {
         ],
       },
     ],
-  ])('says of %s what was thrown, also where a Worker passes it on', (_, thrown, expected) => {
+  ])('describes what was thrown for %s, also when a Web Worker forwards it', (_, thrown, expected) => {
     const failure = failureOf(thrown)
     expect(failure).toEqual(expected)
     expect(failureOf(errorOf(failure))).toEqual(failure)

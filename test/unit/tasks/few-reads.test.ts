@@ -50,7 +50,7 @@ test('a worker reads nothing for a task, and the page that waits reads the recor
   expect(await tabs.until(both)).toEqual([2, 2, 4])
 })
 
-test('only the path of a lease belongs to a record', () => {
+test('only a lease path maps to a record path', () => {
   expect(recordOfLease(queue.lease('w', 'a.b', 3))).toBe(queue.record('a.b'))
   for (const path of [queue.mailbox('w'), queue.record('a'), queue.worker('w'), '/tk/q', '/a/b/c', '/a/x/a/w/t.0'])
     expect(recordOfLease(path)).toBe(null)

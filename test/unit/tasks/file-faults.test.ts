@@ -69,7 +69,7 @@ test('a result whose run has lost the task leaves no file', async () => {
   expect(await tabs.fileNodes(here)).toEqual([])
 })
 
-test('while no open browser has its file, a task waits, says so, and leaves its worker to others', async () => {
+test('a task whose file is in no open browser waits, reports why, and does not block its worker', async () => {
   await tabs.dispatch()
   const { here, adding, meet } = await tabs.apart()
   const ran: unknown[] = []
@@ -87,7 +87,7 @@ test('while no open browser has its file, a task waits, says so, and leaves its 
   expect(ran).toEqual(['other', { photo: expect.any(File) }])
 })
 
-test('a file that comes while the worker is offline starts the task, which no wait takes back later', async () => {
+test('a file that arrives while the worker is offline starts the task, which does not revert to waiting', async () => {
   await tabs.dispatch()
   const { here, adding, meet } = await tabs.apart()
   let runs = 0
@@ -133,7 +133,7 @@ test.each([
   expect(runs).toBe(2)
 })
 
-test('a wait for a result whose file no open browser has ends with an error that says so', async () => {
+test('waiting for a result whose file is in no open browser rejects with an explanatory error', async () => {
   await tabs.dispatch()
   const { here, adding, meet } = await tabs.apart()
   await tabs.until(adding.queue.worker({ same: (value: unknown) => value }))
@@ -200,7 +200,7 @@ test('the files of an input are deleted when its task is done, those of the resu
   expect(tabs.held).toBe(0)
 })
 
-test('a batch gives files with its results, and fetches none for its progress', async () => {
+test('a batch returns files with its results, and fetches none to report progress', async () => {
   await tabs.dispatch()
   const { queue, tab } = await tabs.page()
   await tabs.until((await tabs.page()).queue.worker({ same: (value: unknown) => value }, { slots: 4 }))

@@ -78,7 +78,7 @@ test('an input is copied when add is called', async () => {
   expect(await tabs.until((await tabs.until(adding)).result())).toBe(1)
 })
 
-test('if a file is refused, the error says where it is, and neither the task nor other files are stored', async () => {
+test('if a file is refused, the error has its path, and neither the task nor other files are stored', async () => {
   const here = await tabs.page()
   tabs.browser.store.free = 7
   const adding = here.queue.add('look', { photos: [photo(), photo()] }, { id: 'a' })
@@ -92,7 +92,7 @@ test('if a file is refused, the error says where it is, and neither the task nor
   expect(await tabs.codeOf(here.queue.handle('look', 'a').state())).toBe('NoNode')
 })
 
-test('a file of more than 1 GiB, and more files than a record can name, are refused at once', async () => {
+test('a file over 1 GiB, or more files than a record can list, is refused immediately', async () => {
   const { queue } = await tabs.page()
   const film = Object.defineProperty(new Blob(['film']), 'size', { value: 2 ** 30 + 1 })
   expect(await tabs.errorOf(queue.add('look', { film }))).toMatchObject({
@@ -136,7 +136,7 @@ test('add can be aborted while files are sent, and reports its progress', async 
   expect(await tabs.codeOf(here.queue.add('same', 1, { signal: AbortSignal.abort() }))).toBe('Aborted')
 })
 
-test('a task that joins another one sends nothing', async () => {
+test('a deduplicated task that joins another one sends no files', async () => {
   const here = await tabs.page()
   const first = await tabs.until(here.queue.add('look', photo(), { id: 'a', dedup: { key: 'k' } }))
   expect(tabs.held).toBe(1)

@@ -145,7 +145,7 @@ test('random and mutated messages never complete a task, and never make the memb
   expect((await tabs.until(queue.guests())).length).toBe(21)
 })
 
-test('a job sends its `shared` once, and its items pass a guest that fails at one of them', async () => {
+test('a job sends its `shared` once, and completes although a guest fails on one item', async () => {
   const { queue, guest } = await serve({}, { check: ({ input, result, shared }) => result === input * shared.factor })
   const objects = new Set<unknown>()
   const times: Handlers[string] = (n, { shared }) => objects.add(shared) && n * (shared as { factor: number }).factor

@@ -17,7 +17,7 @@ class Doubler extends EventTarget {
 
 const double = (n: number): number => 2 * n
 
-describe('what can only mean one thing is accepted', () => {
+describe('unambiguous handler arguments are accepted', () => {
   test.each([
     ['an instance of a class offers its methods', new Doubler()],
     ['one of a class that inherits them, too', new (class extends Doubler {})()],

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Heap } from '../../../src/tasks/dispatcher/heap.ts'
 import { fc } from '../../fast-check.ts'
 
-test('a heap gives its items in order, however pushes and pops alternate', () => {
+test('a heap pops its items in order, however pushes and pops alternate', () => {
   fc.assert(
     fc.property(fc.array(fc.oneof(fc.integer({ min: -50, max: 50 }), fc.constant(null))), (steps) => {
       const heap = new Heap<number>((a, b) => a < b)

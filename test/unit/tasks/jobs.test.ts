@@ -171,7 +171,7 @@ test('inputs are read with backpressure, and results arrive before the last one 
   expect(await tabs.until(job.progress())).toMatchObject({ open: 0, inputs: 'incomplete' })
 })
 
-test('a job whose page has died says so, and the same call completes it', async () => {
+test('a job reports that its page has died, and repeating the call completes it', async () => {
   await tabs.dispatch()
   const work = vi.fn(double)
   await tabs.until(here.queue.worker({ work }))
@@ -233,7 +233,7 @@ test('delete removes a job that runs, with its files and dead letters, and frees
   expect([await tabs.codeOf(job.progress()), await tabs.until(next.result())]).toEqual(['NoNode', [2]])
 })
 
-test('a task after a job and other tasks gets their results, also with a single slot', async () => {
+test('a task that depends on a job and other tasks gets their results, even with a single slot', async () => {
   await tabs.dispatch()
   const slow = (n: number): Promise<number> => (n < 0 ? Promise.reject(new Error('bad')) : sleep(100).then(() => n))
   const sum = async (_: unknown, { after }: TaskContext): Promise<unknown> =>
@@ -251,7 +251,7 @@ test('a task after a job and other tasks gets their results, also with a single 
   expect(await tabs.until(lenient.result())).toEqual(['TaskFailed'])
 })
 
-test('a batch gives its results as they finish, and saves unread ones from deletion', async () => {
+test('a batch yields results as they finish, and protects unread ones from deletion', async () => {
   await tabs.dispatch()
   await tabs.until(here.queue.configure({ keep: 0 }))
   await tabs.until(
@@ -268,7 +268,7 @@ test('a batch gives its results as they finish, and saves unread ones from delet
   expect([one, await file.text(), (await collect(unread.results())).items.length]).toEqual([1, 'pixels', 2])
 })
 
-test('a handler names its next attempt or declines the task, which uses no retry, and runNow ends a delay', async () => {
+test('a handler can reschedule or decline its task without using a retry, and runNow ends a delay', async () => {
   await tabs.dispatch()
   await tabs.until(here.queue.worker({ send: () => Promise.reject(new NotOnThisDevice('no GPU')) }))
   const task = await tabs.until(here.queue.add('send', { to: 'a', photo: photo() }))

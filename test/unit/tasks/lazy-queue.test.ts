@@ -81,7 +81,7 @@ test('calls with a signal keep their place among those without one', async () =>
   expect(add.mock.calls.map(([name]) => name)).toEqual(['a', 'b', 'c', 'd'])
 })
 
-test('arguments that a queue refuses at once are refused before the code has loaded', () => {
+test('synchronous argument checks also run before the lazy chunk has loaded', () => {
   const refused = (call: () => unknown, path: string) =>
     expect(call).toThrow(expect.objectContaining({ code: 'BadArguments', path }))
   refused(() => lazyQueue('a/b', {}, () => new Promise<never>(() => {})), 'name')
@@ -146,14 +146,14 @@ test.each<[string, (early: TaskQueue<AnyTasks>, signal: AbortSignal) => Promise<
   ['events', (early, signal) => early.events({ signal }).next()],
   ['result', (early, signal) => early.handle('a', 'one').result({ signal })],
   ['events of a task', (early, signal) => early.handle('a', 'one').events({ signal }).next()],
-])('a signal ends a call that waits for the code: %s', async (_, call) => {
+])('a signal aborts a call that waits for the lazy chunk: %s', async (_, call) => {
   const stop = new AbortController()
   const called = call(queue(), stop.signal)
   stop.abort()
   await expect(called).rejects.toMatchObject({ code: 'Aborted' })
 })
 
-test('a signal that is none is refused by the queue, once its code has loaded', async () => {
+test('an invalid signal is rejected by the queue once its lazy chunk has loaded', async () => {
   const adding = queue().add('a', 1, { signal: 1 as never })
   arrive()
   await expect(adding).rejects.toMatchObject({ code: 'BadArguments', path: 'signal' })

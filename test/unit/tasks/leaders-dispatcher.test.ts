@@ -83,7 +83,7 @@ test('a task that is added after a pause does not start', async () => {
   expect(await tabs.until(task.result())).toBe(2)
 })
 
-test('an assignment whose connection is lost is never sent again, because it may follow from changes that are void', async () => {
+test('an assignment is not resent after a connection loss, because it may rest on uncommitted changes', async () => {
   const { dispatcher } = await tabs.dispatch()
   const { tab, queue } = await tabs.openQueue()
   const { id } = await tabs.until(queue.worker({ double: (n) => n * 2 }))

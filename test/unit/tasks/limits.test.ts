@@ -37,7 +37,7 @@ const many = (count: number, group: string, from = 0) =>
   Array.from({ length: count }, (_, n) => ({ name: 'slow' as const, input: `${group}${n + from}`, options: { group } }))
 
 describe('groups', () => {
-  test('take turns by weight, whichever has tasks first', async () => {
+  test('take turns by weight, regardless of which has tasks first', async () => {
     const { queue, starts } = await busy(1, 100)
     await tabs.until(queue.configure({ groups: { b: { weight: 2 } } }))
     const tasks = await tabs.until(queue.addAll([...many(12, 'a'), ...many(12, 'b')]))
@@ -50,7 +50,7 @@ describe('groups', () => {
     )
   })
 
-  test('that were held do not catch up for that time', async () => {
+  test('that were blocked get no extra turns afterwards', async () => {
     const { queue, starts } = await busy(1, 100)
     await tabs.until(queue.configure({ groups: { a: { concurrency: 0 } } }))
     await tabs.until(queue.addAll([...many(20, 'a'), ...many(40, 'b')]))
@@ -76,7 +76,7 @@ describe('groups', () => {
     expect(await tabs.until(tasks[12]!.result())).toBe('held0')
   })
 
-  test('hold tasks without a group, too, whose reports say so', async () => {
+  test('also limit tasks without a group, whose reports show it', async () => {
     const { queue } = await busy(1, 100)
     await tabs.until(queue.configure({ eachGroup: { concurrency: 0 } }))
     await tabs.dispatch()
@@ -85,7 +85,7 @@ describe('groups', () => {
     expect((await tabs.until(task.report())).reason).toBe('tasks without a group are held')
   })
 
-  test('and queues have rates', async () => {
+  test('and queues have rate limits', async () => {
     const { queue, starts } = await busy(20, 10)
     await tabs.until(queue.configure({ eachGroup: { rate: { limit: 2, per: 1000 } } }))
     await tabs.dispatch()
@@ -104,7 +104,7 @@ describe('groups', () => {
 })
 
 describe('the queue', () => {
-  test('is paused and resumed by one write, says so, and limits how many tasks run', async () => {
+  test('is paused and resumed by one write, reports its state, and limits concurrency', async () => {
     const { queue, starts, most } = await busy(8, 200)
     await tabs.dispatch()
     await tabs.until(queue.pause())
@@ -119,7 +119,7 @@ describe('the queue', () => {
     expect(most()).toBe(3)
   })
 
-  test('that is full still gives the handle of a task that it has', async () => {
+  test('still returns the handle of an existing task when it is full', async () => {
     const { queue } = await busy(1, 100)
     await tabs.until(queue.configure({ maxPending: 1, paused: true }))
     await tabs.dispatch()
@@ -149,7 +149,7 @@ describe('the queue', () => {
     expect(await tabs.until((await tabs.until(queue.add('slow', 'more'))).result())).toBe('more')
   })
 
-  test('takes any number of tasks one after the other, however few may wait', async () => {
+  test('accepts any number of tasks sequentially, however low maxPending is', async () => {
     await tabs.dispatch({ keep: 3 })
     const { queue } = await tabs.openQueue()
     await tabs.until(queue.worker({ double: (n) => n * 2 }))
@@ -177,7 +177,7 @@ describe('the queue', () => {
     await tabs.until(Promise.all(added))
   })
 
-  test('answers a call of drained that came before there was a dispatcher', async () => {
+  test('resolves a drained() call that was made before there was a dispatcher', async () => {
     const { queue } = await tabs.openQueue()
     const drained = queue.drained()
     await tabs.pass(500)
@@ -190,7 +190,7 @@ describe('the queue', () => {
     await tabs.until(again)
   })
 
-  test('ends a call of drained by its timeout even without a connection', async () => {
+  test('times out a drained() call even without a connection', async () => {
     const { tab, queue } = await tabs.openQueue()
     tabs.fate = () => 'cut before'
     tab.cut()
@@ -213,7 +213,7 @@ describe('the queue', () => {
     expect(starts.slice(0, 80).filter(({ text }) => text === 'a').length).toBeGreaterThan(35)
   })
 
-  test('names what is wrong with a limit', async () => {
+  test('explains why a limit is invalid', async () => {
     const { queue } = await tabs.openQueue()
     const bad = [
       { concurrency: -1 },

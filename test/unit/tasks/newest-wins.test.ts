@@ -84,7 +84,7 @@ describe('no attempt begins after a newer task was added', () => {
   })
 })
 
-test('a task that was replaced while it ran gets no further attempt, not even by hand', async () => {
+test('a task that was replaced while running is not retried, not even manually', async () => {
   const tabs = new QueueTabs()
   await tabs.dispatch()
   const { tab, queue } = await tabs.openQueue()

@@ -33,7 +33,7 @@ test('tasks of equal priority run in the order of the calls, whatever their ids'
   expect(ran).toEqual(inputs)
 })
 
-test('so do those of one turn that have to read before they are added', async () => {
+test('tasks added in one turn keep their call order even if they need a read first', async () => {
   tabs.isInLeadersProcess = true
   tabs.lag = () => tabs.draw() * 100
   const { queue } = await tabs.openQueue()
@@ -92,7 +92,7 @@ test('inputs and options are read when the call is made', async () => {
   expect(await tabs.until(batch.result())).toEqual([new Uint8Array([1]), new Uint8Array([1])])
 })
 
-test('options that contradict each other are named, once', async () => {
+test('conflicting options are reported once', async () => {
   const warning = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
   const { queue } = await tabs.openQueue()
   const wrong = [
@@ -113,7 +113,7 @@ test('options that contradict each other are named, once', async () => {
   warning.mockRestore()
 })
 
-test('events tell each change once, however quickly they follow each other', async () => {
+test('events report each change once, however quickly changes follow each other', async () => {
   tabs.isInLeadersProcess = true
   await tabs.dispatch()
   const { queue } = await tabs.openQueue()
@@ -175,7 +175,7 @@ describe('an ordered group', () => {
     }
   })
 
-  test('does not go with more than one task at a time', async () => {
+  test('rejects a concurrency above 1', async () => {
     const { queue } = await tabs.openQueue()
     const wrong = { ordered: true, concurrency: 2 }
     expect(await tabs.errorOf(queue.configure({ eachGroup: wrong }))).toMatchObject({

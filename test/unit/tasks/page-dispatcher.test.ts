@@ -13,7 +13,7 @@ afterEach(async () => {
   vi.restoreAllMocks()
 })
 
-test('a page that could not dispatch begins again while its session lives, and says in the console why', async () => {
+test('a page that failed to dispatch retries while its session lives, and logs the reason', async () => {
   const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
   const { queue, tab } = await tabs.openQueue()
   await tabs.until(queue.worker({ double: (n) => 2 * n }))
@@ -29,7 +29,7 @@ test('a page that could not dispatch begins again while its session lives, and s
   await tabs.until(stop())
 })
 
-test('of many pages only the first in line follows the queues, and the next one when it has gone', async () => {
+test('only the first page in line watches the queues, and the next one takes over when it leaves', async () => {
   const start = vi.spyOn(Dispatcher.prototype, 'start')
   const { queue } = await tabs.openQueue()
   await tabs.until(queue.worker({ double: (n, { attempt }) => 2 * n + attempt }))

@@ -48,7 +48,7 @@ describe('a worker that is far from the dispatcher', () => {
     expect(tabs.prefetchedBy(member)).toHaveLength(1)
   })
 
-  test('gets no more than it can do in a moment, however late its task is', async () => {
+  test('prefetches only a short amount of work, however overdue its current task is', async () => {
     const member = await tabs.join()
     await tabs.add(5000)
     await tabs.addAll(20, 50)
@@ -65,7 +65,7 @@ describe('a worker that is far from the dispatcher', () => {
     expect(tabs.startedIds).toEqual(['long', 'urgent', 'next'])
   })
 
-  test('commits the results that end while a commit is in flight together', async () => {
+  test('batches the results that finish while a commit is in flight', async () => {
     const { queue } = await tabs.join({ slots: 9 })
     const batch = await tabs.until(queue.addAll([100, ...Array(8).fill(110)].map((input) => ({ name: 'work', input }))))
     await tabs.until(batch.result())
@@ -91,7 +91,7 @@ describe('a prefetched task', () => {
     expect(tabs.startedIds).toEqual(['long', 'next'])
   })
 
-  test('is given back after a second, which is no attempt, and is not prefetched there again', async () => {
+  test('is returned after a second without counting an attempt, and is not prefetched there again', async () => {
     const { member, next } = await behindLongTask(3000)
     await tabs.pass(1050)
     expect(tabs.prefetchedBy(member)).toEqual([])
@@ -212,7 +212,7 @@ describe('a prefetched task', () => {
 })
 
 describe('nothing is prefetched', () => {
-  test('in a queue with limits, but for maxPending', async () => {
+  test('in a queue with limits other than maxPending', async () => {
     const member = await tabs.join()
     await tabs.until(tabs.queue.configure({ rate: { limit: 100, per: 1000 } }))
     await tabs.addAll(3, 600)
@@ -238,7 +238,7 @@ describe('nothing is prefetched', () => {
   )
 })
 
-test('a RunRight lasts for a second after an answered write', async () => {
+test('a RunRight is valid for a second after an acknowledged write', async () => {
   const { tab, worker } = await tabs.join({}, 2000)
   const right = new RunRight(tab, paths, worker.id)
   await tabs.until(right.obtain())
@@ -251,7 +251,7 @@ test('a RunRight lasts for a second after an answered write', async () => {
   await tabs.until(right.end())
 })
 
-test('a worker that closes gives its right back, so that the queue can be deleted', async () => {
+test('a closing worker releases its RunRight, so that the queue can be deleted', async () => {
   const member = await tabs.join()
   expect(tabs.mailboxOf(member)).toEqual(['own'])
   await tabs.until(member.worker.close())

@@ -37,7 +37,7 @@ test('a task is known from its first proposal to its end', () => {
   expect(state.factsOf('t')).toBeNull()
 })
 
-test('what was read does not take the place of what is newer', async () => {
+test('a stale read does not overwrite newer state', async () => {
   const { state, prepared } = facts()
   let answer: (found: null) => void = () => undefined
   const read = (): Promise<null> =>
@@ -55,13 +55,13 @@ test('what was read does not take the place of what is newer', async () => {
   expect(state.factsOf('t')).toBeNull()
 })
 
-test('a change of a task that was made before is to be read', () => {
+test('a change to a task that was created earlier requires a read', () => {
   const { prepared } = facts()
   const later = change('setData', 7, { data: encodeRecord(record), version: 1 })
   expect(prepared.learn([later])).toEqual([later])
 })
 
-test('a node that is made and deleted in one transaction was never there', () => {
+test('a node that is created and deleted in one transaction is ignored', () => {
   const { state, prepared } = facts()
   const worker = { path: queue.worker('w') }
   prepared.learn([change('create', 5, worker), change('delete', 5, worker)])

@@ -55,7 +55,7 @@ describe('a task', () => {
     })
   })
 
-  test('is retried as its policy says, then fails with what was thrown last', async () => {
+  test('is retried according to its policy, then fails with the last error', async () => {
     await tabs.dispatch()
     const { queue } = await tabs.openQueue()
     const attempts: number[] = []
@@ -151,7 +151,7 @@ describe('a task', () => {
 })
 
 describe('adding', () => {
-  test('the same id twice is adding once; an id of another kind of task is refused', async () => {
+  test('the same id twice adds one task; the id of another kind of task is refused', async () => {
     await tabs.dispatch()
     const { queue } = await tabs.openQueue()
     let runs = 0
@@ -170,7 +170,7 @@ describe('adding', () => {
     expect(runs).toBe(1)
   })
 
-  test('the same id twice in one turn is adding once, too', async () => {
+  test('the same id twice in one turn also adds one task', async () => {
     const { tab, queue } = await tabs.openQueue()
     const multi = tab.client.multi.bind(tab.client)
     let transactions = 0

@@ -57,7 +57,7 @@ function slowly() {
 }
 
 describe('where a quota is enforced', () => {
-  test('a result that is too large fails its attempt, instead of being written again for ever', async () => {
+  test('an oversized result fails its attempt instead of being rewritten forever', async () => {
     await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
     const refused = refusals(tab.client)
@@ -70,7 +70,7 @@ describe('where a quota is enforced', () => {
     expect(await tabs.until(small.result())).toHaveLength(100)
   })
 
-  test('if there is no room for the failure either, it waits, and the worker goes on', async () => {
+  test('if the failure exceeds the quota too, its write waits and the worker continues', async () => {
     await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
     const refused = refusals(tab.client)
@@ -92,7 +92,7 @@ describe('where a quota is enforced', () => {
     expect(await tabs.until(next.result())).toBe('next')
   })
 
-  test('a task that is cancelled while its failure waits for room frees its worker', async () => {
+  test('cancelling a task whose failure waits for quota frees its worker', async () => {
     await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
     const { slow, end } = slowly()
@@ -110,7 +110,7 @@ describe('where a quota is enforced', () => {
     expect(worker.running).toBe(0)
   })
 
-  test('a worker that closes gives back what it has no room to complete', async () => {
+  test('a closing worker returns the tasks that it cannot complete within the quota', async () => {
     await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
     const { slow, end } = slowly()
@@ -124,7 +124,7 @@ describe('where a quota is enforced', () => {
     expect(await tabs.until(task.state())).toBe('waiting')
   })
 
-  test('a worker closes although it has no room even to give its task back, which another gets later', async () => {
+  test('a worker closes even if the quota prevents returning its task, which another worker gets later', async () => {
     await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
     const slow = () => new Promise<string>(() => {})
@@ -148,7 +148,7 @@ describe('where a quota is enforced', () => {
     expect(await tabs.until(task.result())).toBe('x')
   })
 
-  test('tasks that cannot be ended or added for lack of room wait for some, and hold up no others', async () => {
+  test('tasks that cannot be ended or added within the quota wait for space, and block no others', async () => {
     await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
     const slow = async (): Promise<string> => {
@@ -174,7 +174,7 @@ describe('where a quota is enforced', () => {
     expect((await tabs.until(queue.stats())).done).toBeGreaterThan(100)
   })
 
-  test('a dispatcher that has no room for a lease reports that, and tries again after a pause', async () => {
+  test('a dispatcher reports a lease that exceeds the quota, and retries after a delay', async () => {
     const { tab: leader } = await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
     await tabs.until(queue.worker({ double: (n) => n * 2 }))
@@ -193,7 +193,7 @@ describe('where a quota is enforced', () => {
     expect(await tabs.until(task.result())).toBe(42)
   })
 
-  test('statistics for which there is no room do not end a term', async () => {
+  test("statistics that exceed the quota do not end the dispatcher's term", async () => {
     const { tab: leader } = await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
     await tabs.until(queue.add('slow', 'x'))

@@ -52,7 +52,7 @@ describe('a rate book', () => {
     )
   })
 
-  test('goes on after a dispatcher of an earlier build, which has a token bucket, without a burst', () => {
+  test('takes over from the token bucket of an older dispatcher without a burst', () => {
     const rate = { limit: 10, per: 1000 }
     const book = new RateBook()
     // It was empty at 5000.
@@ -87,7 +87,7 @@ describe('a rate book', () => {
     expect(new TextDecoder().decode(data)).toBe('{}')
   })
 
-  test('replaces times of a clock that was ahead by now, and stores that', () => {
+  test('clamps timestamps from a fast clock to the current time, and stores the correction', () => {
     const rate = { limit: 1, per: 1000 }
     const [before, after] = [new RateBook(), new RateBook()]
     before.take('a', rate, 9_000_000)
@@ -131,7 +131,7 @@ describe('one start a minute', () => {
     expect(Math.max(...gaps)).toBeLessThanOrEqual(MINUTE + 2000)
   })
 
-  test('goes on after a dispatcher whose clock was a day ahead', async () => {
+  test('continues after a dispatcher whose clock was a day ahead', async () => {
     const { queue } = await tabs.openQueue()
     let ran = 0
     await tabs.until(queue.worker({ double: () => ++ran }, { slots: 10 }))

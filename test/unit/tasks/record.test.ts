@@ -66,7 +66,7 @@ describe('a task record', () => {
     }
   })
 
-  test('names the argument that is wrong', () => {
+  test('names the invalid argument', () => {
     expect(codeOf(() => toValue('input', 'x'.repeat(2000), 1000))).toBe('TooLarge input')
     expect(codeOf(() => toValue('input', () => 1, 1000))).toBe('BadArguments input')
     const none = toValue('input', undefined, 0)

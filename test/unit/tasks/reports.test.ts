@@ -15,7 +15,7 @@ afterEach(async () => {
   expect(tabs.problems).toEqual([])
 })
 
-test('a handler and the report name the worker that runs the task', async () => {
+test('a handler and the report identify the worker that runs the task', async () => {
   await tabs.dispatch()
   const { tab, queue } = await tabs.openQueue()
   const slow = async (_: string, { worker }: TaskContext): Promise<string> => {
@@ -93,7 +93,7 @@ describe('what a handler reports', () => {
     expect(() => contexts[1]!.progress(() => 1)).toThrow(/progress is a function/)
   })
 
-  test('comes as events of the task and of the queue', async () => {
+  test('is emitted as task and queue events', async () => {
     await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
     const stop = new AbortController()
@@ -144,7 +144,7 @@ describe('what a handler reports', () => {
   })
 })
 
-test('an event for a failed task that is retried says that it waits', async () => {
+test('the event for a failed task that is retried has the waiting state', async () => {
   await tabs.dispatch()
   const { queue } = await tabs.openQueue()
   const seen: string[] = []
@@ -217,7 +217,7 @@ describe('a signal', () => {
     }
   })
 
-  test('that has aborted before refuses a worker', async () => {
+  test('that is already aborted prevents a worker from opening', async () => {
     const { queue } = await tabs.openQueue()
     const opening = queue.worker({ slow: (text) => text }, { signal: AbortSignal.abort() })
     expect(await tabs.codeOf(opening)).toBe('Aborted')
@@ -240,7 +240,7 @@ describe('a signal', () => {
     expect((await tabs.until(tab.client.getChildren('/tk/q/q/w'))).children).toEqual([])
   })
 
-  test('has no listener any more when its worker has ended', async () => {
+  test('has no listeners left after its worker has ended', async () => {
     const { queue } = await tabs.openQueue()
     const { signal } = new AbortController()
     const worker = await tabs.until(queue.worker({ slow: (text) => text }, { signal }))
@@ -250,7 +250,7 @@ describe('a signal', () => {
 })
 
 describe('a timeout', () => {
-  test('of a run in a frozen page is enforced, and the page gets no other task before it goes on', async () => {
+  test('of a run in a frozen page is enforced, and the page gets no other task until it resumes', async () => {
     tabs.isInLeadersProcess = true
     await tabs.dispatch()
     const [frozen, other] = [await tabs.openQueue(60_000), await tabs.openQueue()]
@@ -321,7 +321,7 @@ describe('the page of a worker', () => {
     return { page, worker, task, reasons, messages, queue }
   }
 
-  test('gives back its tasks when it is frozen, and gets tasks again when it goes on', async () => {
+  test('returns its tasks when it is frozen, and gets tasks again when it resumes', async () => {
     const { page, worker, task, reasons, messages } = await open('keep')
     page.become('frozen')
     await tabs.pass(300)
@@ -333,7 +333,7 @@ describe('the page of a worker', () => {
     expect([worker.slots, await tabs.until(task.state())]).toEqual([2, 'running'])
   })
 
-  test('gives back its tasks when it is frozen while its worker closes', async () => {
+  test('returns its tasks when it is frozen while its worker closes', async () => {
     const { page, worker, task, reasons } = await open('keep')
     const closed = worker.close()
     await tabs.pass(200)
@@ -343,7 +343,7 @@ describe('the page of a worker', () => {
     expect([reasons, await tabs.until(task.state())]).toEqual([['Closing'], 'waiting'])
   })
 
-  test('takes no more tasks, or gives them back, when it is hidden, as whenHidden says', async () => {
+  test('stops taking tasks or returns them when it is hidden, according to whenHidden', async () => {
     const paused = await open('pause')
     paused.page.become('hidden')
     const more = await tabs.until(paused.queue.add('slow', 'y'))

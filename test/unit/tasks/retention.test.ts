@@ -26,7 +26,7 @@ function end(state: DispatcherState, count: number, now: number, more: Partial<T
   }
 }
 
-describe('unless it is configured, a queue keeps', () => {
+describe('by default, a queue keeps', () => {
   test('all results of the last five minutes, and then the latest 1000', () => {
     const state = new DispatcherState(null)
     end(state, 2400, 1000)
@@ -36,7 +36,7 @@ describe('unless it is configured, a queue keeps', () => {
     expect(state.stats()).toMatchObject({ done: 1000 })
   })
 
-  test('less of them where they are large, but never less than the latest 1000, nor those of the last ten seconds', () => {
+  test('fewer results if they are large, but always the latest 1000 and those of the last ten seconds', () => {
     const state = new DispatcherState(null)
     end(state, 2400, 1000, { bytes: RECENT_BYTES / 2000 })
     expect(deleted(state, 0)).toEqual([])
@@ -46,7 +46,7 @@ describe('unless it is configured, a queue keeps', () => {
     expect(deleted(large, 20_000)).toHaveLength(500)
   })
 
-  test('cancelled tasks with files for five minutes only, because files may take much room', () => {
+  test('cancelled tasks with files for only five minutes, because files may take much space', () => {
     const state = new DispatcherState(null)
     end(state, 5, 1000, { state: 'cancelled', keepsFiles: true })
     end(state, 5, 2000, { state: 'cancelled' })
@@ -71,7 +71,7 @@ describe('unless it is configured, a queue keeps', () => {
   })
 })
 
-test('a result stays while a task that waited for it has not ended, whatever happens to that one', () => {
+test('a result is kept until the task that depends on it has ended, whatever happens to that task', () => {
   const ends: readonly RecordState[] = ['done', 'failed', 'cancelled']
   for (let seed = 1; seed <= 100; seed++) {
     let random = seed

@@ -40,7 +40,7 @@ async function recording() {
 }
 
 describe('dead letters that are retried together', () => {
-  test('do not run before those that they wait for', async () => {
+  test('do not run before their dependencies', async () => {
     const { queue, bad, add, drain } = await recording()
     bad.add('z')
     // The ids sort the other way round.
@@ -53,7 +53,7 @@ describe('dead letters that are retried together', () => {
     expect(await drain()).toEqual(['z begins', 'z ends', 'm begins', 'm ends', 'a begins', 'a ends'])
   })
 
-  test('fail again with those that they wait for, and can be retried once more', async () => {
+  test('fail again with their dependencies, and can be retried once more', async () => {
     const { queue, bad, add, drain, lettersOf } = await recording()
     bad.add('z')
     await add('z')
@@ -80,7 +80,7 @@ describe('dead letters that are retried together', () => {
     expect(await drain()).toEqual(['z begins', 'z ends', 'a begins', 'a ends'])
   })
 
-  test('of one key do not run at the same time: only the latest is retried', async () => {
+  test('with the same key do not run concurrently: only the latest is retried', async () => {
     const { queue, bad, add, drain, lettersOf } = await recording()
     for (const id of ['d', 'c', 'b', 'a']) {
       bad.add(id)
@@ -95,7 +95,7 @@ describe('dead letters that are retried together', () => {
   })
 })
 
-describe('a failed task that is retried by hand', () => {
+describe('a failed task that is retried manually', () => {
   test('waits for tasks that were retried before it, and not for those that stay failed', async () => {
     const { queue, bad, add, drain } = await recording()
     bad.add('x').add('y')
@@ -152,7 +152,7 @@ describe('a failed task that is retried by hand', () => {
     await drain()
   })
 
-  test('is refused while one of its key runs, although the rerun that had the key was cancelled', async () => {
+  test('is refused while a task with its key runs, even if the rerun that held the key was cancelled', async () => {
     const { tab, queue, bad, add, drain } = await recording()
     bad.add('old')
     const old = await add('old', { dedup: { key: 'k' } })
@@ -194,7 +194,7 @@ describe('a failed task that is retried by hand', () => {
   )
 })
 
-describe('a cancelled task that is retried by hand', () => {
+describe('a cancelled task that is retried manually', () => {
   test('runs with its input, and the run that was cancelled cannot complete it', async () => {
     const { queue, seen, add, drain } = await recording()
     const waits = await add('waits', { delay: 60_000 })
@@ -223,7 +223,7 @@ describe('a cancelled task that is retried by hand', () => {
   })
 })
 
-test('a list may wait for an item that joined a task by its key', async () => {
+test('an addAll item may depend on an item that was deduplicated into an existing task', async () => {
   const { queue, add, drain } = await recording()
   await add('there', { dedup: { key: 'k' } })
   const tasks = await tabs.until(

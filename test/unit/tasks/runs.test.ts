@@ -14,7 +14,7 @@ afterEach(async () => {
 })
 
 describe('a run', () => {
-  test('goes on when the worker gets a list of leases that was read before the run began', async () => {
+  test('continues when the worker receives a lease list that was read before the run began', async () => {
     await tabs.dispatch()
     const tab = await tabs.open()
     let late: Promise<void> = Promise.resolve()
@@ -57,7 +57,7 @@ describe('a run', () => {
     expect(runs).toBe(1)
   })
 
-  test('that was cancelled and goes on cannot complete another task with the same id', async () => {
+  test('that continues after cancellation cannot complete another task with the same id', async () => {
     await tabs.dispatch({ keep: 0 })
     const { queue } = await tabs.openQueue()
     const ends: (() => void)[] = []
@@ -194,7 +194,7 @@ describe('a run', () => {
     expect((contexts[1] as TaskContext).token.zxid).toBeGreaterThan((contexts[0] as TaskContext).token.zxid)
   })
 
-  test('of a session that expired ends: its signal aborts, its worker says so', async () => {
+  test('of an expired session ends: its signal aborts, and its worker reports it', async () => {
     await tabs.dispatch()
     const { tab, queue } = await tabs.openQueue()
     const contexts: TaskContext[] = []
@@ -214,7 +214,7 @@ describe('a run', () => {
     expect(await tabs.codeOf(worker.ended)).toBe('SessionExpired')
   })
 
-  test('that kills its page again and again fails in the end', async () => {
+  test('that repeatedly crashes its page eventually fails', async () => {
     await tabs.dispatch()
     const { queue } = await tabs.openQueue()
     const task = await tabs.until(queue.add('slow', 'poison', { maxCrashes: 1 }))

@@ -102,7 +102,7 @@ test.each([
   expect(ran).toBeGreaterThanOrEqual(9)
 })
 
-test('overlap: skip never runs two tasks of a schedule at a time, and goes on after each of them', async () => {
+test('overlap: skip never runs two tasks of a schedule concurrently, and continues after each', async () => {
   await tabs.dispatch()
   const { queue, seen } = await busy(3500)
   await tabs.until(queue.schedule('s', { every: 1000 }, { name: 'double', input: 1, overlap: 'skip' }))
@@ -137,7 +137,7 @@ test.each<[MissedTimes, number]>([
   expect(seen.ran).toBe(expected)
 })
 
-test('maxPending holds for schedules, too, and times without room count as missed', async () => {
+test('maxPending also applies to schedules, and times when the queue is full count as missed', async () => {
   await tabs.dispatch()
   const { queue } = await tabs.openQueue()
   await tabs.until(queue.configure({ maxPending: 5 }))
@@ -166,7 +166,7 @@ test.each([
   expect(await tabs.errorOf(refused)).toMatchObject({ code: 'BadArguments', path })
 })
 
-test('timezone is another name for tz, and a cron line may have a start', async () => {
+test('timezone is an alias of tz, and a cron schedule may have a start', async () => {
   await tabs.dispatch()
   const { queue } = await tabs.openQueue()
   const times = { cron: '0 9 * * *', timezone: 'Europe/Vienna', start: Date.UTC(2040, 6, 1, 8) }

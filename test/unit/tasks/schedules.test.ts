@@ -77,7 +77,7 @@ describe('times', () => {
     ['every', { every: 5 }],
     ['every', { every: Number.NaN }],
     ['start', { every: 1000, start: Number.NaN }],
-  ])('%s is named where it is wrong: %j', (path, when) => {
+  ])('an invalid %s is named in the error: %j', (path, when) => {
     expect(() => newSchedule(when, undefined, template, at('2026-01-01T00:00Z'))).toThrow(
       expect.objectContaining({ code: 'BadArguments', path }),
     )
@@ -160,7 +160,7 @@ describe('a schedule', () => {
   test.each([
     ['waits for a worker that is gone', false],
     ['runs', true],
-  ])('with overlap: skip and another task than before, where the earlier one %s', async (_, runs) => {
+  ])('with overlap: skip whose task is changed, where the earlier task %s', async (_, runs) => {
     await tabs.dispatch()
     const { queue } = await tabs.openQueue()
     const ran: number[] = []
@@ -181,7 +181,7 @@ describe('a schedule', () => {
     expect([cancelled, waiting]).toEqual([runs ? 0 : 1, 0])
   })
 
-  test('that was deleted says so even if the reply was lost', async () => {
+  test('reports that it was deleted even if the reply was lost', async () => {
     tabs.plain = true
     const { queue } = await tabs.openQueue()
     await tabs.until(queue.schedule('tick', { every: 1000 }, { name: 'double', input: 7 }))
@@ -202,7 +202,7 @@ describe('a schedule', () => {
     ['an interval', { every: 60_000 }, 6],
     ['an interval with a start', { every: 60_000, start: 1_700_000_000_000 }, 6],
     ['a cron line', { cron: '* * * * *' }, 6],
-  ])('said again and again with the same times neither puts off nor repeats any: %s', async (_, times, least) => {
+  ])('that is set repeatedly with the same times neither delays nor repeats a run: %s', async (_, times, least) => {
     await tabs.dispatch({ keep: 0 })
     const { queue } = await tabs.openQueue()
     let ran = 0

@@ -20,7 +20,7 @@ async function queueWith(options: TaskQueueOptions<Jobs>): Promise<TaskQueue<Job
   return new TaskQueue<Jobs>(await tabs.open(10_000), 'q', options)
 }
 
-test('an input that does not fit is refused by add and by schedule, which say where', async () => {
+test('add and schedule reject an input that fails the schema, and report the path', async () => {
   const queue = await queueWith({
     schemas: { double: { in: small }, slow: { in: z.object({ file: z.array(z.string()) }) } },
   })
@@ -76,14 +76,14 @@ test('a task whose input the schema of one page refuses goes to another page, an
   expect(ran).toEqual([])
 })
 
-test('what is no schema is refused, and the error names it', () => {
+test('an invalid schema is rejected, and the error names it', () => {
   const world = {} as never
   expect(() => new TaskQueue<Jobs>(world, 'q', { schemas: { double: { out: {} } } as never })).toThrow(
     expect.objectContaining({ code: 'BadArguments', path: 'schemas.double.out' }),
   )
 })
 
-test('a schema sees the input as it arrives, by add and by the worker', async () => {
+test('a schema validates the deserialized input, both in add and in the worker', async () => {
   const seen = z.object({ when: z.iso.datetime(), tags: z.set(z.string()), bytes: z.instanceof(Uint8Array) })
   const queue = await queueWith({ schemas: { slow: { in: seen } } })
   await tabs.dispatch()
@@ -93,7 +93,7 @@ test('a schema sees the input as it arrives, by add and by the worker', async ()
   expect(await tabs.until(task.result())).toEqual({ ...input, when: '1970-01-01T00:00:00.000Z' })
 })
 
-test('a schema that only fits the value before it is sent lets it pass, with a warning', async () => {
+test('an input that matches its schema only before serialization is accepted with a warning', async () => {
   const warning = vi.spyOn(console, 'warn').mockImplementation(() => {})
   const queue = await queueWith({ schemas: { slow: { in: z.date() } } })
   for (let i = 0; i < 2; i++) await tabs.until(queue.add('slow', new Date(0) as never))

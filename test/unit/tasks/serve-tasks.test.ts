@@ -135,7 +135,7 @@ test('files and large bytes are posted separately; a page of an earlier build ge
   expect(said.slice(2)).toMatchObject([why('result.photo'), why('progress.photo')])
 })
 
-test('a Web Worker that closes itself tells its page', () => {
+test('a Web Worker that closes itself notifies its page', () => {
   const { said } = scope()
   const close = vi.fn()
   vi.stubGlobal('close', close)

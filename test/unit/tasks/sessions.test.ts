@@ -98,7 +98,7 @@ test('tasks are added, and followed, in the next session as in the first', async
   expect(states.at(-1)).toBe('done')
 })
 
-test('a wait for results goes on in the next session, with its timeout, and ends when there is none', async () => {
+test('a wait for results continues in the next session with its timeout, and ends if there is none', async () => {
   const { page, queue, sleep } = await openPage()
   const { queue: other } = await tabs.openQueue()
   const batch = await tabs.until(queue.addAll([1, 2].map((input) => ({ name: 'double', input }))))

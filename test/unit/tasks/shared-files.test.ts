@@ -56,7 +56,7 @@ test('a call that is aborted does not disturb another one with the same Blob', a
   expect([await aborted, await tabs.until(task.result())]).toEqual(['Aborted', 'pixels'])
 })
 
-test('a file that a task begins to use while the maintenance is about to delete it stays', async () => {
+test('a file is kept if a task starts using it just as maintenance is about to delete it', async () => {
   await tabs.dispatch()
   const maintaining = await tabs.page()
   maintaining.tab.host.startMaintenance()
@@ -225,7 +225,7 @@ test.each([false, true])(
   },
 )
 
-test('the end of the session of the replica, which the page survives, is not blamed on a task', async () => {
+test("a task is not blamed when the replica's session ends and the page survives", async () => {
   await tabs.dispatch()
   const sessions = [await tabs.open(), await tabs.open()]
   const tab = await tabs.browser.tab(TODAY, {

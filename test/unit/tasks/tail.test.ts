@@ -63,7 +63,7 @@ describe('a task that is late', () => {
     expect([tabs.mailboxOf(owner), tabs.mailboxOf(helper)]).toEqual([['own'], ['own']])
   })
 
-  test('takes further tasks away from its worker only while that is silent', async () => {
+  test('keeps further tasks from its worker only while that worker is silent', async () => {
     const { owner, task } = await lateTask()
     await tabs.pass(10)
     owner.tab.freeze()
@@ -85,7 +85,7 @@ describe('a task that is late', () => {
     expect([await tabs.until(task.result()), tabs.starts.length]).toEqual([owner.worker.id, 1])
   })
 
-  test('does not fail by a speculative run, which is tried three times', async () => {
+  test('is not failed by a speculative run, which is tried three times', async () => {
     const { owner, helper, task } = await lateTask()
     helper.fails = true
     expect(await tabs.until(task.result())).toBe(owner.worker.id)

@@ -10,7 +10,7 @@ const task = (): TaskRecord => newRecord('resize', NO_VALUE, 'nonce', {})
 const stored = (record: TaskRecord): TaskRecord => decodeRecord(encodeRecord(record))
 const why = 'its schema has no "size"'
 
-test('a record names the workers that cannot do the task, for good or until their next edition', () => {
+test('a record lists the workers that are unfit for the task, permanently or until their next edition', () => {
   const once = unfitRecord(task(), { worker: 'a', why })
   const twice = stored(unfitRecord(once, { worker: thisEdition('b', { edition: 3 }), why: 'offline' }))
   expect(twice).toMatchObject({ state: 'wait', attempt: 2, fails: 0, crashes: 0, delay: 0 })
@@ -29,7 +29,7 @@ test('a record names the workers that cannot do the task, for good or until thei
   expect(decodeWorker(encodeWorker(offer))).toMatchObject(offer)
 })
 
-test('the names stay after a failed attempt, and go once the task is done or is retried by hand', () => {
+test('the list survives a failed attempt, and is cleared when the task is done or retried manually', () => {
   const unfit = unfitRecord(task(), { worker: 'a', why })
   const failed = failedRecord(unfit, 'b/x.1', { name: 'Error', message: 'no' }, true, 0)
   expect(stored(failed).unfit).toEqual([{ worker: 'a', why }])
@@ -37,7 +37,7 @@ test('the names stay after a failed attempt, and go once the task is done or is 
   expect(stored(doneRecord(unfit, 'b/x.1', NO_VALUE)).unfit).toBeUndefined()
 })
 
-test('a worker that gets the task again gives it back for longer each time', () => {
+test('a worker that gets the task again returns it with a growing delay', () => {
   let record = task()
   const delays = Array.from({ length: 8 }, () => {
     record = unfitRecord(record, { worker: 'a', why })

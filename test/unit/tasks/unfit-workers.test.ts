@@ -102,7 +102,7 @@ function runFleet({ workers, tasks, retry, seed }: Fleet) {
   return { failed, attempts, took: now }
 }
 
-test('tabs that fail everything at once cost few tasks, in random fleets', () => {
+test('tabs that fail every task immediately cause few task failures, in random fleets', () => {
   for (let seed = 1; seed <= 40; seed++) {
     const good = 1 + (seed % 4)
     const bad = 1 + (seed % 3)
@@ -118,7 +118,7 @@ test('tabs that fail everything at once cost few tasks, in random fleets', () =>
   }
 })
 
-test('where tasks fail at each worker alike, all workers stay busy', () => {
+test('all workers stay busy when tasks fail equally on every worker', () => {
   for (const fails of [0.1, 0.3, 0.5, 0.9, 1]) {
     const workers = Array.from({ length: 8 }, () => ({ fails, after: 1000 }))
     const { took } = runFleet({ workers, tasks: 800, retry: 0, seed: 5 })

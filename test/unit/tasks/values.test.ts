@@ -86,7 +86,7 @@ const { value: anything } = fc.letrec<{ value: unknown }>((tie) => ({
   ),
 }))
 
-test('the quick check never takes another value for JSON, and ends soon for a value that contains itself', () => {
+test('the fast check never mistakes another value for JSON, and terminates quickly on circular values', () => {
   fc.assert(
     fc.property(anything, (value) => {
       if (!isPlainJson(value)) return
@@ -181,7 +181,7 @@ describe.each(Object.entries(WAYS))('a value as %s', (_, carry) => {
     ['.later is a Promise', { later: Promise.resolve(1) }],
     ['.known.a is a WeakMap', { known: new Map([['a', new WeakMap()]]) }],
     ['[0] cannot be read', [revoked()]],
-  ])('%s: refused, with its place', (what, value) => {
+  ])('%s: rejected with its path', (what, value) => {
     expect(() => carry(value)).toThrow(what)
     expect(() => carry(value)).toThrow(expect.objectContaining({ code: 'BadArguments' }))
   })

@@ -49,7 +49,7 @@ interface Task {
   wid: string | null
 }
 
-test.each([1, 2, 3, 4])('a watch tells a dispatcher the same as the leader does: seed %i', async (seed) => {
+test.each([1, 2, 3, 4])('a watch gives a dispatcher the same information as the leader does: seed %i', async (seed) => {
   tabs = new QueueTabs(seed)
   tabs.lag = () => tabs.draw() * 20
   const { client } = await tabs.open()

@@ -103,7 +103,7 @@ test('a handler that ignores its signal keeps its slot until it ends, for a minu
   expect(await tabs.until(next.result())).toBe('next')
 })
 
-test('a handler of a cancelled task that never ends gives its slot free after a minute', async () => {
+test('the handler of a cancelled task that never ends releases its slot after a minute', async () => {
   const { queue } = await tabs.openQueue()
   const slow = (text: string): Promise<string> | string => (text === 'next' ? text : new Promise(() => {}))
   await tabs.until(queue.worker({ slow }))
@@ -117,7 +117,7 @@ test('a handler of a cancelled task that never ends gives its slot free after a 
   expect(warnings).toMatchObject([expect.stringContaining(task.id)])
 })
 
-test('a handler that heeds its signal has its slot free at once, without a warning', async () => {
+test('a handler that honours its signal releases its slot immediately, without a warning', async () => {
   const { queue } = await tabs.openQueue()
   await tabs.until(
     queue.worker({
@@ -133,7 +133,7 @@ test('a handler that heeds its signal has its slot free at once, without a warni
   expect(warnings).toEqual([])
 })
 
-test('idle Web Workers end after a minute, but for one', async () => {
+test('all idle Web Workers but one terminate after a minute', async () => {
   const page = await tabs.openQueue()
   const shop = new Workshop(page)
   shop.takes = 1000
@@ -149,7 +149,7 @@ test('idle Web Workers end after a minute, but for one', async () => {
   expect(shop.alive).toBe(4)
 })
 
-test('a Web Worker that an earlier task has broken is no failure of the next one; its own error is', async () => {
+test('a task does not fail because an earlier task broke its Web Worker, but does fail on its own error', async () => {
   const page = await tabs.openQueue()
   const shop = new Workshop(page)
   shop.takes = 1000
@@ -166,7 +166,7 @@ test('a Web Worker that an earlier task has broken is no failure of the next one
   })
 })
 
-test('the only tab, whose Web Worker could not be loaded for a while, does its tasks after that', async () => {
+test('the only tab runs its tasks after its Web Worker temporarily failed to load', async () => {
   const page = await tabs.openQueue()
   const shop = new Workshop(page)
   const worker = await tabs.until(page.queue.worker(shop.start, { slots: 3 }))
@@ -186,7 +186,7 @@ test('the only tab, whose Web Worker could not be loaded for a while, does its t
   expect(worker.slots).toBe(3)
 })
 
-test('loading a Web Worker takes nothing of the time of a task', async () => {
+test("the time to load a Web Worker does not count towards a task's timeout", async () => {
   const page = await tabs.openQueue()
   const shop = new Workshop(page)
   Object.assign(shop, { loads: 9000, takes: 3000 })
@@ -196,7 +196,7 @@ test('loading a Web Worker takes nothing of the time of a task', async () => {
   await tabs.until((await tabs.until(page.queue.addAll(items))).result())
 })
 
-test('what a handler throws while its page is being left is no failure, unless the page stays', async () => {
+test('a handler error during page unload does not count as a failure, unless the page stays', async () => {
   const { tab } = await tabs.openQueue()
   const changes = new EventTarget()
   let staying: Promise<void> | null = null

@@ -4,7 +4,7 @@ import { TestEnsemble } from '../../../src/testing/index.ts'
 const ensemble = new TestEnsemble()
 afterEach(() => ensemble.close())
 
-test('keepers of a test talk to each other, share values, and leave', async () => {
+test('test keepers exchange messages, share values, and leave', async () => {
   const [here, there] = [await ensemble.open(), await ensemble.open()]
   const [room, other] = [here.channel<string, number>('room'), there.channel<string, number>('room')]
   const heard: unknown[] = []
@@ -100,7 +100,7 @@ test('an offer without functions is its payload, as before', async () => {
   expect(await there.services.get('render')).toEqual({ gpu: true })
 })
 
-test('bad input is refused at once, by name', async () => {
+test("bad input is rejected immediately, with the argument's name", async () => {
   const keeper = await ensemble.open()
   expect(() => keeper.channel('')).toThrow(expect.objectContaining({ code: 'BadArguments', path: 'name' }))
   const room = keeper.channel('room')

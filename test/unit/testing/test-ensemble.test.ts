@@ -49,7 +49,7 @@ test('a task of one keeper runs on another one, with files', async () => {
 })
 
 describe('a crash', () => {
-  test('ends what the keeper held, and its tasks run again', async () => {
+  test('releases what the keeper held, and its tasks run again', async () => {
     const [here, there] = await two()
     const hold = await there.locks.acquire('file')
     await there.membership('room').join('there', { id: 'there' })
@@ -84,7 +84,7 @@ describe('fake timers', () => {
     expect(await (await here.queue<Jobs>('jobs').add('double', 21)).result()).toBe(42)
   })
 
-  test('move the time of the ensemble', async () => {
+  test("advance the ensemble's clock", async () => {
     const [here] = await two()
     vi.useFakeTimers()
     let runs = 0
@@ -115,7 +115,7 @@ describe('fake timers', () => {
   })
 })
 
-test('an endless loop of calls lets the test runner go on', async () => {
+test('an endless loop of calls does not block the test runner', async () => {
   const [here] = await two()
   let continues = true
   const loop = (async () => {
@@ -126,7 +126,7 @@ test('an endless loop of calls lets the test runner go on', async () => {
   await loop
 })
 
-test('keepers can be closed, and the ensemble, which begins anew then', async () => {
+test('keepers and the ensemble can be closed, after which the ensemble starts fresh', async () => {
   const [here, there] = await two()
   await here.create('/mine', 'x', { mode: 'ephemeral' })
   await there.create('/kept', 'x')

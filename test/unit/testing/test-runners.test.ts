@@ -18,7 +18,7 @@ test("a task is added while Jest's fake timers also hold back microtasks", async
   expect(await task.result()).toBe(42)
 })
 
-test('a task takes a File of happy-dom, whose objects do not tell their kind', async () => {
+test('a task accepts a happy-dom File, whose objects do not expose their type', async () => {
   const { Blob, File } = new Window()
   vi.stubGlobal('Blob', Blob)
   vi.stubGlobal('File', File)

@@ -12,7 +12,7 @@ const drain = (queue: FrameQueue): Uint8Array[] => {
 const message = (length: number, fill = 1): Uint8Array => new Uint8Array(length).fill(fill)
 
 describe('framing', () => {
-  it('splits messages into frames of the allowed size, whether they are given at once or drawn from a stream', () => {
+  it('splits messages into frames of the allowed size, whether passed whole or pulled from a stream', () => {
     const group = fc.record({ lengths: fc.array(fc.integer({ min: 1, max: 700 })), drawn: fc.boolean() })
     fc.assert(
       fc.property(fc.array(group), fc.integer({ min: 80, max: 400 }), (groups, frameBytesMax) => {
@@ -41,7 +41,7 @@ describe('framing', () => {
     expect(drain(queue)).toHaveLength(1)
   })
 
-  it('refuses what is no framing, and messages above the limit', () => {
+  it('rejects invalid framing, and messages above the limit', () => {
     const refused = (...bytes: number[]) =>
       expect(() => new Assembler().take(new Uint8Array(bytes))).toThrow(DecodeError)
     // An empty frame, a header that is cut, an empty piece, and two pieces that are cut.

@@ -25,7 +25,7 @@ afterAll(() => {
   if (native !== undefined) Object.defineProperty(ArrayBuffer.prototype, 'transfer', native)
 })
 
-test('only a large buffer that the bytes have to themselves is freed', () => {
+test('a buffer is freed only if it is large and not shared with other bytes', () => {
   const all = [new Uint8Array(5000), new Uint8Array(5001).subarray(1), new Uint8Array(100)]
   all.forEach(free)
   expect(all.map(({ length }) => length)).toEqual([0, 5000, 100])

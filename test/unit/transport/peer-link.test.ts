@@ -118,7 +118,7 @@ describe('a peer link', () => {
     expect([a.sent, b.received]).toEqual([7, 7])
   })
 
-  it('keeps messages, and the end of the link, until there is a listener', async () => {
+  it('buffers messages and the close event until there is a listener', async () => {
     const [a, b] = await pair()
     a.send([ping(1)])
     await Promise.resolve()
@@ -128,7 +128,7 @@ describe('a peer link', () => {
     expect(await new Promise((resolve) => (b.onclose = (...end) => resolve(end)))).toEqual(['bye', false])
   })
 
-  it('draws from a stream only as fast as the link sends', async () => {
+  it('pulls from a stream only as fast as the link sends', async () => {
     const waiting: (() => void)[] = []
     let slow = false
     const [a] = await pair(memoryLinkPair({ schedule: (go) => (slow ? waiting.push(go) : queueMicrotask(go)) }))

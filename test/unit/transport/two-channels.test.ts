@@ -77,7 +77,7 @@ function receivedBy(link: IntroducingLink): string[] {
   return received
 }
 
-describe('a snapshot on its way', () => {
+describe('a snapshot in transit', () => {
   it('delays neither heartbeats nor introductions', async () => {
     const [connection, a, b] = await pair()
     const received = receivedBy(b)
@@ -124,7 +124,7 @@ const anySending: fc.Arbitrary<Sending> = fc.oneof(
   }),
 )
 
-describe('megabytes for a peer that lacks them', () => {
+describe('megabytes of catch-up data for a peer', () => {
   it('do not delay heartbeats, whether they are one message or many', async () => {
     for (const [count, length] of [
       [1, 2_000_000],
@@ -205,7 +205,7 @@ describe('two channels', () => {
     }
   })
 
-  it('keep what overtakes the end of the handshake on another channel', async () => {
+  it('buffer messages that overtake the end of the handshake on another channel', async () => {
     const connection = new Connection()
     const files = memoryLinkPair()
     const [opening, other] = [0, 1].map((i) => {

@@ -35,7 +35,7 @@ test('all ephemeral nodes end with their session, even if a txn cannot list them
   expect(restored.digest).toBe(machine.state.digest)
 })
 
-test('thousands of sessions that end at once do not hold up their leader', () => {
+test('thousands of sessions that end together do not stall their leader', () => {
   const machine = new Machine()
   const sessions = Array.from({ length: 4000 }, (_, at) => BigInt(at + 1) as SessionId)
   const password = new Uint8Array(16)
@@ -151,7 +151,7 @@ test('a reply larger than the limit for all replies is remembered alone', () => 
   expect([again?.error, again?.outcomes.length]).toEqual([0, ops.length])
 })
 
-test('a numbering that begins anew does not know its numbers from before', () => {
+test('a restarted numbering forgets its earlier request numbers', () => {
   const machine = Machine.numbering()
   machine.numbered(1, create('/a'))
   machine.applyAll()

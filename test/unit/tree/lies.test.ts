@@ -58,7 +58,7 @@ it('a txn that no correct leader makes stops no replica, and a snapshot taken af
   )
 })
 
-it('bytes that are no txn change nothing, and later txns are applied', () => {
+it('bytes that are not a valid txn change nothing, and later txns are applied', () => {
   const server = new Server()
   const { digest } = server
   expect(server.apply(makeZxid(1, 1), new Uint8Array([1, 2, 3]))).toEqual([])

@@ -123,7 +123,7 @@ describe('prepare', () => {
     expect(machine.ask({ kind: 'reap', path: '/c', czxid, mzxid }).body.kind).toBe('error')
   })
 
-  it('makes a txn of any bytes', () => {
+  it('accepts arbitrary bytes without throwing', () => {
     const machine = Machine.withSessions()
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
@@ -160,7 +160,7 @@ it('refuses a sequential node whose number would be negative, and sort before th
 })
 
 describe('txns', () => {
-  it('reject bytes that are none', () => {
+  it('reject malformed bytes', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), (bytes) => {
         try {

@@ -15,13 +15,13 @@ function machineWith(nodes: number, size = 100): Machine {
 const buffersOf = ({ state: { tree } }: Machine, nodes: number): readonly ArrayBufferLike[] =>
   Array.from({ length: nodes }, (_, at) => tree.get(`/${at}`)?.data?.buffer ?? new ArrayBuffer(0))
 
-test('data keeps the memory of its txn only until some thousand others were written', () => {
+test('data retains the buffer of its txn only until a few thousand others were written', () => {
   const buffers = buffersOf(machineWith(5000), 5000)
   expect(buffers.slice(0, 900).every(({ byteLength }) => byteLength === 100)).toBe(true)
   expect(buffers.at(-1)?.byteLength).toBeGreaterThan(100)
 })
 
-test('the memory of txns that large data keeps is limited', () => {
+test('the txn memory that large data retains is limited', () => {
   const size = 10_000
   const buffers = buffersOf(machineWith(3000, size), 3000)
   const foreign = new Set(buffers.filter(({ byteLength }) => byteLength !== size))

@@ -33,7 +33,7 @@ function take(machine: Machine, kind: string, i: number): void {
 }
 
 describe('snapshot', () => {
-  it('has the state at the time of the call, however its chunks are read while txns go on', () => {
+  it('has the state at the time of the call, however its chunks are read while txns continue', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 30 }), fc.array(step, { maxLength: 30 }), (before, between) => {
         const machine = grown()

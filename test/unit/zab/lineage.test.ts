@@ -25,14 +25,14 @@ const FOUNDED = z(0, 2)
 /** Two epochs of one leader: its log ends at 2:3. */
 const common: Lineage = [start(1, 10, FOUNDED), start(2, 11, z(1, 5))]
 
-describe('two logs part', () => {
-  it('nowhere, if one is the beginning of the other', () => {
+describe('two logs diverge', () => {
+  it('nowhere, if one is a prefix of the other', () => {
     const longer = withEpoch(common, start(3, 12, z(2, 7)))
     expect(partingPoint({ lineage: common, last: z(2, 3) }, { lineage: longer, last: z(3, 1) })).toBe(z(2, 3))
     expect(partingPoint({ lineage: longer, last: z(3, 1) }, { lineage: common, last: z(2, 7) })).toBe(z(2, 7))
   })
 
-  it('where an epoch was given twice', () => {
+  it('where an epoch number was used twice', () => {
     const restored: Lineage = [start(1, 10, FOUNDED), start(2, 20, z(1, 4))]
     expect(partingPoint({ lineage: common, last: z(2, 3) }, { lineage: restored, last: z(2, 9) })).toBe(z(1, 4))
   })
@@ -42,7 +42,7 @@ describe('two logs part', () => {
     expect(partingPoint({ lineage: common, last: z(2, 3) }, { lineage: other, last: z(1, 1) })).toBe(FOUNDED)
   })
 
-  it('nowhere that is known, if an earlier build has led', () => {
+  it('at no known point, if an older build has led', () => {
     expect(partingPoint({ lineage: [], last: z(2, 3) }, { lineage: common, last: z(2, 9) })).toBe(z(2, 3))
     const unknown: Lineage = [start(1, 10, FOUNDED), start(2, 0, null)]
     expect(partingPoint({ lineage: common, last: z(2, 3) }, { lineage: unknown, last: z(2, 9) })).toBe(z(2, 3))

@@ -118,7 +118,7 @@ function outcome(subject: Subject, message: Message): string {
   return [...result, ...(after === before ? [] : [`→ ${after}`])].join('; ')
 }
 
-test.each(Object.keys(STATES))('%s: takes messages in their turn, and refuses all others by name', (state) => {
+test.each(Object.keys(STATES))('%s: accepts expected messages, and refuses all others by name', (state) => {
   const make = STATES[state] as () => Subject
   for (const message of Object.values(MESSAGES)) {
     const result = outcome(make(), message)
