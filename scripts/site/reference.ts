@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Application, Converter, type TypeDocOptions } from 'typedoc'
@@ -8,15 +8,9 @@ import { top } from './contents.ts'
 const ENTRIES = ['index', 'react', 'inspector', 'testing', 'inline-worker', 'node', 'cloudflare']
 const importOf = (entry: string): string => (entry === 'index' ? 'tabkeeper' : `tabkeeper/${entry}`)
 
-const INTRODUCTION = `Start at [Keeper](tabkeeper/classes/Keeper.md), which opens an ensemble and has the tree, the
-recipes and the queues. Its options are [KeeperOpenOptions](tabkeeper/interfaces/KeeperOpenOptions.md).
-Tasks and jobs are in [TaskQueue](tabkeeper/classes/TaskQueue.md), and the error codes are in
-[Errors](../docs/guides/errors.md).
-`
-
 /**
  * Writes the API reference as Markdown into `folder`/api, from the declarations that the package
- * ships. `work` is a folder for temporary files. Throws if TypeDoc reports an error or a dead link.
+ * ships. `work` is a folder for temporary files. Throws on a dead link or a missing docstring.
  */
 export async function writeReference(folder: string, work: string): Promise<void> {
   const lib = fileURLToPath(new URL('lib', top))
@@ -39,14 +33,19 @@ export async function writeReference(folder: string, work: string): Promise<void
     tsconfig,
     out: join(folder, 'api'),
     docsRoot: folder,
-    readme: 'none',
+    readme: fileURLToPath(new URL('reference.md', import.meta.url)),
+    mergeReadme: true,
     logLevel: 'Warn',
     skipErrorChecking: true,
     disableSources: true,
     excludeExternals: true,
     excludeProtected: true,
     sort: ['source-order'],
-    validation: { notExported: false, invalidLink: true },
+    validation: { notExported: false, invalidLink: true, notDocumented: true },
+    requiredToBeDocumented: ['Function', 'Class', 'Interface', 'TypeAlias', 'Variable', 'Method', 'Accessor'],
+    jsDocCompatibility: { defaultTag: false },
+    navigation: { includeFolders: false, includeGroups: true },
+    expandParameters: true,
     useCodeBlocks: true,
     hideBreadcrumbs: true,
     parametersFormat: 'table',
@@ -61,7 +60,6 @@ export async function writeReference(folder: string, work: string): Promise<void
     app.validate(project)
     await app.generateOutputs(project)
   }
-  if (project === undefined || app.logger.hasErrors()) throw new Error('TypeDoc has reported the errors above.')
-  const index = join(folder, 'api/index.md')
-  writeFileSync(index, readFileSync(index, 'utf8').replace('\n## ', `\n${INTRODUCTION}\n## `))
+  if (project === undefined || app.logger.hasErrors() || app.logger.hasWarnings())
+    throw new Error('TypeDoc has reported the problems above.')
 }

@@ -7,8 +7,13 @@
 export interface WorkerEnvironment {
   /** The Durable Object namespace of the class `Ensemble`. */
   readonly ENSEMBLES: {
+    /** Returns the id of the Durable Object with this name. */
     idFromName(name: string): unknown
-    get(id: never): { fetch(url: string, init: object): Promise<unknown> }
+    /** Returns a stub of that Durable Object. */
+    get(id: never): {
+      /** Passes a request to the Durable Object. */
+      fetch(url: string, init: object): Promise<unknown>
+    }
   }
 }
 

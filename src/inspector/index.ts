@@ -61,7 +61,7 @@ function check(element: Element, keeper: Keeper, options: InspectorOptions): voi
  * It reads only the data that it shows, and nothing while it is not visible.
  *
  * @param element - The element to which the inspector is appended. Its existing content remains.
- * @throws `KeeperError` `BadArguments` for an invalid argument or an unknown option.
+ * @throws `KeeperError` with `BadArguments` for an invalid argument or an unknown option.
  */
 export function showInspector(element: Element, keeper: Keeper, options: InspectorOptions = {}): Inspector {
   check(element, keeper, options)

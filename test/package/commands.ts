@@ -8,6 +8,7 @@ import { freePorts, HOST } from '../../bench/free-ports.ts'
 import { blocksOf } from '../documents.ts'
 import { run } from './run.ts'
 import { Shell } from './shell.ts'
+import { checkSite } from './site.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
 const TEST = 'test/package/commands.ts'
@@ -92,6 +93,7 @@ async function inAClone(start: string, folder: string): Promise<void> {
   }
   if (!readFileSync(join(folder, 'dist-demo/index.html'), 'utf8').includes('content="wss://signal.example.org"'))
     throw new Error('The built demo does not name its signaling server.')
+  await checkSite(join(folder, 'dist-demo'), `${folder}-browser`)
 }
 
 /** Rejects with what a command printed that did not do what its document says. */

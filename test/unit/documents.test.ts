@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { errorPage } from '../../scripts/error-page.ts'
+import { CONTENTS } from '../../scripts/site/contents.ts'
 import { ERROR_CODES } from '../../src/base/errors.ts'
 import { COPIED_FROM, codeBlocks } from '../documents.ts'
 
@@ -56,6 +57,15 @@ test('every link of a document leads to an existing file of the project, and to 
       .map(([link]) => `${document}: ${link}`),
   )
   expect(broken).toEqual([])
+})
+
+test("every document is in the site's table of contents", () => {
+  const listed = Object.values(CONTENTS).flat()
+  expect(below('docs', '.md').filter((path) => !listed.includes(path) && !/decisions\/\d/.test(path))).toEqual([])
+})
+
+test('no @throws begins with a brace, after which API Extractor garbles the declarations', () => {
+  expect(below('src', '.ts').filter((path) => read(path).includes('@throws {'))).toEqual([])
 })
 
 test('every file that a document names exists', () => {

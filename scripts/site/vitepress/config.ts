@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs'
-import { defineConfig } from 'vitepress'
+import { renderMermaidSVG } from 'beautiful-mermaid'
+import { defineConfig, type MarkdownRenderer } from 'vitepress'
 
 /** Derives the anchor of a heading as GitHub does, so that one link works in both places. */
 const slugify = (heading: string): string =>
@@ -9,14 +10,28 @@ const slugify = (heading: string): string =>
     .trim()
     .replace(/\s/g, '-')
 
+/** Renders Mermaid blocks as SVG at build time, in the colours of the page. */
+function drawDiagrams({ renderer: { rules } }: MarkdownRenderer): void {
+  const { fence } = rules
+  rules.fence = (tokens, at, ...rest) => {
+    const token = tokens[at]
+    if (token?.info !== 'mermaid') return fence?.(tokens, at, ...rest) ?? ''
+    const svg = renderMermaidSVG(token.content, { bg: 'var(--vp-c-bg)', fg: 'var(--vp-c-text-1)' })
+    // The SVG imports a font from another host, which the site must not contact.
+    const html = JSON.stringify(svg.replace(/@import url\(.*?\);/g, ''))
+    return `<div class="diagram" v-html="${html.replaceAll('&', '&amp;').replaceAll('"', '&quot;')}"></div>`
+  }
+}
+
+// biome-ignore lint/style/noDefaultExport: VitePress reads the default export.
 export default defineConfig({
   title: 'Tabkeeper',
   description: 'ZooKeeper for browser tabs',
   // Relative URLs let any host serve the site from any path.
   base: './',
   head: [['link', { rel: 'icon', href: 'data:,' }]],
-  markdown: { anchor: { slugify }, attrs: false, languageAlias: { conf: 'ini' } },
-  vite: { logLevel: 'warn' },
+  markdown: { anchor: { slugify }, attrs: false, config: drawDiagrams, languageAlias: { conf: 'ini' } },
+  vite: { logLevel: 'warn', build: { chunkSizeWarningLimit: 4000 } },
   themeConfig: {
     nav: [
       { text: 'Manual', link: '/', activeMatch: '^/(?!api/|examples/)' },
@@ -27,6 +42,13 @@ export default defineConfig({
     // main.ts writes this file next to its copy of the configuration.
     sidebar: JSON.parse(readFileSync(new URL('sidebar.json', import.meta.url), 'utf8')),
     outline: [2, 3],
-    search: { provider: 'local', options: { detailedView: true } },
+    search: {
+      provider: 'local',
+      options: {
+        detailedView: true,
+        // The guides rank above the reference and the internals.
+        miniSearch: { searchOptions: { boostDocument: (id: string) => (id.includes('/guides/') ? 3 : 1) } },
+      },
+    },
   },
 })

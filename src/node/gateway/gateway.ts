@@ -137,15 +137,15 @@ export class Gateway {
    * resolves as soon as it has its log: it may still be waiting for a quorum, and closes client
    * connections until it has one.
    *
-   * @throws `KeeperError` `BadArguments` if an option is invalid, or if `ensemble` is omitted
+   * @throws `KeeperError` with `BadArguments` if an option is invalid, or if `ensemble` is omitted
    * although the log has other voters.
-   * @throws `KeeperError` `StorageFailed` if the data directory is locked, damaged or cannot be
-   * written.
-   * @throws `KeeperError` `UpdateNeeded` if the log has the format of a newer release.
-   * @throws `KeeperError` `WrongSecret` if the secret does not match the log or the ensemble.
-   * @throws `KeeperError` `Unsupported` if LevelDB is not available, or if `iceServers` is set
+   * @throws `KeeperError` with `StorageFailed` if the data directory is locked, damaged or cannot
+   * be written.
+   * @throws `KeeperError` with `UpdateNeeded` if the log has the format of a newer release.
+   * @throws `KeeperError` with `WrongSecret` if the secret does not match the log or the ensemble.
+   * @throws `KeeperError` with `Unsupported` if LevelDB is not available, or if `iceServers` is set
    * without the package `node-datachannel`.
-   * @throws `KeeperError` `Aborted` if `options.abort` fires.
+   * @throws `KeeperError` with `Aborted` if `options.abort` fires.
    * @throws Node's own error, such as `EADDRINUSE`, if the address cannot be bound.
    */
   static async start(options: GatewayOptions): Promise<Gateway> {

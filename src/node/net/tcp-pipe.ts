@@ -14,7 +14,7 @@ const PACKET_BYTES_MAX = 16 * 1024 * 1024
  * such as a {@link Gateway}. Resolves with a pipe that delivers frames. Each frame holds one or
  * more whole packets, including their 4-byte length prefixes.
  *
- * @throws `KeeperError` `BadArguments` if an option is invalid.
+ * @throws `KeeperError` with `BadArguments` if an option is invalid.
  * @throws An `Error` if the connection fails or times out.
  */
 export function connectTcp(host: string, port: number, options: ConnectOptions = {}): Promise<TcpPipe> {

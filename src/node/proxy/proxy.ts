@@ -110,7 +110,7 @@ export class WebSocketProxy {
   /**
    * Starts a proxy. Resolves once it is listening.
    *
-   * @throws `KeeperError` `BadArguments` if an option is invalid.
+   * @throws `KeeperError` with `BadArguments` if an option is invalid.
    * @throws Node's own error, such as `EADDRINUSE`, if the address cannot be bound.
    */
   static async start(options: ProxyOptions): Promise<WebSocketProxy> {

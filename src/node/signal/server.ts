@@ -53,7 +53,7 @@ export interface AttachedSignal {
  * paths other than the option `path`, are left to the server's other listeners. The store opens in
  * the background: see {@link AttachedSignal.ready}.
  *
- * @throws `KeeperError` `BadArguments` if an option is invalid.
+ * @throws `KeeperError` with `BadArguments` if an option is invalid.
  */
 export function attachSignal(server: Server, options: SignalOptions = {}): AttachedSignal {
   checkSignalOptions(options, true)
@@ -128,10 +128,10 @@ export class SignalServer {
    * Opens the store, if any, and starts listening at `options.listen`. Resolves once the server
    * accepts connections.
    *
-   * @throws `KeeperError` `BadArguments` if an option is invalid.
-   * @throws `KeeperError` `StorageFailed` if the store of `keep` or `data` cannot be opened or is
-   * not initialized.
-   * @throws `KeeperError` `Unsupported` if the driver for PostgreSQL or LevelDB is missing.
+   * @throws `KeeperError` with `BadArguments` if an option is invalid.
+   * @throws `KeeperError` with `StorageFailed` if the store of `keep` or `data` cannot be opened or
+   * is not initialized.
+   * @throws `KeeperError` with `Unsupported` if the driver for PostgreSQL or LevelDB is missing.
    * @throws Node's own error, such as `EADDRINUSE`, if the address cannot be bound.
    */
   static async start(options: SignalOptions & { readonly listen: Address }): Promise<SignalServer> {
