@@ -52,14 +52,14 @@ export interface PendingCall {
   readonly uncertain: boolean
   /**
    * True if the request may be resent over the next connection after a lost reply. Reads and
-   * numbered writes may, but only a limited number of times, because this request may be what
-   * breaks the connections.
+   * numbered writes may be resent, but only a limited number of times, in case the request itself
+   * causes the connections to break.
    */
   readonly repeatable: boolean
   /**
-   * True for a read that was lost with three connections and has one attempt left. The server may
-   * have closed them because the replies together were too large, so only a few such reads are in
-   * flight at a time.
+   * True for a read that has one attempt left, because three connections were lost while it was in
+   * flight. The server may have closed them because the pending replies together were too large. So
+   * such a read is sent only while few other requests are in flight.
    */
   readonly suspect: boolean
   /** Must be called each time the request is sent. */
@@ -85,7 +85,10 @@ export type FailureCode =
   | 'TooManySessions'
   | 'UpdateNeeded'
 
-/** How often a read and a numbered write are sent at most. Other writes are sent only once. */
+/**
+ * The maximum number of times that a read, and a numbered write, is sent. Other writes are sent
+ * only once.
+ */
 const READ_SENDS_MAX = 4
 const WRITE_SENDS_MAX = 64
 

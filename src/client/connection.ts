@@ -19,9 +19,10 @@ import { Keepalive } from './keepalive.ts'
 import type { RequestNumbers } from './request-numbers.ts'
 
 /**
- * How many requests may be in flight for a *suspect* read to be sent. That is a read on its last
- * attempt, after several connections were lost with it, perhaps because the replies overflowed the
- * server's send queue. This many of the largest replies fit into that queue (`linkQueueBytesMax`).
+ * A *suspect* read is sent only while fewer than this many requests are in flight. A read is
+ * suspect on its last attempt, after several connections were lost while it was in flight. The
+ * cause may be that the replies overflowed the server's send queue (`linkQueueBytesMax`). This many
+ * replies fit into that queue even if they have the maximum size.
  */
 const SUSPECTS_MAX = 7
 
@@ -41,7 +42,8 @@ export interface ConnectionEvents {
   /** A watch has fired. `zxid` is that of the change. */
   event(event: WatcherEvent, zxid: number): void
   /**
-   * The server has replayed all watch events since the last connection (true), or cannot (false).
+   * Called when the server has restored the watches after a reconnection. `all` is true if it has
+   * replayed every watch event that the client missed, and false if it could not.
    */
   resumed(all: boolean): void
   /** Reports the replies to auth packets, in the order in which the packets were sent. */
@@ -84,8 +86,9 @@ export class Connection {
   #ended = false
   #nextXid = 1
   /**
-   * The session's source of xids. Null until the server has shown that it supports Tabkeeper's
-   * protocol extensions; `#nextXid` is used instead.
+   * The source of xids that continue across the session's connections. Null until the server has
+   * shown that it supports Tabkeeper's protocol extensions. While it is null, xids come from
+   * `#nextXid`.
    */
   #numbers: RequestNumbers | null = null
   /** The xid of the last write whose reply this client has acknowledged to the server. */
@@ -132,8 +135,9 @@ export class Connection {
   }
 
   /**
-   * Backpressure: true if the call must wait for earlier replies. That is so if the requests in
-   * flight would exceed the size limit, or their replies what the server caches or queues.
+   * Backpressure: true if the call must wait for earlier replies. It must if the requests in flight
+   * would exceed the size limit, or if their replies might not fit into the server's reply cache or
+   * send queue.
    */
   isFullFor(call: PendingCall): boolean {
     if (call.suspect && this.#inFlight.length - this.#head >= SUSPECTS_MAX) return true
@@ -278,9 +282,9 @@ export class Connection {
     if (next?.xid !== xid) throw new DecodeError(`reply ${xid} out of order, waiting for ${next?.xid}`)
     const { call } = next
     if (call.number > 0 && call.write && isAboutSession(err)) {
-      // The server did not handle the request this time, but an earlier connection may have
-      // delivered it. So close this connection; the next one resends the request with the same
-      // number.
+      // The server rejected this attempt because of the session. But the write may have been
+      // applied over an earlier connection, so the call must not fail with this error. Close the
+      // connection instead; the next one resends the write with the same xid.
       this.end(`refused: ${errorName(err)}`)
       return
     }

@@ -3,11 +3,11 @@ import type { WatchMode } from './watch-registry.ts'
 
 /**
  * Tracks the persistent watches that the server holds for a client's streams (the iterators that
- * `watch()` returns). All paths are server paths.
+ * `watch()` returns). All paths are as the server sees them, including any chroot prefix.
  *
  * Before ZooKeeper 3.9, a server keeps only one watch per client and path, and a new one replaces
  * the old one (ZOOKEEPER-4466). So while such a server has a watch for a stream, all later watches
- * of that path share it: their requests set no watch, or set the same one again. The shared watch
+ * of that path *share* it: their requests set no watch, or set the same one again. The shared watch
  * reports every change that they wait for, with one exception: a recursive watch sends no
  * NodeChildrenChanged, so the client synthesizes that event (see `isRecursive`).
  */
@@ -15,8 +15,8 @@ export class ServerWatches {
   /** Returns true if the server can keep several watches per client and path. */
   coexist: () => boolean
   /**
-   * The watches that the server has, by path. One that is both persistent and recursive counts as
-   * recursive.
+   * The mode of the server's watch, by path. If a path has both a `persistent` and a
+   * `persistentRecursive` watch, this has the recursive one.
    */
   readonly #modes = new Map<string, WatchMode>()
   /** Unanswered requests for a stream's watch: all of them, and the recursive ones. */
@@ -71,9 +71,12 @@ export class ServerWatches {
   }
 
   /**
-   * Resets the state to these streams, whose watches a new connection restores. Returns the other
-   * paths that need a persistent watch, because requests that shared one are resent unchanged and
-   * set no watch themselves.
+   * Resets the state after a reconnection. `streams` are the streams whose watches the new
+   * connection restores.
+   *
+   * Returns the additional paths on which the caller must set a persistent watch. These have an
+   * unanswered request that shared the watch of a stream that is gone now. Such a request is resent
+   * unchanged, so it would set no watch itself.
    */
   reconnected(streams: Iterable<readonly [path: string, mode: WatchMode]>): readonly string[] {
     this.#modes.clear()

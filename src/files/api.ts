@@ -3,8 +3,8 @@ export interface FileRef {
   /** A random id. The file's metadata is in the znode `/tk/files/<id>`. */
   readonly id: string
   /**
-   * The SHA-256 digest of the list of the SHA-256 digests of its pieces (fixed-size chunks), in
-   * base64url.
+   * The file's content is split into fixed-size pieces, and each piece is hashed with SHA-256. This
+   * is the SHA-256 of all those hashes, in base64url.
    */
   readonly digest: string
   /** The size in bytes. */
@@ -34,16 +34,16 @@ export interface OpenOptions extends KeepOptions {
 
 export interface StoreOptions extends KeepOptions {
   /**
-   * True for the ensemble's first file. Other browsers register as places for copies only once
-   * there are files, so the copy must wait for them briefly.
+   * True for the ensemble's first file. Other browsers offer to store copies only once the ensemble
+   * has a file, so the first copy must wait briefly for their offers.
    */
   readonly isFirst?: boolean
 }
 
 export interface CopyOptions extends KeepOptions {
   /**
-   * Browsers that will probably need the file. They are preferred for the copy, after gateways
-   * (replicas in Node).
+   * The ids of browsers that will probably need the file. A gateway (a replica in Node) is the
+   * first choice for the copy, and these browsers are the second.
    */
   readonly prefer?: readonly string[]
 }
@@ -68,7 +68,10 @@ export interface Copy {
  * ephemeral znode, calls `store`, and then `copy`.
  */
 export interface FileKeeper {
-  /** The id of the browser that has the store. Missing if that is not this page's browser. */
+  /**
+   * The id of the browser that stores this page's files. It is omitted if the page uses the store
+   * of another browser.
+   */
   readonly browser?: string
   /**
    * Stores the content in this browser. The caller must have reserved `id`. If a thin client (a

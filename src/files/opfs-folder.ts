@@ -68,8 +68,9 @@ async function readable(file: FileSystemFileHandle): Promise<ReadableFile> {
 const COPIED_MAX: number = 64 * 1024 * 1024
 
 /**
- * Returns a Blob that outlives the stored file. A file is deleted with its task, which makes a Blob
- * that is backed by it unreadable. The page may need the content for longer, so it gets a copy.
+ * Returns a Blob that stays readable after the stored file is deleted. A file is deleted with its
+ * task, but the page may need the content for longer, so it gets a copy. A file larger than
+ * COPIED_MAX is not copied, and its Blob becomes unreadable when the file is deleted.
  */
 async function durableCopy(content: Blob, read: ReadableFile['read']): Promise<Blob> {
   if (content.size > COPIED_MAX) return content
@@ -84,7 +85,8 @@ const root = async (): Promise<FileSystemDirectoryHandle> => navigator.storage.g
 
 /**
  * How many times `hasRoot` asks for the root directory, and the pause between attempts in
- * milliseconds. A wrong `false` would split this browser's files between this store and IndexedDB.
+ * milliseconds. If a temporary error made it return false, this worker would store files in
+ * IndexedDB, while the browser's other workers use OPFS.
  */
 const ATTEMPTS = 3
 const PAUSE_MS = 200

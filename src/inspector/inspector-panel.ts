@@ -69,7 +69,7 @@ class Panel {
     this.#draw()
     keeper.addEventListener('state', ({ detail }) => this.#showState(detail.reason), { signal })
     this.#showState('')
-    // The first read only learns `#hasReplica` and the device names.
+    // Inspect once now, only to initialize `#hasReplica` and `#devices`.
     this.#inspect().catch(() => undefined)
 
     const page = host.ownerDocument

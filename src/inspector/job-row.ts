@@ -7,6 +7,7 @@ export interface JobState {
   readonly progress: JobProgress
 }
 
+/** The end of the progress text, depending on whether all of the job's inputs have been stored. */
 const INPUTS = { adding: ', and more are being added', stored: '', incomplete: '; further inputs are missing' }
 
 /**

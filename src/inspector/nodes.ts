@@ -22,7 +22,7 @@ export class NodesView implements View {
   readonly #tree: Tree
   /** The line that shows the error of the last read or action. */
   readonly #complaint = new Complaint()
-  /** The polling loop. `turn` switches it on or off, and `refresh` makes it read now. */
+  /** The loop that polls the selected node. */
   readonly #repeat = new Repeat(() => this.#complaint.during(() => this.#look()))
   readonly #path = h('code', {}, '/')
   readonly #data: HTMLTextAreaElement

@@ -108,7 +108,10 @@ export const factsOf = (stat: Stat, zxid: (value: Stat['czxid']) => string): rea
   ],
 ]
 
-/** Shortens an id to fit into a line. It keeps the end, where generated ids differ. */
+/**
+ * Shortens an id to fit into a line. It keeps more of the end than of the start, because generated
+ * ids differ at the end.
+ */
 export const shortId = (id: string): string => (id.length > 26 ? `${id.slice(0, 6)}…${id.slice(-12)}` : id)
 
 /** Formats an error and its causes as an indented list. */

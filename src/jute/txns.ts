@@ -33,9 +33,9 @@ export type TreeTxn =
       readonly parentCreates: number
     }
   | { readonly kind: 'delete'; readonly path: string }
-  /** `version`: the new one. */
+  /** `version` is the node's data version after the change. */
   | { readonly kind: 'setData'; readonly path: string; readonly data: Uint8Array | null; readonly version: number }
-  /** `version`: the new aversion. */
+  /** `version` is the node's ACL version (`aversion`) after the change. */
   | { readonly kind: 'setACL'; readonly path: string; readonly acl: readonly AclRecord[]; readonly version: number }
   /** Changes nothing; it keeps the place of its operation in a `multi`. */
   | { readonly kind: 'check' }
@@ -57,8 +57,9 @@ export type TxnBody =
   /** A client has reconnected. From here on its session belongs to the connection `Txn.origin`. */
   | { readonly kind: 'moveSession'; readonly timeout: number; readonly numberingId: number }
   /**
-   * `paths` are the session's ephemeral nodes when the txn was prepared. The log omits them if they
-   * are too long. Applying the txn deletes all its ephemeral nodes, listed or not.
+   * `paths` are the session's ephemeral nodes when the txn was prepared. If the list is too large,
+   * the log has an empty one instead. Applying the txn deletes all ephemeral nodes of the session,
+   * whether they are listed or not.
    */
   | { readonly kind: 'closeSession'; readonly paths: readonly string[] }
   /**
@@ -108,8 +109,8 @@ const numberingId: Codec<number> = {
 }
 
 const paths: Codec<readonly string[]> = {
-  // An empty list is enough, because each replica knows these nodes too. A txn that is too large
-  // for any link would stop the ensemble.
+  // Write an empty list if the paths are too large, because a txn that no link can carry would stop
+  // the ensemble. Nothing is lost, since each replica knows the session's ephemeral nodes.
   write: (writer, all) =>
     stringsCodec.write(writer, all.reduce((sum, path) => sum + path.length, 0) > LIMITS.packetBytesMax ? [] : all),
   read: stringsCodec.read,

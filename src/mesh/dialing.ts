@@ -40,8 +40,9 @@ interface Peer {
   readonly draw: number
   /** When the first signal of this incarnation arrived. */
   readonly metAt: number
-  /** When the peer last asked this member to dial. `mayAskAt` is when this one may next ask it. */
+  /** When the peer last asked this member to dial. */
   askedAt: number
+  /** The earliest time at which this member may ask the peer to dial. */
   mayAskAt: number
   /** When this member last answered its announcement. */
   answeredAt: number
@@ -82,8 +83,8 @@ export class Dialing {
   /** A jitter factor between 0.75 and 1.25, so that members do not all announce together. */
   #spread = 1
   /**
-   * Null until the replica has reported it. Until then this member needs links to all others, as if
-   * it voted, but announces itself as an observer.
+   * The replica's status, or null until the replica has reported one. Until then this member needs
+   * links to all others, as if it voted, but announces itself as an observer.
    */
   #status: MemberStatus | null = null
   /** When the replica last started or stopped serving. */
@@ -109,9 +110,9 @@ export class Dialing {
   }
 
   /**
-   * True if the change from the role `before` must be announced immediately. Becoming a relay is
-   * urgent only while few relays are known: a thousand members that join together find capacity at
-   * those.
+   * True if the change from the role `before` to the current one must be announced immediately. It
+   * must if either role votes. Becoming a relay is urgent only while few relays are known. Once
+   * there are enough, even a thousand members that join together find capacity at those.
    */
   #isNews(before: Standing): boolean {
     const relays = [...this.#peers.values()].filter(({ stands }) => stands === 'relays').length
@@ -182,15 +183,16 @@ export class Dialing {
     called = false,
   ): MeshOrder[] {
     const orders: MeshOrder[] = []
-    // Only a plain observer that asks for nothing is not worth a slot in a full table.
+    // If the table of known members is full, another member is evicted for the sender, unless the
+    // sender is an observer that is no relay and asks for nothing.
     const peer = this.#meet(from, incarnation, now, orders, asked || called || stands !== 'observes', called)
     if (peer === null) return orders
     peer.stands = stands
     if (called) {
       peer.askedAt = now
-      // A member that has received an offer does not ask for one, so ours was probably lost. But a
-      // hidden page needs seconds to make its offer, so this timeout is longer, and grows with each
-      // failure.
+      // The peer would not ask to be dialed if it had received this member's offer, so a pending
+      // offer was probably lost. But a hidden page needs seconds to create its offer. So the
+      // attempt gets more time than `answerWithin`, and more after each failure.
       const patience = backoff(DIALING.answerWithin, peer.failures + 1, DIALING.connectWithin)
       this.#dropIfUnanswered(from, peer, now - patience, orders)
     }
@@ -213,7 +215,8 @@ export class Dialing {
     const orders: MeshOrder[] = []
     const peer = this.#meet(from, incarnation, now, orders, true, true)
     if (peer?.link?.attempt === attempt) peer.link.isUnanswered = false
-    // Only a new attempt of a member whose job it is to dial opens a connection.
+    // Accept a connection only if the sender is the one that dials (it has the larger id), and this
+    // attempt is new.
     if (peer === null || this.#dials(from) || attempt <= peer.lastAttempt) return orders
     peer.lastAttempt = attempt
     if (this.#full(from, peer)) return [...orders, { kind: 'full', to: from }]
@@ -301,8 +304,8 @@ export class Dialing {
     }
     const needed = this.#needed(now)
     this.#announcesNow = this.#foundNoPlace(needed) && now - this.#announcedAt >= DIALING.seekEvery
-    // Only an observer that has served for a while closes links. It leaves a link to another
-    // observer open if that one has asked for it.
+    // Only an observer that has been serving for a while closes links that it does not need. It
+    // closes a link to another observer only if it wanted that link itself (see `#wanted`).
     const closesUnneeded = this.#observes && this.#status?.serving === true && this.#steady(this.#since, now)
     for (const [id, peer] of this.#peers) {
       const link = peer.link
@@ -335,16 +338,18 @@ export class Dialing {
   }
 
   /**
-   * True if the link to `id` was opened at this member's wish. Otherwise the other member may need
-   * it, as an observer needs its relay, and is responsible for closing it.
+   * True if the link to `id` was opened because this member needed it: it dialed without being
+   * asked, or it asked to be dialed. Otherwise the other member may need the link, as an observer
+   * needs its relay, and is responsible for closing it.
    */
   #wanted(id: ReplicaId, peer: Peer): boolean {
     return this.#dials(id) ? peer.askedAt < peer.metAt : peer.mayAskAt > peer.metAt
   }
 
   /**
-   * True if this member announces itself so often that others never forget it. It then answers no
-   * routine announcement: among thirty tabs, answers would be nine tenths of all signals.
+   * True if this member announces itself so often that others never forget it. It then need not
+   * answer routine announcements. Among thirty tabs, such answers would be nine tenths of all
+   * signals.
    */
   get staysKnown(): boolean {
     return this.#announcePause * 1.25 < DIALING.forgetAfter
@@ -383,10 +388,12 @@ export class Dialing {
   }
 
   /**
-   * True if this member should answer an announcement. A voter always does, because observers need
-   * voters. An observer answers the members that it needs. It answers any other member when that is
-   * new, because it may know nobody else, and then every `answerEvery`. Among many observers that
-   * are not relays, only a random few answer.
+   * True if this member should answer an announcement. A voter always answers, because observers
+   * need voters. An observer always answers the members that it needs a link to.
+   *
+   * An observer also answers other members, which may know nobody else: on their first
+   * announcement, and then at most once per `answerEvery`. If there are many members and the
+   * observer is not a relay, it does so only with a small probability.
    */
   #answers(from: ReplicaId, peer: Peer, needed: ReadonlySet<ReplicaId>, now: number): boolean {
     const some = this.role === 'relays' || this.#random() * this.#peers.size < 2 * DIALING.knownEnough
@@ -472,8 +479,8 @@ export class Dialing {
   #dialIfDue(id: ReplicaId, peer: Peer, needed: ReadonlySet<ReplicaId>, now: number, orders: MeshOrder[]): void {
     if (peer.link !== null || now < peer.retryAt) return
     if (!this.#dials(id)) {
-      // If both vote, the other member dials unasked. This replica may learn only later whether it
-      // votes, so it waits before it asks to be dialed.
+      // Of two voters, the one with the larger id dials without being asked. So a member that
+      // votes, or does not know its role yet, waits for `askEvery` before it asks to be dialed.
       const waits = !this.#observes && now - peer.metAt < DIALING.askEvery
       if (!needed.has(id) || waits || now < peer.mayAskAt || this.#full(id, peer)) return
       peer.mayAskAt = now + DIALING.askEvery

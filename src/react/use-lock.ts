@@ -9,8 +9,8 @@ import { useFollowed, useOwnSources } from './use-source.ts'
 /** The result of {@link useLock}. */
 export interface Locked extends Standing {
   /**
-   * The hold, or null while this component does not have the lock. Add `hold.guard()` to each
-   * `multi` that the lock protects.
+   * The handle of the acquired lock, or null while this component does not have the lock. Add
+   * `hold.guard()` to each `multi` that the lock protects.
    */
   readonly hold: Hold | null
 }

@@ -28,9 +28,11 @@ const nothing = (): void => undefined
 
 /**
  * Returns `part` of a source's state, and re-renders the component when that part changes. The
- * source runs while the component is mounted. The state is `initial` in server-side rendering. In a
- * browser it is `first` while no source runs, which includes a null `key`. The key must cover
- * everything that `make` depends on.
+ * source runs while the component is mounted. `key` identifies the source, and must change whenever
+ * anything that `make` depends on changes. While it is null, no source runs.
+ *
+ * In server-side rendering, the state is `initial`. In a browser, it is `first` while no source
+ * runs.
  */
 export function usePart<S extends Standing, T>(
   sources: SourceMap,

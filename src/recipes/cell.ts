@@ -153,7 +153,8 @@ export class Cell<T> extends Opaque {
 
   /**
    * Removes the value. The node remains, so that versions keep increasing and an old version never
-   * matches again. Idempotent without `ifVersion`.
+   * matches again. Idempotent without `ifVersion`. If the cell's node does not exist, this does
+   * nothing, whatever `ifVersion` is.
    *
    * @throws `KeeperError` with `BadVersion` if `ifVersion` does not match, which includes a second
    * call with the same version.
@@ -168,9 +169,9 @@ export class Cell<T> extends Opaque {
   }
 
   /**
-   * Yields the current value, and then the value after each change; null means the same as in
-   * `get`. A slow consumer gets only the newest value. The iteration ends with `break` or `signal`,
-   * and throws when the keeper has ended.
+   * Yields the current value, and then the value after each change. It yields null if there is no
+   * value, or the stored data is not JSON. A slow consumer gets only the newest value. The
+   * iteration ends with `break` or `signal`, and throws when the keeper has ended.
    */
   async *watch(options: { readonly signal?: AbortSignal } = {}): AsyncGenerator<Versioned<T> | null, void, undefined> {
     const { signal } = checkWait(options, SIGNAL)
@@ -191,8 +192,8 @@ export class Cell<T> extends Opaque {
     const { client, clock, random } = this.#context
     for (let attempt = 0; ; attempt++) {
       signal.throwIfAborted()
-      // A lagging replica returns an old version, with which the write fails. So sync before a
-      // retry.
+      // The conflict may be due to a lagging replica that returned an old version. So sync before
+      // reading again.
       if (attempt > 0) await settleOutcome(client, this.path, signal)
       const before = await this.#read(signal)
       const value = change(before === null ? undefined : (fromJson(before.data) as T | undefined))

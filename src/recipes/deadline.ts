@@ -27,8 +27,8 @@ export const WAIT: WrongNames<WaitOptions> = { ...SIGNAL, timeout: 'timeoutMs ms
 const TIMER_MAX = 2 ** 31 - 1
 
 /**
- * Runs `then` when `ms` milliseconds have passed, also if they are more than TIMER_MAX. Returns a
- * function that cancels it.
+ * Calls `then` after `ms` milliseconds, even if `ms` exceeds TIMER_MAX. Returns a function that
+ * cancels the call.
  */
 export function after(clock: Clock, ms: number, then: () => void): () => void {
   if (ms <= TIMER_MAX) return clock.after(ms, then)

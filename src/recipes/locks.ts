@@ -52,7 +52,8 @@ export interface AcquireOptions {
   /** Aborts the wait with `Aborted`. It does not release a lock that is already held. */
   readonly signal?: AbortSignal
   /**
-   * When the hold's `signal` aborts after the connection is lost.
+   * Determines how soon the hold's `signal` aborts once the connection is lost: see
+   * {@link LossPolicy}.
    *
    * @defaultValue `'suspended'`
    */
@@ -229,9 +230,10 @@ export class Locks extends Opaque {
   }
 
   /**
-   * Replaces the holds that have ended because the connection was interrupted while this page
-   * waited for the other locks. The session still has these locks, and the caller has not seen a
-   * hold yet. Rejects with NoNode if another page has taken a lock.
+   * Replaces aborted holds by new ones. A hold's signal aborts if the connection is interrupted
+   * while `acquireAll` waits for the other locks. Replacing it is safe, because the session still
+   * has the lock, and the caller has not received any hold yet. Rejects with NoNode if another page
+   * has taken a lock away.
    */
   async #renewHolds(holds: Hold[], policy: LossPolicy, signal: AbortSignal): Promise<void> {
     const isOver = (hold: Hold): boolean => hold.signal.aborted
@@ -260,7 +262,8 @@ export class Locks extends Opaque {
     const contenders = sortContenders(await childrenOf(client, queue, signal))
     const paths = contenders.slice(0, countHolders(contenders)).map((contender) => `${queue}/${contender.name}`)
     const revocations = paths.map(async (path) => {
-      // Ask the holder by writing into its node, which it watches. False means that it is gone.
+      // Ask the holder to release the lock by writing into its node, which it watches.
+      // `requestRelease` returns false if that node is already gone.
       if (!(await requestRelease(client, path, reason, signal))) return
       const stop = new AbortController()
       const graceIsOver = sleep(clock, Number(grace), AbortSignal.any([stop.signal, signal]))

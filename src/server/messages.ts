@@ -13,13 +13,14 @@ export type SignalMessage =
   /** Turns the connection into one end of the relayed link with this id. */
   | { readonly type: 'link'; readonly id: string }
   /**
-   * Turns the connection into one for this ensemble's stored log, or with null for the topic's
-   * newest. The log of a retired topic is read-only, and needs the `next` that retired it.
+   * Dedicates the connection to reading and writing the log that the server stores for this
+   * ensemble. If `ensemble` is null, it is the topic's most recently written log. The log of a
+   * retired topic is read-only, and opening it requires the same `next` as in the `retire` message.
    */
   | { readonly type: 'keep'; readonly topic: string; readonly ensemble: string | null; readonly next?: string }
   /**
-   * Retires (closes) a topic because its secret has changed. `next` is the id of the succeeding
-   * log.
+   * Retires (closes) a topic because the ensemble's secret has changed. `next` is the id of the log
+   * that continues the ensemble under the new secret.
    */
   | { readonly type: 'retire'; readonly topic: string; readonly next: string }
   /**
@@ -27,8 +28,9 @@ export type SignalMessage =
    */
   | { readonly type: 'found'; readonly topic: string; readonly claim: string }
   /**
-   * Reports that the ensemble's log is on disk. `claim` is the attempt that was granted, or null if
-   * a member reports an existing ensemble.
+   * Reports that the ensemble exists, with its log on disk. If the sender has just created it,
+   * `claim` is that of its granted `found` request. `claim` is null if a member reports an ensemble
+   * that already existed.
    */
   | { readonly type: 'founded'; readonly topic: string; readonly ensemble: string; readonly claim: string | null }
   /** A message of a later protocol version, which is ignored. */

@@ -36,17 +36,19 @@ export const CONNECTION = {
    */
   backoffMin: 500,
   backoffMax: 30_000,
-  /** The maximum backoff while the page cannot write without the server. */
+  /**
+   * The maximum backoff while `hurry` is set, that is, while the page needs the server to write.
+   */
   backoffHurried: 4000,
   /** The timeout for opening a connection. */
   openWithin: 10_000,
-  /** How often the server is pinged. It must have sent something before the next ping. */
+  /** The ping interval. If nothing arrives between two pings, the connection counts as dead. */
   pingEvery: 25_000,
-  /** The ping interval while the page cannot write without the server, plus two round trips. */
+  /** The ping interval while `hurry` is set. Two round trips are added to it. */
   pingHurried: 3000,
 } as const
 
-/** Longer messages are ignored, in characters. */
+/** The maximum length of an incoming message, in characters. Longer ones are ignored. */
 const MESSAGE_LENGTH_MAX = 128 * 1024
 /** The cap on a measured round trip, in milliseconds. A slower pong was delayed by an outage. */
 const ROUND_TRIP_MAX = 5000
@@ -85,7 +87,10 @@ export class ServerConnection {
   #pingedAt: number | null = null
   /** True until the first pong arrives on this connection. */
   #isNew = true
-  /** How long the last pong, or else the last opening, has taken, in milliseconds. */
+  /**
+   * The round-trip time of the last ping, in milliseconds. Until a connection's first pong, it is
+   * the time that the connection took to open.
+   */
   roundTrip = 0
   #links = false
   #keeps = false
@@ -111,7 +116,10 @@ export class ServerConnection {
     return this.#socket?.readyState === CONNECTING
   }
 
-  /** True while the first pong, which lists the server's features, is still expected soon. */
+  /**
+   * True while the first pong, which lists the server's features, is expected soon: the connection
+   * is open or is being opened without a previous failure, and no pong has arrived on it yet.
+   */
   get greeting(): boolean {
     return this.#isNew && (this.open || (this.connecting && this.#failures === 0))
   }
@@ -139,7 +147,10 @@ export class ServerConnection {
     return this.#refusal
   }
 
-  /** Set to true while the page cannot write without this server. It shortens backoff and pings. */
+  /**
+   * Set to true while the page cannot write without this server. The connection then pings more
+   * often and reconnects sooner.
+   */
   set hurry(hurry: boolean) {
     const isNew = hurry && !this.#hurry
     this.#hurry = hurry

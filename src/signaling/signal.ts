@@ -5,7 +5,8 @@ import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 
 /**
  * One step in negotiating a connection: a WebRTC session description (`offer`, `answer`) or an ICE
- * candidate. The type `socket` describes an end of a link that a signaling server relays.
+ * candidate. The type `socket` is for a link that a signaling server relays instead. Its `sdp` is
+ * not SDP, but describes the sender's end of that link.
  */
 export type Negotiation =
   | { readonly type: 'offer' | 'answer' | 'socket'; readonly sdp: string }
@@ -48,15 +49,18 @@ interface Standing {
  */
 export type Signal = SignalHead &
   /**
-   * A broadcast that the sender is a member. A member without a link to it may answer `here`. It is
-   * sent only while the sender holds its replica's lock. `routine` means that the sender is serving
-   * and lacks no link, so members that announce themselves often enough need not answer.
+   * A broadcast that the sender is a member. A member without a link to the sender may answer
+   * `here`. It is sent only while the sender holds the lock of its replica.
+   *
+   * `routine` marks a mere keepalive: the sender is serving clients, and has all the links that it
+   * needs. A member need not answer that if it announces itself often enough to stay known.
    */
   (
     | ({ readonly kind: 'announce'; readonly routine?: true } & Standing)
     /**
-     * The answer of a member to `announce` or `seek`. With `call`, it is instead a request to dial:
-     * the sender needs a link, and the receiver has the larger id.
+     * The answer of a member to `announce` or `seek`. With `call`, it instead asks the receiver to
+     * open a connection to the sender. The sender cannot do so itself, because of two members the
+     * one with the larger id dials.
      */
     | ({ readonly kind: 'here'; readonly to: ReplicaId; readonly call?: true } & Standing)
     /**
@@ -80,8 +84,8 @@ export type Signal = SignalHead &
   )
 
 /**
- * The shutdown signals. They stay true forever, so they can be encrypted in advance for `pagehide`,
- * which leaves no time for that.
+ * The signals that a page sends when it shuts down. Their content does not depend on when they are
+ * sent, so they are encrypted in advance. A `pagehide` handler has no time for that.
  */
 export type Goodbye = SignalHead &
   ({ readonly kind: 'bye' } | { readonly kind: 'sessionEnded'; readonly session: string })

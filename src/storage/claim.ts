@@ -51,8 +51,9 @@ export interface ClaimOptions extends JournalOptions {
    */
   readonly demandReadable: DemandReadable
   /**
-   * The ensemble to join: the one that an invitation names, whose members have responded, or that
-   * the page used before. If this browser does not know it, it is joined with an empty log.
+   * The id of the ensemble to join. It comes from an invitation, from members that have responded,
+   * or from the page's earlier use. If this browser has no log of that ensemble, the replica joins
+   * with an empty log.
    */
   readonly ensemble?: EnsembleId
   /**
@@ -61,24 +62,29 @@ export interface ClaimOptions extends JournalOptions {
    */
   readonly known?: boolean
   /**
-   * Forks this browser's data of `ensemble` (the *parent*) into a new ensemble. The function builds
-   * the fork's first log from the parent's. The parent's entries are kept.
+   * If set, this browser's data of `ensemble` (the *parent*) is forked into a new ensemble. The
+   * function builds the fork's first log from the parent's log, which is not deleted.
    */
   readonly fork?: MakeFirstLog
   /**
-   * With `fork`: forks `parent` into the given id `ensemble`, unless that fork already exists here.
-   * With `ignoresRunning`, a free log of the parent is used even while other tabs run the parent.
+   * Set together with `fork` when the secret changes. `ensemble` is then the id that the fork gets,
+   * and `parent` is the ensemble to fork. If that fork already exists in this browser, it is simply
+   * opened.
+   *
+   * A fork is normally refused while other tabs run the parent. With `ignoresRunning`, it is made
+   * anyway, provided that the parent has a free log.
    */
   readonly move?: { readonly parent: EnsembleId; readonly ignoresRunning: boolean } | undefined
   /**
-   * A hash of the page's secret (see `secretTag`). Null: the page has no secret, and members may be
-   * in other browsers. Omitted: all members are in this browser and could read its data anyway, so
-   * nothing is checked.
+   * A hash of the page's secret, which is compared with the tags of the stored logs. Null means
+   * that the page has no secret, although members may be in other browsers. If it is omitted,
+   * nothing is checked: all members are then in this browser, and could read its data anyway.
    */
   readonly secretTag?: string | null
   /**
-   * Returns true if this log is the entire history of an ensemble to which nothing was written. If
-   * such a log is free, its ensemble does not prevent a page with another secret from creating one.
+   * Returns true if the log shows that nothing was ever written to its ensemble. Normally a page is
+   * refused if this browser has an ensemble of the same name under another secret. If that ensemble
+   * has such a log and the log is free, the page may create a new ensemble instead.
    */
   isUnused?(log: Recovered): boolean
   /** The failure domain; by default the random id of this browser profile. */
@@ -104,12 +110,15 @@ export interface Claim {
   /** True if this claim created the ensemble. False for a fork. */
   readonly founded: boolean
   /**
-   * True if the log is empty, and another tab of this browser runs the ensemble, to which nothing
-   * has been written yet.
+   * True if this replica starts with an empty log, and joins an ensemble that another tab of this
+   * browser runs and to which nothing has been written yet.
    */
   readonly joinsUnused: boolean
   readonly browser: string
-  /** Resolves when the browser has closed the log's database. The log may still be there. */
+  /**
+   * Resolves if the browser itself closes the log's database. That does not necessarily mean that
+   * the data was deleted.
+   */
   readonly closed: Promise<void>
   /** Closes the log, then releases the identity's lock. */
   release(): Promise<void>
@@ -244,12 +253,14 @@ async function openKnown(
   }
   const finished = local.filter((one) => !survey.unfinished.some((other) => other.local === one))
   const free = survey.candidates
-  // The ensembles that this page may not open, because their tag differs from that of its secret.
+  // Find the ensembles that this page may not open, because their stored tag is not the hash of
+  // this page's secret.
   const tags = await storedTags(finished, readIdentity)
   const withOtherSecret = ensemblesWithOtherSecret(tags, options)
   const { fork: makeFirstLog, move } = options
-  // A `move` whose target does not exist here yet: create it as a fork. `fork` refuses if a
-  // parent's log is held by another worker, so `ignoresRunning` hides those logs from it.
+  // If the fork that `move` asks for does not exist here yet, create it. `fork` refuses if another
+  // worker holds a log of the parent. With `ignoresRunning`, such logs are therefore not passed to
+  // it.
   if (makeFirstLog && move && !ensemblesOf(finished).has(options.ensemble as EnsembleId)) {
     const ignores = move.ignoresRunning && free.some((one) => one.local.identity.ensemble === move.parent)
     const considered = local.filter(({ lock }) => !ignores || lock !== null)
@@ -264,15 +275,16 @@ async function openKnown(
     // may be mistyped or missing.
     const tag = tags.get(ensemble)
     const terms = tag === undefined ? options : { ...options, secretTag: tag }
-    // Open a log of this ensemble, or fork it. The target of a `move` exists by now, so it is
-    // opened.
+    // Open a log of this ensemble, or fork it if `fork` is set. A `move` gets here only if its fork
+    // already exists, so it only opens that fork.
     const runs = local.some(({ identity, lock }) => identity.ensemble === ensemble && lock === null)
     return makeFirstLog === undefined || move
       ? takeUp(ensemble, free, runs || options.ensemble !== undefined, terms, locks, databases)
       : fork(ensemble, makeFirstLog, local, survey, terms, locks, databases)
   }
 
-  // Nothing can be opened. An ensemble with another secret is an error only if it holds data.
+  // Nothing can be opened. Throw WrongSecret if the page has named an ensemble with another secret,
+  // or if such an ensemble of this name holds data.
   for (const candidate of free) candidate.release()
   if (ensemble !== null || [...withOtherSecret].some((one) => holdsAnything(one, local, free))) {
     throw new KeeperError(
@@ -300,7 +312,8 @@ const ensemblesOf = (local: readonly LocalIdentity[]): ReadonlySet<EnsembleId> =
  * Returns every identity of this ensemble name in this browser, and takes the locks that are free.
  */
 async function localIdentities(options: ClaimOptions, locks: Locks, databases: IDBFactory): Promise<LocalIdentity[]> {
-  // The query makes browsers drop pages in their back/forward cache, which hold locks.
+  // The result is not needed. The query itself makes browsers evict pages from their back/forward
+  // cache, which frees the locks that those pages hold.
   await locks.query()
   const local: LocalIdentity[] = []
   for (const { name } of await databases.databases()) {
@@ -311,8 +324,8 @@ async function localIdentities(options: ClaimOptions, locks: Locks, databases: I
 }
 
 /**
- * Returns the ensembles of which this browser holds forks. Reads nothing if it holds only one
- * ensemble of this name.
+ * Returns the parent ensembles of the forks that this browser holds. Reads nothing if the browser
+ * holds only one ensemble of this name.
  */
 async function forkedHere(local: readonly LocalIdentity[], read: ReadIdentity): Promise<Set<EnsembleId>> {
   const forked = new Set<EnsembleId>()

@@ -73,8 +73,8 @@ export async function openDatabase(databases: IDBFactory, name: string): Promise
     for (const store of ['identity', 'state', 'log', 'snapshot']) request.result.createObjectStore(store)
   }
   const database = await connection(request, name)
-  // The IndexedDB version holds the schema in its high part, and a count of the owners in its low
-  // part (see `claimDatabase`).
+  // The IndexedDB version number is `schema * CLAIMS_PER_SCHEMA`, plus the number of times that the
+  // database has been claimed under that schema (see `claimDatabase`).
   const schema = Math.floor(database.version / CLAIMS_PER_SCHEMA)
   if (schema > SCHEMA_VERSION) {
     database.close()
@@ -158,8 +158,8 @@ export async function browserId(databases: IDBFactory, name: string): Promise<st
 }
 
 /**
- * The replicas of this ensemble that have a database in this browser, whether a worker holds them
- * or not. Opens none of them.
+ * Returns the replicas of this ensemble that have a database in this browser, whether they are
+ * running or not. Opens none of the databases.
  */
 export async function storedReplicas(
   name: string,

@@ -16,7 +16,10 @@ import { END_BYTES, journalRecord, recordLength } from './journal.ts'
 import type { JournalFile } from './journal-files.ts'
 import type { Recovered, StoredChange, TxnLog } from './txn-log.ts'
 
-/** True if this record requires a log format whose readers all know about the journal. */
+/**
+ * True if this `config` or `format` entry sets a log format that only library versions with journal
+ * support can read.
+ */
 export const recordAllowsJournal = (record: Entry): boolean =>
   formatOfLog({ baseConfig: record, entries: [] }) >= JOURNAL_FORMAT
 
@@ -32,8 +35,8 @@ export interface JournalParts {
   /** Opens the journal's file. Rejects if that is unsupported, or another worker has it open. */
   open(): Promise<JournalFile>
   /**
-   * Returns true if a log with this record may use a journal, that is, if every version without
-   * journal support refuses to open such a log.
+   * Returns true if a log that contains this `config` or `format` entry may use a journal. That is
+   * so if all library versions without journal support refuse to open such a log.
    */
   allowsJournal(entry: Entry): boolean
   /** Calls `act` after `ms` milliseconds. Returns a function that cancels it. */
@@ -43,9 +46,10 @@ export interface JournalParts {
 }
 
 /**
- * The journal is moved into IndexedDB at the latest MOVE_AFTER_MS milliseconds after its first
- * record. Once it has FULL_BYTES bytes, the next write moves it. If it gets no record for
- * MOVE_AFTER_MS after a move, its file is emptied.
+ * The journal's entries are copied into IndexedDB (*moved*) at most MOVE_AFTER_MS milliseconds
+ * after the first one was written. They are moved earlier, with the next write, once the journal
+ * has FULL_BYTES bytes. If nothing is written for MOVE_AFTER_MS after a move, the journal's file is
+ * truncated.
  */
 const MOVE_AFTER_MS = 1000
 const FULL_BYTES = 2 ** 20
@@ -56,17 +60,21 @@ const FULL_BYTES = 2 ** 20
 const SLOW_MS = 150
 const REST_MS = 10_000
 /**
- * Larger writes go to IndexedDB. The thread can collect the next batch while IndexedDB writes,
- * whereas a journal flush would block it.
+ * The largest write that goes to the journal, in bytes. Larger ones go to IndexedDB, which writes
+ * asynchronously. The thread can collect the next batch meanwhile, whereas a journal flush would
+ * block it.
  */
 const RECORD_BYTES_MAX = 256 * 1024
 /**
- * A terminating worker will close the file soon, so opening it is retried up to RETRIES times, with
- * exponential backoff.
+ * Opening the journal's file fails while the log's previous worker, which is terminating, still has
+ * it open. So opening is retried up to RETRIES times, with exponential backoff.
  */
 const FIRST_PAUSE_MS = 250
 const RETRIES = 6
-/** Each opening of the log (incarnation) has its own range of generations, so none is reused. */
+/**
+ * How many generations are reserved for each opening of the log (incarnation). The ranges do not
+ * overlap, so no generation is used twice.
+ */
 const GENERATIONS = 2 ** 20
 const STRICT = { relaxed: false, committed: 0 as Zxid }
 
@@ -105,8 +113,9 @@ export class JournaledLog implements TxnLog {
    */
   #buffer: Uint8Array<ArrayBuffer> | null = null
   #committed = 0 as Zxid
-  /** The last zxid of the log, and that of its first record that allows a journal. */
+  /** The zxid of the log's last entry. */
   #last: Zxid
+  /** The zxid of the first entry whose format allows a journal, or null if there is none. */
   #allowedSince: Zxid | null = null
   #hasOpened = false
   /** The number of IndexedDB writes in progress. */
@@ -189,7 +198,8 @@ export class JournaledLog implements TxnLog {
     for (const change of changes) {
       if (change.kind !== 'append') return null
       for (const entry of change.entries) {
-        // Config and format records must go to IndexedDB, where every version looks for them.
+        // Entries of the kinds `config` and `format` must go to IndexedDB, where every library
+        // version looks for them.
         if (entry.kind !== 'txn' || !follows(last, entry.zxid)) return null
         found.push(entry)
         last = entry.zxid
@@ -252,7 +262,10 @@ export class JournaledLog implements TxnLog {
     return written
   }
 
-  /** A truncation starts a new generation, so that the journal cannot restore removed entries. */
+  /**
+   * Returns the generation that applies after these changes, or 0 if no journal is in use. A change
+   * that removes entries starts a new generation, so that old journal records cannot restore them.
+   */
   #generationAfter(changes: readonly DurableChange[]): number {
     if (this.#file === null) return 0
     const cut = changes.some(({ kind }) => kind === 'truncate' || kind === 'install' || kind === 'setAside')
@@ -307,7 +320,7 @@ export class JournaledLog implements TxnLog {
     if (this.#closed) return
     try {
       this.#file = await this.#parts.open()
-      // IndexedDB already has what an earlier worker left there.
+      // Discard what an earlier worker left in the file. Its entries are already in IndexedDB.
       this.#file.truncate(0)
     } catch {
       this.#abandonFile()

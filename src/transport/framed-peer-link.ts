@@ -206,8 +206,9 @@ export class FramedPeerLink implements IntroducingLink {
   }
 
   /**
-   * Decodes and delivers incoming messages. They come from a callback, so that a malformed frame
-   * closes the link just like a malformed message.
+   * Decodes and delivers incoming messages. `messagesOf` extracts them from a frame. It is a
+   * callback so that it runs inside the `try`, where a malformed frame closes the link just like a
+   * malformed message.
    */
   #take(messagesOf: () => readonly Uint8Array[]): void {
     if (this.#end !== null) return

@@ -11,8 +11,8 @@ import { BASE_LAYOUT } from './codec.ts'
 export interface Introduction {
   readonly from: ReplicaId
   /**
-   * The addressee. Null addresses the receiver and, with `forward`, all members that it has a link
-   * to.
+   * The replica that the message is meant for. Null means the replica that receives it and, if
+   * `forward` is set, also all members to which that replica has a link.
    */
   readonly to: ReplicaId | null
   /** True if the receiver should forward the message. It is forwarded at most once. */

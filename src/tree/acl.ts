@@ -17,8 +17,9 @@ export interface Identity {
 }
 
 /**
- * True if a client proves this identity with an `auth` packet, and an ACL can name it. In an ACL
- * the scheme `auth` stands for all such identities. (`super` needs no entry in an ACL.)
+ * True for the identities that a client proves with an `auth` packet and that an ACL can name. An
+ * ACL entry with the scheme `auth` stands for all such identities of the session. `super` is not
+ * among them, because it passes every check without being named.
  */
 const isProved = ({ scheme }: Identity): boolean => scheme === 'digest' || scheme === 'key'
 
@@ -138,8 +139,9 @@ function isValidEntry({ scheme, id }: AclRecord): boolean {
 }
 
 /**
- * True if Java's `split(":")` would yield two parts; it drops trailing empty parts. A regular
- * expression would backtrack on an id with a million colons.
+ * True if Java's `split(":")`, which ZooKeeper uses to validate a digest id, would yield two parts.
+ * That method drops trailing empty parts. This avoids a regular expression, which would be very
+ * slow on an id with a million colons.
  */
 function hasTwoParts(id: string): boolean {
   let end = id.length

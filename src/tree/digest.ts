@@ -29,8 +29,9 @@ export class Digest {
 const hex32 = (value: number): string => (value >>> 0).toString(16).padStart(8, '0')
 
 /**
- * The number of digests that are kept. A follower may have applied more entries than its leader, if
- * the leader's disk is slow. It then compares the leader's digest with the one that it had earlier.
+ * The number of past digests that are kept. If the leader's disk is slow, a follower may have
+ * applied more entries than the leader. To check the leader's digest, the follower then needs the
+ * digest that it had itself at the leader's zxid.
  */
 const DIGESTS_KEPT = 1024
 

@@ -41,7 +41,10 @@ interface PendingNumber {
   readonly number: number
 }
 
-/** A number that no request has. It marks a pending txn that restarts the session's numbering. */
+/**
+ * A placeholder that no real request has as its number. Among a session's pending numbers, it marks
+ * a prepared txn that starts a new numbering.
+ */
 const RENUMBERED = 0
 
 /**
@@ -74,7 +77,10 @@ class PendingNumbers {
     this.add(zxid, session, RENUMBERED)
   }
 
-  /** True while a `renumber` is pending, so the stored replies belong to an earlier numbering. */
+  /**
+   * True while a txn that starts a new numbering is prepared but not yet applied. The session's
+   * stored replies then still belong to the old numbering.
+   */
   isRenumbered(session: SessionId): boolean {
     return this.has(session, RENUMBERED)
   }
@@ -95,8 +101,9 @@ class PendingNumbers {
 
 /**
  * The leader's view of the state, including all txns that are prepared but not yet applied. It
- * exists only while the leader accepts requests. ZooKeeper: outstandingChanges; here a rollback
- * restores parents too (ZOOKEEPER-1624).
+ * exists only while the leader accepts requests. It corresponds to ZooKeeper's
+ * `outstandingChanges`. Rolling back a failed `multi` also restores the parents of the changed
+ * nodes (see ZOOKEEPER-1624).
  */
 export class Overlay {
   readonly #state: State
@@ -104,11 +111,13 @@ export class Overlay {
   /** Indexes the ephemeral drafts by owner, because many sessions may end together. */
   readonly #owned = new Map<bigint, Set<string>>()
   readonly #sessions = new Map<SessionId, Latest<Session | null>>()
-  /** Ascending zxids. Steps before `#firstPending` are applied. */
+  /**
+   * The undo journal, in ascending order of zxids. The steps before `#firstPending` are applied.
+   */
   #journal: Step[] = []
   /**
-   * These are not in the journal, so a rollback keeps them: a rejected request may be resent too,
-   * and must then be recognized.
+   * The numbers of the prepared requests. `rollBack` does not remove them, because a client may
+   * also resend a request that was rejected, and the leader must recognize it.
    */
   readonly pendingNumbers: PendingNumbers = new PendingNumbers()
   #firstPending = 0
@@ -147,7 +156,10 @@ export class Overlay {
     return draft?.exists === true && ownerKind(draft.owner) === 'ephemeral' ? draft.owner : PERSISTENT
   }
 
-  /** The number of sessions, without those that are only prepared. */
+  /**
+   * The number of sessions in the applied state. Prepared txns that create or close one do not
+   * count.
+   */
   get sessions(): number {
     return this.#state.sessions.size
   }
@@ -170,7 +182,10 @@ export class Overlay {
     return [...paths, ...(this.#owned.get(session) ?? [])]
   }
 
-  /** The current position, for `rollBack`. Valid only until the next call of `applied`. */
+  /**
+   * The current position in the undo journal, for `rollBack`. Valid only until the next call of
+   * `applied`.
+   */
   get mark(): number {
     return this.#journal.length
   }

@@ -6,7 +6,10 @@ import type { ZnodeTree } from './tree.ts'
 const LIMITS_NODE = '/zookeeper_limits'
 const STATS_NODE = '/zookeeper_stats'
 
-/** ZooKeeper: StatsTrack, as in `count=2,bytes=15`. −1: no limit. */
+/**
+ * The content of a limits or statistics node, such as `count=2,bytes=15`. A missing field is −1,
+ * which for a limit means none. ZooKeeper: StatsTrack.
+ */
 interface Track {
   readonly count: number
   readonly bytes: number
@@ -41,7 +44,10 @@ export class Quotas {
   readonly #limited = new Set<string>()
   /** The lengths of those paths, to skip ancestors that cannot have limits. */
   readonly #lengths = new PathLengths()
-  /** Caches parsed limits by their node's data, which may be as long as a packet. */
+  /**
+   * Caches the parsed limits, keyed by the data of the limits node. That data may be as large as a
+   * packet, so parsing it for each write could be slow.
+   */
   readonly #read = new WeakMap<Uint8Array, Track>()
 
   constructor(tree: ZnodeTree) {
@@ -70,7 +76,10 @@ export class Quotas {
     this.used(path, -1, -bytes)
   }
 
-  /** Updates the statistics that belong to the nearest limits of this path. */
+  /**
+   * Adds `count` nodes and `bytes` bytes to the usage of the quota that applies to `path`, if there
+   * is one. Both may be negative.
+   */
   used(path: string, count: number, bytes: number): void {
     const limited = this.#above(path)
     if (limited === null || (count === 0 && bytes === 0)) return

@@ -25,9 +25,15 @@ export class ZnodeTree {
   /** The copy-on-write views that snapshots are still reading. */
   readonly #frozen = new Set<FrozenTree>()
   readonly #recentData = new RecentData(this.#nodes)
-  /** The number of the last created node, by which a view tracks how far it has read. */
+  /**
+   * The serial number of the last created node. Nodes are numbered in the order of their creation,
+   * so that a frozen view can track how far it has read.
+   */
   #serial = 0
-  /** How many views were created. A node version of an earlier era may be shared with a view. */
+  /**
+   * The current *era*: the number of `freeze` calls so far. A Znode from an earlier era may be
+   * shared with a frozen view, so it is copied before it is changed.
+   */
   #era = 0
   #dataBytes = 0
 
@@ -131,7 +137,8 @@ export class ZnodeTree {
     const node = this.#change(path)
     node.acl = acl
     node.aversion = aversion
-    // The ACL is part of the cached hash of the fields that rarely change.
+    // `hashRoot` recomputes the node's cached hash of its rarely changing fields, which include the
+    // ACL.
     node.hashRoot()
     return this.#changed(node)
   }
@@ -183,7 +190,9 @@ export class ZnodeTree {
       if (parent === undefined) return false
       join(node, parent)
     }
-    // Nodes come in no particular order, so the links between the levels can only be set now.
+    // `above` links a node's `Children` to the `Children` that contains the node, so that subtree
+    // totals can propagate upwards. It can only be set now, because a snapshot may list a child
+    // before its parent.
     for (const { children, siblings } of this.#nodes.values()) if (children !== null) children.above = siblings
     for (const { siblings, data } of this.#nodes.values()) siblings?.addBelow(1, data?.length ?? 0)
     return this.#nodes.has('/')

@@ -44,8 +44,8 @@ export function writeEntries(writer: Writer, entries: readonly Entry[]): void {
 }
 
 /**
- * Reads a batch, whose zxids must ascend strictly. The receiver checks whether the batch follows
- * its log.
+ * Reads a batch of entries, and throws DecodeError unless their zxids ascend strictly. It does not
+ * check that the batch continues the receiver's log; the caller must do that.
  */
 export function readEntries(reader: Reader): Entry[] {
   const entries = reader.vector(readEntry, HEADER_BYTES)

@@ -15,23 +15,30 @@ export interface Learner {
   readonly nonce: number
   mode: 'follower' | 'observer'
   /**
-   * The stage of the handshake. In this order, the last message was: FollowerInfo, LeaderInfo,
-   * AckEpoch, NewLeader, AckNewLeader.
+   * The stage of the handshake. It depends on the last message that was exchanged: `info`
+   * (FollowerInfo), `promising` (LeaderInfo), `promised` (AckEpoch), `syncing` (NewLeader) and
+   * `active` (AckNewLeader).
    */
   stage: 'info' | 'promising' | 'promised' | 'syncing' | 'active'
   snapshotWanted: boolean
-  /** `lastZxid` and `epochEnds` come from AckEpoch, and are used to plan the synchronization. */
+  /**
+   * `lastZxid` is the end of the learner's log, and `epochEnds` has the last zxid of each epoch in
+   * it. Both come from AckEpoch, and are used to plan the synchronization.
+   */
   lastZxid: Zxid
   epochEnds: readonly Zxid[]
   /**
-   * True while an observer's synchronization is delayed, because it may have entries that the
-   * leader has not committed yet. A follower can learn of a commit before the leader does
-   * (early-commit.ts), and pass the entries on.
+   * True while the leader postpones an observer's synchronization, because the observer may have
+   * entries that the leader does not yet know to be committed. That happens when a relay learns of
+   * a commit before the leader does (early-commit.ts), and passes the entries on.
    */
   isAhead: boolean
   /** The learner's disk has everything up to here. */
   acked: Zxid
-  /** The learner was sent everything up to here: by its synchronization, by Commit or by Inform. */
+  /**
+   * The learner has been told that everything up to here is committed: by its synchronization, by
+   * Commit or by Inform.
+   */
   informedUpTo: Zxid
   heardAt: number
   /** The last round of pings that the learner has answered. */
@@ -40,7 +47,8 @@ export interface Learner {
   /** When the stage became `active`. */
   activeAt: number
   /**
-   * The learner's digest (the hash of its tree), if it differs from this replica's, and since when.
+   * Set if the learner has reported that its digest (the hash of its tree) at `zxid` differs from
+   * this replica's. `since` is the time of its first such report.
    */
   contradiction: { readonly zxid: Zxid; readonly digest: string; readonly since: number } | null
   /**
@@ -53,9 +61,9 @@ export interface Learner {
   /** True if the learner must be accepted even beyond the limit on observers. */
   readonly insists: boolean
   /**
-   * Set while the leader is ending a learner's demotion. The learner counts again once a quorum
-   * without it has the entry `record` on disk. `sent` is true once the Readmit message has been
-   * sent.
+   * Set while the leader is readmitting a demoted learner to quorums. The leader proposes a no-op
+   * entry with the zxid `record`. Once a quorum of other replicas has that entry on disk, it sends
+   * Readmit, and `sent` becomes true. The learner counts again when it has confirmed that message.
    */
   readmission: { readonly record: Zxid; readonly sent: boolean } | null
 }

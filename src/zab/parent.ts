@@ -64,21 +64,25 @@ export function redirectIfFull(peer: Peer, role: Leading, learner: Learner, orde
 }
 
 /**
- * Leader: true if it and its learners are fewer than the desired number of voters. It then asks
- * relays to send it some of their observers.
+ * Leader: true if it has too few learners to reach the desired number of voters, counting itself.
+ * It then asks the relays to send it some of their observers.
  */
 export const needsObservers = (peer: Peer, role: Leading): boolean => 1 + role.learners.size < peer.options.voters
 
 /**
  * Leader: returns the replicas that it asks to follow it directly, because only its own learners
- * can get a vote. During `keeper.reconfig` these are the requested voters. With no change in
- * progress, it is one replica of another browser, if the leader and its learners span fewer
- * browsers than there should be voters: all tabs of one browser may close together.
+ * can become voters.
+ *
+ * During `keeper.reconfig`, these are the requested voters that do not follow it yet. If no change
+ * of voters is in progress, it asks at most one replica, from a browser in which it has no learner.
+ * It does so while it and its learners are in fewer browsers than the desired number of voters,
+ * because all tabs of one browser may close together.
  */
 export function observersToCall(peer: Peer, role: Leading): readonly ReplicaId[] {
   const { voterChange, learners } = role
   if (voterChange === null) return fromOtherBrowser(peer, role)
-  // No `tag`: the leader began this change itself, among the learners that it already has.
+  // A change without a `tag` was not requested by `keeper.reconfig`. The leader began it, and chose
+  // the voters among its own learners.
   if (voterChange.tag === null) return []
   return voterChange.voters.filter((id) => id !== peer.options.id && !learners.has(id)).slice(0, NAMED_MAX)
 }
@@ -93,8 +97,9 @@ function fromOtherBrowser({ links, options }: Peer, { learners }: Leading): read
 }
 
 /**
- * Observer: handles a Redirect, sent because the replica that it follows is full or only the leader
- * can serve it. It tries the relays that the leader suggested, and finally the leader again.
+ * Observer: handles a Redirect. The replica that it tried to follow sends one if it is full, or if
+ * only the leader can serve this observer. The observer then starts or continues a *search*: it
+ * tries the relays that the leader suggested, and finally the leader again.
  */
 export function learnerOnRedirect(peer: Peer, role: Following, message: Redirect, orders: Order[]): void {
   mark(orders, 'redirected')
@@ -118,8 +123,10 @@ export const wantedBy = (peer: Peer, role: Following): ReplicaId | null =>
   peer.now < role.wantedUntil && role.epochLeader !== role.leader ? role.epochLeader : null
 
 /**
- * The leader wants observers that can become voters. A relay passes that on to its observers, and
- * an observer of a relay moves to the leader if it can.
+ * Learner: handles the fields of a Ping by which the leader asks for observers that can become
+ * voters. `wanted` asks for any observer, and `named` for specific ones. A learner that follows the
+ * leader directly saves the request, to pass it on to its own observers. An observer that follows a
+ * relay and receives `wanted` moves to the leader if it can.
  */
 export function learnerOnWanted(peer: Peer, role: Following, { wanted, named }: Ping, orders: Order[]): void {
   const { epochLeader, leader, phase, relay } = role
@@ -134,7 +141,10 @@ export function learnerOnWanted(peer: Peer, role: Following, { wanted, named }: 
   moveToLeader(peer, role, orders)
 }
 
-/** Moves to the leader once there is a link to it. The host opens one, based on `wantedBy`. */
+/**
+ * Observer: leaves its relay to follow the leader, if the leader has asked for that and there is a
+ * link to it. If there is no link yet, the host opens one to the replica that `wantedBy` returns.
+ */
 export function moveToLeader(peer: Peer, role: Following, orders: Order[]): void {
   const leader = wantedBy(peer, role)
   if (leader === null || !peer.links.has(leader)) return
@@ -145,9 +155,10 @@ export function moveToLeader(peer: Peer, role: Following, orders: Order[]): void
 }
 
 /**
- * Lets a redirected observer try the next suggested relay, once its own writes are durable. It
- * waits briefly for a first link to one of them. When it has tried all reachable ones, or none was
- * suggested, it insists on following the leader.
+ * Lets a redirected observer try the next relay that the leader suggested. It is called once the
+ * observer's own writes are durable. If the observer has no link to any suggested relay yet, it
+ * waits briefly for one. When it has tried all reachable relays, or none was suggested, it insists
+ * on following the leader.
  */
 export function continueSearch(peer: Peer, orders: Order[]): void {
   const { search } = peer
@@ -185,8 +196,9 @@ export const asksRelay = ({ search }: Peer, { phase, leader }: Following): boole
 export const searchesElsewhere = (peer: Peer, leader: ReplicaId): boolean => peer.search?.leader === leader
 
 /**
- * While looking for a leader: records whether a follower has room for an observer. `takeOffer` uses
- * that only after a delay, because the leader itself may still reply.
+ * While looking for a leader: records the notification of a replica that already follows one as an
+ * *offer* to act as a relay, with or without room. `takeOffer` accepts an offer only after a delay,
+ * because the leader itself may still reply.
  */
 export function onOffer(peer: Peer, role: Looking, from: ReplicaId, n: Notification): void {
   if (n.state === 'following' && n.established)
@@ -200,15 +212,18 @@ export function onOffer(peer: Peer, role: Looking, from: ReplicaId, n: Notificat
  */
 export function takeOffer(peer: Peer, role: Looking, orders: Order[]): void {
   const { finalizeVote, silence, establish, evictAfter } = peer.options.timing
-  // A voter follows only the leader. But after `evictAfter` without reaching the leader, this
-  // replica has lost its vote, and may be able to learn that only from a follower. If it is still a
-  // voter, the follower refuses it.
+  // A voter follows only the leader, so it takes no offer. But a voter that has not reached the
+  // leader for `evictAfter` has probably been removed from the voters, and may be able to learn
+  // that only from a relay. So it takes an offer then. If it is still a voter, the relay refuses
+  // it.
   const votes = isVoter(configOf(peer.history), peer.options.id) && peer.now - role.since <= evictAfter
   if (role.relayOffers.size === 0 || votes) return
-  // A leader that has redirected this replica has already replied.
+  // True if a reply from this leader is still to be expected: there is a link to it, and it has not
+  // redirected this replica yet.
   const mayAnswer = (leader: ReplicaId): boolean => peer.links.has(leader) && !searchesElsewhere(peer, leader)
-  // A relay with room is `free` once the leader has had time to reply. One without room counts as
-  // `full`, the last resort, only if there is no link to its leader.
+  // `free` lists the relays with room, once the leader has had time to reply itself. `full` lists
+  // the relays without room. They are the last resort, and are listed only if this replica has no
+  // link to their leader.
   const free: ReplicaId[] = []
   const full: ReplicaId[] = []
   for (const [id, { leader, room, at }] of role.relayOffers) {

@@ -9,7 +9,10 @@ import type { CheckedOptions } from '../options.ts'
 
 const keyOf = (ensemble: string): string => `tabkeeper:forget:${ensemble}`
 
-/** Makes all keepers of this ensemble close, in this page and in others, except for `asking`. */
+/**
+ * Closes all keepers of this ensemble in this browser, except for `asking`. That keeper ignores the
+ * event, because the event's value is its own session id.
+ */
 export function askOthersToEnd(ensemble: string, asking: Keeper | null): void {
   const [key, newValue] = [keyOf(ensemble), String(asking?.sessionId ?? Date.now())]
   // Dispatch the event here by hand, because browsers fire it only in the other pages.
@@ -19,8 +22,8 @@ export function askOthersToEnd(ensemble: string, asking: Keeper | null): void {
 }
 
 /**
- * The options with which this page opened each ensemble, for `forget`. The secret from an
- * invitation is known only here.
+ * The options with which this page opened each ensemble, by its name. `Keeper.forget` needs them,
+ * because a secret that came with an invitation is not available anywhere else.
  */
 const opened = new Map<string, CheckedOptions>()
 export const openedWith = (ensemble: string): CheckedOptions | undefined => opened.get(ensemble)

@@ -29,9 +29,10 @@ export interface Failure {
 /**
  * The RPC messages between pages.
  *
- * `recheck` tells a caller that its messages may have been lost. The caller responds with the calls
- * that it is `waiting` for, and gets a failure for each one that is not running. The previous
- * release ignores these two kinds, because they have no `call` field.
+ * The called page sends `recheck` when messages may have been lost. The caller responds with
+ * `waiting`, which lists its unanswered calls. The called page then sends a failure for each of
+ * them that it is not running. The previous release ignores these two kinds, because they have no
+ * `call` field.
  */
 export type CallMessage =
   | Call
@@ -48,7 +49,8 @@ function canSend(value: unknown): boolean {
   try {
     const content = encodeValue('error', value, FIELD_BYTES_MAX)
     if (!(content instanceof Promise)) return true
-    // A Blob is left out, because it may turn out to be unreadable.
+    // A promise means that the value contains a Blob. Such a value is left out, because reading the
+    // Blob may fail.
     content.catch(() => undefined)
     return false
   } catch {

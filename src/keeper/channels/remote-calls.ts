@@ -122,9 +122,11 @@ export class RemoteCalls implements Calls, ChannelUser {
     const { data, from, page } = about as { data: CallMessage; from: SessionId; page: SessionId }
     if (event === 'message') return this.#received(data, from)
     if (event === 'leave') return this.#left(page)
-    // A page joins again after its messages were lost, and it may not know of the loss.
+    // `join` is also emitted for a page that rejoins after messages were lost. That page may not
+    // know of the loss, so ask it to check its pending calls.
     if (event === 'join' && this.#hasOffered) this.#notify(page, { kind: 'recheck' })
-    // An unreadable message may have been a call or an answer of any page.
+    // An unreadable message may have been a call or a response, from any page. So check the pending
+    // calls with every page, in both directions.
     for (const other of event === 'messageerror' ? (this.#line?.others ?? []) : []) {
       this.#notify(other.page, { kind: 'recheck' })
       this.#received({ kind: 'recheck' }, other.page)
@@ -175,8 +177,9 @@ export class RemoteCalls implements Calls, ChannelUser {
           const abort = (): void => {
             const message = { kind: 'abort', call, signal: at, reason: signal.reason } as const
             this.#post(page, message).catch(() => this.#notify(page, { ...message, reason: textOnly(signal.reason) }))
-            // Reject after a grace period. `after` returns the function that cancels this timer,
-            // which runs when the call is over.
+            // Reject after a grace period. `after` starts the timer now and returns a function that
+            // cancels it. That function is the listener, so the timer is cancelled when the call
+            // ends.
             over.signal.addEventListener(
               'abort',
               connection.clock.after(ABORT_GRACE, () => reject(signal.reason)),
@@ -193,8 +196,9 @@ export class RemoteCalls implements Calls, ChannelUser {
   }
 
   /**
-   * Queues a message behind all earlier ones. Rejects if it cannot be encoded. A message to this
-   * page is encoded too, so that a call does not depend on which page offers the service.
+   * Queues a message behind all earlier ones. Rejects if it cannot be encoded. A message from this
+   * page to itself is encoded and decoded too, so that a call behaves the same whichever page
+   * offers the service.
    */
   async #post(to: SessionId, message: CallMessage): Promise<void> {
     const content = encodeValue('data', message, TO_ONE_BYTES_MAX)
@@ -229,8 +233,8 @@ export class RemoteCalls implements Calls, ChannelUser {
         return
       }
       case 'waiting':
-        // Fail the calls that are not running. If one has just finished, its real response arrives
-        // first.
+        // Send a failure for each listed call that is not running. If such a call has just
+        // finished, the caller receives its real response first, and ignores the failure.
         for (const call of message.calls)
           if (!this.#running.has(`${from} ${call}`)) this.#notify(from, failureOf(call, gone()))
         return
@@ -270,8 +274,9 @@ export class RemoteCalls implements Calls, ChannelUser {
   }
 
   /**
-   * Rejects the calls to a page that has left, and aborts the calls from it. This also runs after
-   * message loss: the page rejoins immediately, but its responses may be among the lost messages.
+   * Rejects the calls to a page that has left, and aborts the calls from it. A loss of messages
+   * also appears as a `leave`, followed immediately by a `join`. The calls must fail then too,
+   * because their responses may have been lost.
    */
   #left(page: SessionId): void {
     for (const pending of this.#pending.values()) if (pending.page === page) pending.reject(gone())

@@ -11,8 +11,9 @@ import type { RelayConnection } from './relay-connection.ts'
 import { decodeValue, encodeValue } from './values.ts'
 
 /**
- * An outgoing message that is waiting for the first list of other pages, or for its Blobs to be
- * read (`isRead`).
+ * A queued outgoing message. It waits until the first list of the channel's other pages has
+ * arrived, and until its Blobs have been read (`isRead`). `content` is null until they have been
+ * read, and stays null if that fails. `to` is null for a broadcast.
  */
 interface Waiting {
   readonly by: ChannelUser
@@ -25,12 +26,12 @@ interface Waiting {
 
 /**
  * This page's subscription to one channel name. All Channel objects of that name share it, and are
- * called its *users*. It encodes and queues their messages, and turns the events of the protocol's
- * stream (`joined`, `left`, `said` …) into channel events. It survives reconnections to the
- * replica.
+ * called its *users*. It encodes and queues their messages, and turns incoming events (`joined`,
+ * `left`, `said` …) into channel events. It survives reconnections to the replica.
  *
- * A *shared value* is a page's presence state, such as its cursor. `connection.turn` runs a
- * function on the protocol's endpoint, and does nothing while there is no link to the replica.
+ * The *endpoint* is this page's end of the messaging protocol, and has one *stream* for each open
+ * channel. `connection.turn` calls a function with the endpoint, and does nothing while there is no
+ * link to the replica. A *shared value* is a page's presence state, such as its cursor.
  */
 export class SharedSubscription implements Subscription, StreamListener {
   readonly name: string
@@ -48,8 +49,8 @@ export class SharedSubscription implements Subscription, StreamListener {
   /** The encoded shared value that other pages see, or empty. */
   #shared: Uint8Array = new Uint8Array(0)
   /**
-   * The value that each user shares, most recent last. `content` is null until the user's first
-   * value has been read.
+   * The encoded value that each user shares, the most recent one last. `content` is null while the
+   * Blobs in the user's first value are still being read.
    */
   readonly #shares = new Map<ChannelUser, { content: Uint8Array | null }>()
   /** Set if the channel's ACL excludes this page, which happens only to pages without a replica. */
@@ -72,8 +73,8 @@ export class SharedSubscription implements Subscription, StreamListener {
   /** Adds a user, opens the stream if necessary, and replays the current state to the user. */
   enter(user: ChannelUser): void {
     this.#users.add(user)
-    // Clear any shared value that the previous user left behind while its messages were still
-    // queued.
+    // The subscription may have outlived its last user, because messages were still queued. It then
+    // still publishes that user's shared value, which this clears.
     this.#showShared()
     this.#connection.turn((endpoint) => {
       if (this.#stream === null && this.#refusal === null) this.connected(endpoint)
@@ -263,8 +264,8 @@ export class SharedSubscription implements Subscription, StreamListener {
    */
   #post(): void {
     this.#tellHere()
-    // Wait for the first list of other pages, unless this page is being unloaded or frozen. It may
-    // resume much later, so its messages are sent now or never.
+    // Wait for the first list of other pages, unless this page is being unloaded or frozen. A
+    // frozen page may resume much later, so its messages are sent now or never.
     if (!this.#isListed && !this.#connection.isLeaving) return
     for (let next = this.#waiting[0]; next?.isRead === true; next = this.#waiting[0]) {
       this.#waiting.shift()

@@ -12,9 +12,9 @@ import { ClientBackend } from './client-backend.ts'
 import type { ThinClientFiles } from './thin-client-files.ts'
 
 /**
- * The backend of a thin client: a page without a replica or storage. Whichever member of the
- * ensemble answers serves it over a WebRTC data channel. Its timers run in a worker, so that its
- * pings are not throttled while the page is hidden.
+ * The backend of a thin client: a page without a replica or storage. It connects over a WebRTC data
+ * channel to any member of the ensemble that answers. The client's timers run in a worker, so that
+ * its pings are not throttled while the page is hidden.
  */
 export class ThinClient extends ClientBackend {
   readonly lateNotice: Backend['lateNotice']

@@ -3,8 +3,8 @@ import { watchLeaving } from './leaving.ts'
 
 /**
  * True on phones and tablets, whose systems suspend a page soon after the user switches away. Their
- * user agent contains `Mobi` or `Android` (MDN: Browser detection using the user agent). The
- * exception is the iPad, which identifies as a Mac, but no Mac has a touch screen.
+ * user agent contains `Mobi` or `Android` (MDN: Browser detection using the user agent). An iPad
+ * claims to be a Mac instead. It is recognized by its touch screen, which no Mac has.
  */
 export const isPhone = ({
   userAgent,
@@ -20,9 +20,10 @@ export function watchVisibility(tell: (hidden: boolean) => void, signal: AbortSi
 }
 
 /**
- * Tracks the page's lifecycle state (Page Lifecycle; HTML 7.4). `hidden` follows
- * `visibilitychange`. `frozen` lasts from `freeze` or `pagehide` until `resume` or `pageshow`,
- * which may never come.
+ * Tracks the page's lifecycle state (Page Lifecycle; HTML 7.4). The state is `frozen` from the
+ * event `freeze` or `pagehide` until `resume` or `pageshow`, which may never come. Otherwise it is
+ * `hidden` or `visible`. The result also has `watchLeaving`, which detects that the user is
+ * navigating away.
  */
 export function pageLifecycle(): PageLifecycle & { readonly watchLeaving: typeof watchLeaving } {
   let frozen = false

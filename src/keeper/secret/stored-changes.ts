@@ -1,7 +1,7 @@
 /*
- * The changes of an ensemble's secret that this browser has begun. They are in IndexedDB, because a
- * change must be durable before a signaling server learns of it: afterwards only this record can
- * open the server's old log.
+ * Stores the changes of an ensemble's secret that this browser has begun. A change must be durable
+ * in IndexedDB before a signaling server learns of it. From then on, the server's log of the old
+ * ensemble can be opened only with the data that is stored here.
  */
 import { type IDBPDatabase, openDB } from 'idb'
 import { KeeperError } from '../../base/errors.ts'
@@ -11,7 +11,8 @@ import { changesDatabase, hasChanges } from '../../member/changes-database.ts'
 export type Secret = string | Uint8Array
 
 /**
- * One change of the secret, which forks the `parent` ensemble into a `child` under the new secret.
+ * One change of the secret. It creates a new ensemble (`child`) under the new secret, with the data
+ * of the old one (`parent`).
  */
 export interface SecretChange {
   /** The ids of the ensemble before and after the change. */
@@ -20,9 +21,9 @@ export interface SecretChange {
   /** The old and the new secret. Null once the child's data is on disk. */
   readonly secrets: { readonly old: Secret; readonly next: Secret } | null
   /**
-   * Only for a group of `openGroup`: the invitation to the child, and the ids of the ensembles that
-   * the child replaces. It is kept after the change, because a crash can lose the last writes to
-   * localStorage, where groups are stored.
+   * Set only if the ensemble was opened with `openGroup`: the invitation to the child, and the ids
+   * of the ensembles that the child replaces. `openGroup` has its own copy in localStorage, but a
+   * crash can lose the last writes there. So this one is kept after the change has completed.
    */
   readonly group?: { readonly invitation: string; readonly replaces: readonly EnsembleId[] } | undefined
 }

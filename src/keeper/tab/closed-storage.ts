@@ -2,7 +2,7 @@ import { backoff } from '../../base/backoff.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 
 // Restarts a replica after the browser has closed its IndexedDB databases, as Safari does with
-// background pages. A page loads this file only then.
+// background pages. This file is loaded lazily, when that happens.
 
 /**
  * The first delay between attempts to restart the replica, in milliseconds. The delay doubles up to
@@ -52,8 +52,9 @@ export function inNewDocument(make: () => Worker): Worker {
   frame.hidden = true
   document.documentElement.append(frame)
   const own = globalThis.Worker
-  // Swap the global constructor, because `make` cannot take one as a parameter: it may be the
-  // application's, and bundlers must see a literal `new Worker` in the library's own.
+  // Temporarily replace the global `Worker` by the iframe's, because `make` cannot take the
+  // constructor as a parameter. The application may have supplied `make`, and the library's own
+  // `make` must contain a literal `new Worker` for bundlers to recognize.
   globalThis.Worker = (frame.contentWindow as unknown as typeof globalThis).Worker
   try {
     const worker = make()

@@ -11,9 +11,9 @@ export class HeldSession {
   /** The session id, as 16 hexadecimal digits. */
   readonly id: string
   /**
-   * Resolves when the lock is acquired, or is released before that. A frozen tab may be blocking
-   * the lock. Other pages then learn of the session's end only from the goodbye message that this
-   * page sends when it closes.
+   * Resolves when the lock is acquired, or when `release` is called first. The lock may never be
+   * acquired, because a frozen tab can block it. In that case, other pages cannot detect the
+   * session's end by the lock, and rely on the goodbye message that this page sends when it closes.
    */
   readonly held: Promise<void>
   /** Releases the lock immediately. */
@@ -36,12 +36,15 @@ export class HeldSession {
     markSession(this.#lock, 'open')
   }
 
-  /** Records that the page is being left in an orderly way, and has not crashed. */
+  /** Records in localStorage that the page is shutting down gracefully, as opposed to crashing. */
   saidGoodbye(): void {
     markSession(this.#lock, 'left')
   }
 
-  /** Releases the lock and deletes the record, because the page has a new session. */
+  /**
+   * Releases the lock and removes the session from localStorage, because the page has a new
+   * session.
+   */
   replaced(): void {
     this.release()
     forgetSessions([this.#lock])

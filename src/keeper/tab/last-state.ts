@@ -22,7 +22,10 @@ export class LastState {
     for (const listener of [...this.#waiting]) listener(null)
   }
 
-  /** Patches a state that turned out to be stale, until the worker reports a newer one. */
+  /**
+   * Overwrites fields of the cached state that the caller has found to be stale. The worker's next
+   * report replaces the whole state.
+   */
   correct(more: Partial<State>): void {
     if (this.#now !== null) this.#now = { ...this.#now, ...more }
   }

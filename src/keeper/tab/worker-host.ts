@@ -20,8 +20,8 @@ import { sessionsOfOthers } from './session-marks.ts'
 import { reportWait, SCRIPT_ADVICE, type WaitReason } from './start-wait.ts'
 
 /**
- * How long a running worker may take to answer its first call, in milliseconds. If it does not
- * answer, its script is not the replica's.
+ * How long a running worker may take to answer its first call, in milliseconds. After that, the
+ * page assumes that the worker runs the wrong script.
  */
 const ANSWER_MS = 15_000
 
@@ -75,10 +75,13 @@ export class WorkerHost {
   }
 
   /**
-   * Starts a worker and its replica. There is no timeout for loading the script, for a busy
-   * machine, or for another tab that is opening first; `late` is called with the reason for the
-   * wait. `reading` reports progress while the stored data is read and, if it has reported any,
-   * once more at the end. Events are queued until `onevent` is set.
+   * Starts a worker and its replica. The start has no timeout for loading the script, for a busy
+   * machine, or for waiting until another tab has opened the ensemble. If it takes long, `late` is
+   * called with a message that explains the wait.
+   *
+   * `reading` reports the bytes of stored data that have been read so far. If it was called at all,
+   * it is called once more at the end, with `complete` set. Events are queued until `onevent` is
+   * set.
    *
    * On failure it terminates the worker, and rejects with `WorkerFailed`, `UpdateNeeded`,
    * `Aborted`, or the error that kept the replica from starting.
@@ -122,8 +125,9 @@ export class WorkerHost {
       clearTimeout(timer)
       waits = 'storage'
       const { port2 } = host.#events
-      // `start` needs no timeout, because the storage has its own. The replica ends those
-      // `formerSessions` of this browser whose pages are gone.
+      // `start` needs no timeout, because the storage operations have their own. `formerSessions`
+      // lists the sessions that other pages of this browser have recorded. The replica closes those
+      // whose pages are gone.
       const terms = { ...options, formerSessions: sessionsOfOthers() }
       const started = await host.#settle(host.#service.start(terms, Comlink.transfer(port2, [port2])))
       if (read > 0) reading(read, true)
@@ -161,13 +165,15 @@ export class WorkerHost {
     persisted: boolean,
   ): { readonly sent: Promise<unknown>; readonly ended: Promise<void> } {
     const left = this.#service.leave(session, persisted)
-    // The worker answers calls in order, so it answers this one after `leave` has sent everything.
+    // This `hello` is only a barrier. The worker answers calls in order, so the answer shows that
+    // `leave` has sent everything.
     const sent = this.#service.hello(BUILD)
     if (!persisted) return { sent, ended: left.then(() => undefined) }
     this.#abandon(new KeeperError('Closed', 'The replica of this page has ended.'))
     if (suspendsWorkers()) {
-      // The worker will be suspended before this thread can hear from it, so busy-wait briefly and
-      // terminate it. Whatever it has not sent by then is lost, as in a crash.
+      // In the back/forward cache, this browser would suspend the worker with its Web Locks still
+      // held, before any answer could arrive. So busy-wait briefly to let the worker send its last
+      // messages, and then terminate it. Whatever it has not sent by then is lost, as in a crash.
       for (const until = performance.now() + SUSPEND_HOLD_MS; performance.now() < until; );
       this.#worker.terminate()
       return { sent: Promise.resolve(), ended: Promise.resolve() }

@@ -35,11 +35,15 @@ export interface SealedLogParts {
    */
   readonly ensemble: string | null
   /**
-   * Eight bytes by which the server distinguishes this browser from others. If omitted, the server
-   * learns nothing about the browser, and `status.others` stays false.
+   * Eight bytes by which the server distinguishes this browser from others, to report in
+   * `status.others` whether another browser has used the log. If omitted, the server learns nothing
+   * about the browser, and `status.others` is never set.
    */
   readonly browser?: Uint8Array | undefined
-  /** For a topic that a change of the secret has retired: the id of the successor log. */
+  /**
+   * Required if the topic was retired because the secret changed: the id of the log that continues
+   * the ensemble under the new secret.
+   */
   readonly next?: string
   /** Closes the log when it aborts. */
   readonly over: AbortSignal
@@ -51,7 +55,10 @@ export interface SealedLogParts {
   readonly partBytes?: number
 }
 
-/** The place in the log up to which an uploaded snapshot replaces it. */
+/**
+ * The position in the log at which an uploaded snapshot ends. The snapshot replaces all blocks
+ * before it.
+ */
 export interface SnapshotMark {
   /** Identifies the upload to the server, also on a later connection. */
   readonly id: Uint8Array
@@ -61,8 +68,9 @@ export interface SnapshotMark {
 }
 
 /**
- * Each block has two tags, a nonce and a three-byte header. END_BYTES allows for a record's `end`,
- * the JSON that describes the log's position after it.
+ * BLOCK_OVERHEAD is the size of a block without its content: the previous block's authentication
+ * tag, its own tag, a nonce and a three-byte header. END_BYTES is an upper bound for a record's
+ * `end`, the JSON that describes the log's position after that record.
  */
 const BLOCK_OVERHEAD = 2 * TAG_BYTES + NONCE_BYTES + 3
 const END_BYTES = 512
@@ -70,13 +78,16 @@ const END_BYTES = 512
 const NO_TAG = new Uint8Array(TAG_BYTES)
 
 /**
- * A client for an ensemble's log at one signaling server, which can neither read nor modify it. The
- * log consists of records (a snapshot or a batch of entries), split into encrypted ("sealed")
+ * A client for an ensemble's log at one signaling server. The server can neither decrypt the log
+ * nor alter it unnoticed.
+ *
+ * The log consists of records (a snapshot or a batch of entries), split into encrypted ("sealed")
  * blocks. Each block starts with the authentication tag of the previous one, and authenticates that
  * tag and its own number. So the server cannot omit, repeat or swap blocks; it can only pretend
- * that the log ended earlier. It accepts a block only if that follows the last one.
+ * that the log ended earlier. The server accepts a new block only if it continues the last stored
+ * one.
  *
- * All asynchronous methods reject with NotKept.
+ * All asynchronous methods reject with NotKept, the error for any failed request to the log.
  */
 export class SealedLog {
   readonly #channel: LogChannel
@@ -127,7 +138,7 @@ export class SealedLog {
     }
   }
 
-  /** Ends with NotKept when the connection closes. */
+  /** The lifetime of the connection. It ends with a NotKept error when the connection closes. */
   get life(): Lifetime {
     return this.#channel.life
   }
@@ -147,14 +158,18 @@ export class SealedLog {
     return this.#channel.roundTrip
   }
 
-  /** Returns the end position of the last complete record when the log was opened, or null. */
+  /**
+   * Returns the `end` of the last record that was complete when the log was opened, or null if
+   * there was none.
+   */
   wholeEnd(): Promise<string | null> {
     return this.#reading.wholeEnd()
   }
 
   /**
-   * Returns the complete records, starting with a snapshot. With `findKnown`, they may instead
-   * start with the last record that the replica already has, which then has no content.
+   * Returns the log's complete records, starting with a snapshot. `findKnown` tells which records
+   * the replica already has. With it, the result may instead start with the last of those, without
+   * its content, followed by only the missing ones.
    */
   async read(findKnown?: FindKnown): Promise<readonly ServerLogRecord[]> {
     this.#activity.download ??= { bytes: 0, total: this.summary.bytes }
@@ -182,11 +197,14 @@ export class SealedLog {
   /**
    * Appends a record, and resolves when it is on the server's disk. Calls may be pipelined.
    *
-   * If the log is a voter, that voter may answer a heartbeat only once the server has confirmed
-   * that this page is still the writer. These confirmations are numbered, and must not wait for a
-   * long record. So `heard` is called before a record of several blocks, and for each stored block.
-   * It returns the number of the latest requested confirmation, and receives the number that it had
-   * returned before that block was sent.
+   * `heard` is for the *witness*, the voter whose log this is. It may answer a heartbeat only after
+   * a numbered check that this page is still the log's writer. A long record must not delay these
+   * checks, so each stored block confirms the checks that were requested before that block was
+   * sent.
+   *
+   * `heard(n)` confirms the checks up to the number `n`, and returns the number of the latest
+   * requested one. It is called only for a record of several blocks: with 0 at the start, and then
+   * for each stored block.
    */
   async append(record: ServerLogRecord, heard: ((asked: number) => Promise<number>) | null = null): Promise<void> {
     const report = countParts(record, this.#partBytes) > 1 ? heard : null
@@ -213,8 +231,9 @@ export class SealedLog {
   }
 
   /**
-   * Tells the server that a snapshot will replace all records so far, and appends `follower`, the
-   * first record to be retained. Resolves when that is stored, with null if the server declines.
+   * Announces a snapshot that will replace all records so far, and appends `follower`, the first
+   * record that will remain after it. Resolves when `follower` is stored: with the mark to pass to
+   * `upload`, or with null if the server declines the snapshot.
    */
   async markSnapshot(follower: ServerLogRecord): Promise<SnapshotMark | null> {
     const id = this.#cipher.nonce()
@@ -232,7 +251,10 @@ export class SealedLog {
     return content + Math.ceil(content / this.#partBytes) * BLOCK_OVERHEAD + END_BYTES
   }
 
-  /** True if the snapshot can be uploaded: its blocks need the numbers just before the mark. */
+  /**
+   * True if the snapshot can be uploaded at this mark. Its blocks get the numbers that end at `at -
+   * 1`, so it must not have more than `at` blocks.
+   */
   fitsBefore({ at }: SnapshotMark, snapshot: ServerLogRecord): boolean {
     return countParts(snapshot, this.#partBytes) <= at
   }

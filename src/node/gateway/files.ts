@@ -8,8 +8,9 @@ import { serverFolder } from './file-folder.ts'
 import { nodeClock } from './node-platform.ts'
 
 /**
- * Returns an in-process mutex by name: calls with the same name run one at a time, in order. No
- * lock between processes is needed, because only one process can have a gateway's directory open.
+ * Returns a function that runs `act` under a named, in-process mutex: calls with the same name run
+ * one at a time, in order. No lock between processes is needed, because only one process can have a
+ * gateway's directory open.
  */
 function exclusiveHere(): Exclusive {
   const last = new Map<string, Promise<unknown>>()

@@ -30,8 +30,8 @@ export interface GatewayOptions {
   readonly listen: Address
   /**
    * The directory of the gateway's log. It is created if it does not exist. If it is empty, a
-   * standalone gateway creates a new ensemble, and a gateway with `ensemble` follows
-   * {@link EnsembleOptions.create}.
+   * standalone gateway creates a new ensemble. For a gateway with `ensemble`,
+   * {@link EnsembleOptions.create} decides what happens then.
    */
   readonly data: string
   /**
@@ -41,9 +41,9 @@ export interface GatewayOptions {
    */
   readonly superDigest?: string
   /**
-   * Whether to enforce the quotas in `/zookeeper/quota`. Otherwise they are only reported, as in
-   * ZooKeeper. It cannot be combined with `ensemble`, because the leader enforces quotas, and a
-   * page that leads does not.
+   * Whether to refuse writes that exceed the quotas in `/zookeeper/quota`. Otherwise usage is only
+   * tracked, as in ZooKeeper by default. It cannot be combined with `ensemble`: only the leader
+   * checks quotas, the leader could then be a page, and pages never enforce them.
    *
    * @defaultValue false
    */
@@ -101,7 +101,9 @@ export interface EnsembleOptions {
   readonly voters?: 1 | 3 | 5
 }
 
-/** The known options, each with the wrong names for which a warning suggests it. */
+/**
+ * The valid options, each with names that callers may use by mistake, for a "did you mean" warning.
+ */
 const GATEWAY: WrongNames<GatewayOptions> = {
   listen: 'address port host',
   data: 'dir directory dataDir path',
@@ -174,7 +176,8 @@ export class Gateway {
   ): Promise<Gateway> {
     const { log, recovered } = await openLevelLog(options.data, {
       newIdentity: async () => {
-        // Listen early: the wait for a member may take days, and health checks probe this port.
+        // `newIdentity` may wait for days until a member answers. Open the port before that,
+        // because health checks probe it.
         if (ensembleMember !== null) await clients.listen(options.listen)
         return newIdentity(ensembleMember, options.abort)
       },
@@ -187,15 +190,16 @@ export class Gateway {
         `(--ensemble) is missing: the log in ${options.data} belongs to an ensemble with other members`,
       )
     }
-    // A restored log may be stale, so its replica first waits for other members. A standalone
-    // gateway has none to wait for.
+    // `copied` means that the data directory was copied, as when a backup is restored. The log may
+    // then be stale, so the replica first waits for other members. A standalone gateway has none to
+    // wait for.
     const copied = recovered.copied === true && ensembleMember !== null
     if (copied)
       options.notice?.(
         `WentBackwards: ${options.data} was copied since the gateway last ran, so pages may have newer data. It waits ten seconds for them, then continues.`,
       )
-    // Replicas with the same browser id can fail together. No page fails together with a gateway,
-    // so it gets an id of its own.
+    // `browser` names a failure domain: replicas with the same value may fail together, like the
+    // tabs of one browser. A gateway is a failure domain of its own.
     const browser = `node-${recovered.replica}`
     // The dispatcher assigns queued tasks to workers. It runs only while this replica leads.
     const dispatcher = new LeadersDispatcher({
@@ -268,9 +272,9 @@ export class Gateway {
       // Unlike a page, a gateway stays online, so it is preferred as leader and as the only voter.
       lasting: true,
     })
-    // Synchronizes with the copy of the log at a signaling server, if there is one. The leader
-    // writes that copy, so it is woken above after each commit (`delivered`) and when leadership
-    // ends.
+    // A signaling server may store a copy of the log, which the leader keeps up to date. The
+    // listener above calls `serverLog.wake()` after each commit (`delivered`), and when this
+    // replica stops leading.
     const serverLog = new ServerLogSync(replica, log, recovered.ensemble, server, () => new Server())
     files = ensembleMember && gatewayFiles(options.data, recovered, browser, replica, (event) => member?.handle(event))
     // Called when a page has announced its shutdown, so that `lastRequests` applies to its session.
@@ -382,8 +386,9 @@ function votesAlone({ replica, entries, baseConfig }: Recovered): boolean {
 }
 
 /**
- * Chooses the ids for an empty data directory. It joins the ensemble that `seek` finds, with an
- * empty log, or else creates one, whose first entries make this replica the only voter.
+ * Chooses the replica id and the ensemble id for an empty data directory. If `seek` finds an
+ * ensemble, the gateway joins it with an empty log. Otherwise the gateway creates an ensemble,
+ * whose first log entries make this replica the only voter.
  */
 async function newIdentity(ensembleMember: GatewayMember | null, abort: AbortSignal | undefined): Promise<NewIdentity> {
   const replica = (randomBytes(6).readUIntBE(0, 6) || 1) as ReplicaId

@@ -36,7 +36,9 @@ async function loadWebRtc(notice: (message: string) => void): Promise<NativeWebR
   }
 }
 
-/** The known options, each with the wrong names for which a warning suggests it. */
+/**
+ * The valid options, each with names that callers may use by mistake, for a "did you mean" warning.
+ */
 const ENSEMBLE: WrongNames<EnsembleOptions> = {
   name: 'ensemble id',
   secret: 'password key token',
@@ -140,8 +142,9 @@ export class GatewayMember {
     const { create, name } = this.#options
     if (create === 'always') return this.#warnIfExists(signal).then(() => null)
     let reported = false
-    // `findOrCreate` calls this after each search without an answer. Returning a number makes it
-    // search for that many more milliseconds, and never create the ensemble.
+    // `findOrCreate` calls this whenever a search has ended without an answer. Because it always
+    // returns a number, `findOrCreate` searches for that many more milliseconds, and never creates
+    // the ensemble.
     const wait = (): number => {
       if (!reported)
         this.#notice(
@@ -158,15 +161,15 @@ export class GatewayMember {
   }
 
   /**
-   * Emits a notice if the signaling server already knows the ensemble. A gateway whose disk is
-   * missing would otherwise silently serve a second, empty ensemble.
+   * Emits a notice if the signaling server already knows the ensemble. Without it, a gateway that
+   * has lost its data directory would silently create a second, empty ensemble of the same name.
    */
   async #warnIfExists(signal: AbortSignal | undefined): Promise<void> {
     const { servers, topic } = this.#setup
     const waited = sleep(SERVER_WAIT, undefined, { signal, ref: false }).catch(() => undefined)
     await Promise.race([servers?.firstOpen, waited])
-    // Ask for permission to create ("found") the ensemble, with a random id for the attempt. The
-    // denial `founded` means that it exists.
+    // To find out, ask the signaling server for permission to create ("found") the ensemble, with a
+    // random id for the attempt. A denial with the reason `founded` means that the ensemble exists.
     const answer = await servers?.mayFound(topic, randomBytes(16).toString('hex'))
     if (answer?.kind === 'denied' && answer.reason === 'founded')
       this.#notice(

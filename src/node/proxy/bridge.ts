@@ -28,8 +28,9 @@ export interface BridgeTerms {
 }
 
 /**
- * Connects one page's WebSocket to one ZooKeeper server, and forwards frames of whole packets in
- * both directions. When one side closes, the bridge closes the other.
+ * Connects one page's WebSocket to one ZooKeeper server, and forwards data in both directions. Each
+ * WebSocket message (a *frame*) holds one or more complete ZooKeeper packets. When one side closes,
+ * the bridge closes the other.
  */
 export function bridge(page: WebSocket, terms: BridgeTerms): void {
   let over = false

@@ -15,16 +15,17 @@ interface Neighbour {
   /** When the neighbour last sent anything. Null after a timeout, while it counts as gone. */
   heardAt: number | null
   /**
-   * The neighbour's timeout, in milliseconds. It grows each time the neighbour returns after one.
+   * How long the neighbour may be silent before it counts as gone, in milliseconds. This grows each
+   * time a neighbour that counted as gone is heard again.
    */
   patience: number
 }
 
 /**
- * The failure detector for the routing of channel messages, the unstored messaging between pages.
- * It tells the router which linked replicas ("neighbours") have fallen silent, and sends them
- * keepalives. Zab messages on the same link count as signs of life too, so a link with heartbeats
- * needs no keepalives.
+ * The failure detector for routing channel messages, which pages send to each other without storing
+ * them in the log. A *neighbour* is a replica to which this one has a link. This class sends
+ * keepalives to the neighbours, and tells the router which of them have fallen silent. Zab messages
+ * on the same link also count as signs of life, so a link with heartbeats needs no keepalives.
  */
 export class Neighbours {
   readonly #router: Router
@@ -47,7 +48,10 @@ export class Neighbours {
     this.#neighbours.delete(peer)
   }
 
-  /** Records that `peer` has sent something, at `at` or later. Peers that are pages are ignored. */
+  /**
+   * Records that `peer` has sent something, at the time `at` or later. Does nothing if `peer` is
+   * not a neighbour, for example if it is a page and not a replica.
+   */
   heard(peer: NodeId, at = this.#clock.now()): void {
     const neighbour = this.#neighbours.get(peer)
     if (neighbour === undefined) return

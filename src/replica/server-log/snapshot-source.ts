@@ -7,9 +7,15 @@ import { type ServerLogRecord, type ServerLogSnapshot, type SnapshotFrame, snaps
  */
 export interface BegunSnapshot {
   readonly id: number
-  /** The records to append first, so that the server log reaches the snapshot's position. */
+  /**
+   * The records that must be appended to the server log first, so that it ends at the snapshot's
+   * position.
+   */
   readonly before: readonly ServerLogRecord[]
-  /** An empty record to append after that position. The snapshot has the same `end`. */
+  /**
+   * An empty record to append after `before`. It will be the first record after the snapshot, and
+   * both have the same `end` (the log's position after a record).
+   */
   readonly follower: ServerLogRecord
 }
 
@@ -27,9 +33,10 @@ export interface SnapshotSource {
   /** Estimates the size of a snapshot of the tree, in bytes. */
   snapshotBytes(): Promise<number>
   /**
-   * Starts a point-in-time snapshot that is equivalent to the server log with this end position.
-   * With `mayExtend`, the committed entries that the log lacks may be appended first. Returns null
-   * if the replica does not lead, or its log does not match. The caller must fetch all pieces.
+   * Starts a point-in-time snapshot that can replace the server log, whose current end position is
+   * `end`. With `mayExtend`, the snapshot may also cover committed entries that the server log
+   * still lacks; these are returned in `before`. Returns null if the replica does not lead, or its
+   * own log does not match `end`. The caller must fetch all pieces with `nextSnapshotPiece`.
    */
   beginSnapshot(end: string, mayExtend: boolean): Promise<BegunSnapshot | null>
   nextSnapshotPiece(id: number): Promise<SnapshotPiece>
@@ -45,8 +52,9 @@ const EMPTY_BYTES = 1024
 interface Frozen {
   readonly snapshot: ServerLogSnapshot
   readonly chunks: Iterator<Uint8Array>
-  /** The sizes of the chunks so far. `guessed` is the uncorrected estimate at the start. */
+  /** The sizes of the chunks that have been encoded so far. */
   readonly lengths: number[]
+  /** The uncorrected size estimate from when the snapshot began. */
   readonly guessed: number
 }
 

@@ -19,7 +19,10 @@ import type { SiblingWatcher } from './sibling-watcher.ts'
 export interface FilesContext {
   readonly ensemble: EnsembleId
   readonly self: ReplicaId
-  /** The ensemble from whose data this one was created, if any. */
+  /**
+   * The ensemble from whose data this one was created, as by `recover`, if any. Tasks may still
+   * refer to its files.
+   */
   readonly former: EnsembleId | undefined
   /** The random id of the browser profile. */
   readonly browser: string
@@ -48,7 +51,8 @@ export interface TaskFiles {
 export interface ServiceParts {
   claim(options: StartOptions): Promise<ClaimedReplica>
   /**
-   * Locks and opens the log of a dead tab's replica. Resolves with null if that is not possible.
+   * Locks and opens the log of a dead tab's replica, so that this worker can run that replica for
+   * its vote. Resolves with null if that is not possible.
    */
   adopt(options: StartOptions, ensemble: EnsembleId, replica: ReplicaId): Promise<AdoptedLog | null>
   /** The replicas of this ensemble that have a log in this browser. */
@@ -78,12 +82,21 @@ export interface Running {
   readonly replica: Replica
   /** Copies the log to and from signaling servers. */
   readonly serverLog: ServerLogSync
-  /** Runs the voter whose log is at a signaling server. */
+  /**
+   * Runs the *witness*: an additional voter without a tree, whose log is stored at a signaling
+   * server.
+   */
   readonly witness: Witness
   readonly linkAcceptor: LinkAcceptor
-  /** Forwards the signals that set up connections over existing links. */
+  /**
+   * Forwards signaling messages over existing links, so that members can connect without a
+   * signaling server.
+   */
   readonly introducer: Introducer
-  /** Saved trees with data that the ensemble has continued without. */
+  /**
+   * Snapshots of the tree that this browser saved because the ensemble lost some of their data, as
+   * after a restore from a backup.
+   */
   readonly copies: SetAsideStore
   /** Detects dead tabs of this browser. */
   readonly siblings: SiblingWatcher

@@ -14,13 +14,13 @@ export interface BlocksRead {
 }
 
 /**
- * Reads about `bytes` bytes of a stored log, starting at the block `from`. The log has the blocks
- * from `first` to just before `next`. Those before `boundary` are a snapshot that was uploaded
- * separately, and have keys of their own.
+ * Reads about `bytes` bytes of a stored log, starting at the block number `from`. The log's blocks
+ * are numbered from `first` to `next - 1`. Those before `boundary` are a snapshot that was uploaded
+ * separately, and are stored under different keys.
  *
- * A read stops at the end of that snapshot, because older pages require the blocks of one reply to
- * form a single chain, in which each block starts with the tag (the last 16 bytes) of the previous
- * one.
+ * A read never crosses `boundary`. Pages of older releases require each block of a reply to start
+ * with the authentication tag (the last 16 bytes) of the block before it, and that does not hold
+ * across the boundary.
  */
 export function readForward(
   store: Store,
@@ -36,8 +36,8 @@ export function readForward(
 }
 
 /**
- * Reads about `bytes` bytes that end just before the block `until`. It skips an uploaded snapshot,
- * and reads appended blocks only.
+ * Reads backwards from the block `until - 1`, about `bytes` bytes. It reads only appended blocks,
+ * never those of an uploaded snapshot. The result is in ascending order.
  */
 export const readBackward = (
   store: Store,

@@ -4,17 +4,21 @@ import type { Peers } from '../peers.ts'
 const HELD_MS = 2000
 
 /**
- * Tracks which connection has the exclusive right to write each log. A page takes this lease when
- * it runs the witness, the voter whose log is at the server. Without leases, two pages that cannot
- * see each other would keep taking the log from each other. Leases only ensure progress, not
- * safety: a block is accepted only if it follows the last one in any case.
+ * Tracks which connection has the exclusive right to write each log that the signaling server
+ * stores. A page takes this lease when it runs the *witness*, the voter whose log is at the server.
+ * Without leases, two pages that cannot reach each other would keep interrupting each other's
+ * writes.
+ *
+ * Leases ensure only progress. Safety does not depend on them, because the server accepts a block
+ * only if it continues the last stored one.
  */
 export class WriteLeases {
   /** The connection that has each log's lease, and the time of its last message, by log id. */
   readonly #holders = new Map<string, { readonly by: object; heard: number }>()
   /**
-   * For each log that is open here, when another process last reported that it has the lease
-   * holder.
+   * Several processes of the signaling server (`peers`) may share one store. For each log that is
+   * open in this process, this has the time at which another process last reported that one of its
+   * connections holds the lease.
    */
   readonly #elsewhere = new Map<string, number>()
   readonly #now: () => number
@@ -31,7 +35,10 @@ export class WriteLeases {
     })
   }
 
-  /** Finds out whether a connection of another process holds the log. */
+  /**
+   * Asks the other processes whether one of their connections holds the log's lease. Once this
+   * resolves, `isHeldElsewhere` has the answer.
+   */
   async askPeers(id: string): Promise<void> {
     if (this.#peers === null) return
     this.#elsewhere.set(id, Number.NEGATIVE_INFINITY)

@@ -24,8 +24,8 @@ export interface Ending {
 }
 
 /**
- * Milliseconds for which the dispatcher lets a worker end a timed-out attempt itself. A frozen
- * worker cannot.
+ * How long after an attempt's timeout the dispatcher ends the attempt, in milliseconds. Normally
+ * the worker has done so by then, but a frozen worker cannot.
  */
 const TIMEOUT_GRACE = 2000
 
@@ -36,14 +36,14 @@ interface Entry {
 }
 
 /**
- * The smallest heap that is swept for stale entries. Most entries become stale, because most tasks
- * end long before their deadline.
+ * The heap size from which stale entries are removed in bulk (a *sweep*). An entry is stale if its
+ * task or attempt has already ended, which is true of most entries long before they are due.
  */
 const SWEEP_MIN = 1024
 
 /**
- * A priority queue of attempt timeouts and task expiries. Entry keys include the time, because a
- * later task may reuse an id.
+ * A priority queue of attempt timeouts and task expiries. The key of an entry includes its time, so
+ * that it differs from the entry of a later task that reuses the id.
  */
 export class Deadlines {
   readonly #isOpen: (ending: Ending) => boolean
@@ -56,7 +56,7 @@ export class Deadlines {
 
   /**
    * `isOpen` returns true while the task or attempt has not ended. It is only used for sweeps, so
-   * `take` may return entries that have already ended.
+   * `take` may return an ending for a task or attempt that has already ended.
    */
   constructor(isOpen: (ending: Ending) => boolean) {
     this.#isOpen = isOpen

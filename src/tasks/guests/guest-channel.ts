@@ -12,9 +12,12 @@ export interface Parcel {
 }
 
 /**
- * Messages from a member to a guest. `shared` and `run` come with a parcel. `tag` identifies a run.
- * A *job* runs one handler over many items. `shared` sends their common input, which the guest
- * caches under `key`, and names a cache entry to `forget`.
+ * Messages from a member to a guest. `run` starts a run, which `tag` identifies, and comes with a
+ * parcel that holds the input.
+ *
+ * A *job* runs one handler over many items, which have a common input. The message `shared` comes
+ * with that input as its parcel, and the guest caches it under `key`. `forget` is the key of an
+ * older input that the guest should drop from its cache.
  */
 export type ToGuest =
   | { readonly kind: 'welcome'; readonly slots: number }
@@ -25,8 +28,8 @@ export type ToGuest =
       readonly name: string
       readonly attempt: number
       /**
-       * Set for items of a job. With a `budget` in milliseconds, the parcel holds a batch of
-       * inputs.
+       * Set if the run belongs to a job. `key` refers to the job's cached `shared` input. If there
+       * is a time `budget` (in milliseconds), the parcel holds a batch of inputs instead of one.
        */
       readonly job?: { readonly key: number; readonly index: number; readonly budget?: number | undefined } | undefined
     }
@@ -45,7 +48,8 @@ export type FromGuest =
       readonly device?: string | undefined
     }
   /**
-   * `busy` is the handler's duration, and `held` the time since the task arrived, in milliseconds.
+   * `busy` is how long the handler ran, and `held` is how long the guest had the task, including
+   * any wait before the handler started. Both are in milliseconds.
    */
   | { readonly kind: 'done'; readonly tag: number; readonly busy: number; readonly held: number }
   | { readonly kind: 'failed'; readonly tag: number; readonly message: string }
@@ -88,7 +92,10 @@ const PARTS_MAX = 1024
 const CHUNK_BYTES = 32 * 1024
 /** The maximum number of unacknowledged chunks. A larger burst would overflow a slow uplink. */
 const WINDOW = 8
-/** Chunks are moved into a Blob, which the browser may keep on its disk, in groups of this size. */
+/**
+ * The receiver combines this many chunks into one Blob, which the browser can move from memory to
+ * disk.
+ */
 const CHUNKS_IN_MEMORY = 32
 
 const NO_PARCEL: Parcel = { text: '', parts: [] }
@@ -231,7 +238,8 @@ export class GuestChannel<In, Out> {
     const missing = sizes.reduce((sum, size) => sum + size)
     const inline = typeof text === 'string' ? text.length : 0
     this.#listener.announced(message, inline + (sizes[0] as number), inline + missing)
-    // A new head discards an incomplete body. That only happens with the `last` message of `stop`.
+    // If the previous message's body is incomplete, it is discarded. A well-behaved peer causes
+    // that only by `stop`, whose last message interrupts the body that is being sent.
     this.#arriving = missing > 0 ? { head, missing, blobs: [], chunks: [] } : null
     if (missing === 0) this.#deliver(head, [])
   }

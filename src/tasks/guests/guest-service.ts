@@ -22,11 +22,11 @@ export interface GuestServiceParts extends Pick<ServedGuestParts, 'resultBytesMa
 // Times are in milliseconds.
 const REPORT_EVERY = 1000
 /**
- * After a link ends, this page keeps listening for it this long, so that the `bye` messages to its
- * guests can still be sent.
+ * When an invitation link is revoked or expires, this page keeps listening for its guests for this
+ * long, so that its `bye` messages can still reach them.
  */
 const LINGER = 600
-/** How many disconnected guests the report still lists. */
+/** How many disconnected guests `queue.guests` still lists for this page. */
 const GONE_KEPT = 20
 /**
  * The maximum number of guests in this page's *report*: its list of guests for `queue.guests`,
@@ -49,7 +49,10 @@ export class GuestService extends Opaque implements AsyncDisposable {
   readonly #parent: string
   readonly #report: string
   readonly #stop = new AbortController()
-  /** For each known link, by the name of its znode: the function that stops serving it. */
+  /**
+   * The invitation links that this page knows, by the name of their znode. Each value is the
+   * function that stops serving that link.
+   */
   readonly #links = new Map<string, (reason: string, ends?: 'revoked' | 'expired') => Promise<unknown>>()
   readonly #guests = new Set<ServedGuest>()
   /** Set while a write of the report, this page's list of guests, is scheduled. */

@@ -24,7 +24,10 @@ export interface ServedGuestParts {
   readonly id: string
   readonly clock: Clock
   readonly link: GuestLink
-  /** The link's unused slots. All guests of the link share this object. */
+  /**
+   * The number of slots that the invitation link can still grant. All guests of the link share this
+   * object.
+   */
   readonly free: { slots: number }
   readonly resultBytesMax: number
   readonly openWorker: OpenGuestWorker
@@ -44,7 +47,10 @@ interface Sent {
   readonly stopTimer: () => void
   /** `answering` from the moment an answer is announced, so that a second answer is refused. */
   state: 'waiting' | 'answering'
-  /** True if the run has ended on this side while the guest is still working on it. */
+  /**
+   * True if the run was aborted in this page, and the guest has not answered yet. The task still
+   * occupies one of the guest's slots.
+   */
   isAbandoned: boolean
 }
 
@@ -76,7 +82,10 @@ const inRange = (value: unknown, most: number): number => Math.min(most, Math.ma
  */
 export class ServedGuest implements GuestPlan {
   readonly info: { -readonly [Field in keyof GuestInfo]: GuestInfo[Field] }
-  /** Set by the worker. Called with the number of tasks that the guest can now take. */
+  /**
+   * The guest's worker sets this callback. It is called with the number of tasks that the guest can
+   * now take.
+   */
   onresize: (slots: number) => void = () => undefined
   readonly #parts: ServedGuestParts
   readonly #pipe: FramePipe
@@ -84,8 +93,8 @@ export class ServedGuest implements GuestPlan {
   /** The unanswered tasks by *tag*, the number that identifies a run in messages. */
   readonly #sent = new Map<unknown, Sent>()
   /**
-   * A *job* runs one handler over many items, which have a common `shared` input. This maps the
-   * jobs whose `shared` value the guest has cached to their keys, the most recently used last.
+   * The jobs whose `shared` input the guest has cached: their cache keys by job id, the most
+   * recently used last. A *job* runs one handler over many items, which have that input in common.
    */
   readonly #jobs = new Map<string, number>()
   #tags = 0
@@ -135,7 +144,7 @@ export class ServedGuest implements GuestPlan {
       for (const tag of [...this.#sent.keys()]) this.#take(tag).reject(new GivenBackError())
       changed()
     }
-    // If this fails, the worker's znode is deleted with the session.
+    // If closing fails, the worker's ephemeral znode is deleted when the session ends.
     await (await this.#worker)?.close({ timeout: 0 }).catch(() => undefined)
   }
 
@@ -215,8 +224,9 @@ export class ServedGuest implements GuestPlan {
   }
 
   /**
-   * Sends the inputs to the guest, and resolves with the checked results. With a `budget`
-   * (milliseconds) they are a batch, and only the first inputs may have results.
+   * Sends the inputs to the guest, and resolves with the checked results. With a time `budget` (in
+   * milliseconds), the inputs are a batch. The guest may then stop early, so there may be fewer
+   * results than inputs.
    */
   async #run(
     name: string,
@@ -283,8 +293,8 @@ export class ServedGuest implements GuestPlan {
   }
 
   /**
-   * Sends the job's `shared` value unless the guest has it, and returns its key. The key hides the
-   * job's id.
+   * Sends the job's `shared` value to the guest unless it is cached there, and returns its cache
+   * key. The key is a counter, so that the guest does not learn the job's id.
    */
   #share({ id, shared }: TaskContext): number {
     const jobs = this.#jobs

@@ -151,9 +151,10 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
     }
   }
 
-  // The source for `results`: it passes each task to `onEnd` as it ends, with a null record if it
-  // was deleted. `isBatch` is false because each task has a single result, unlike some tasks of a
-  // job.
+  // Feeds `results`: calls `onEnd` for each task as it ends, with a null record if the task was
+  // deleted. `resultStream` also serves the jobs of `queue.map`, where one task can have several
+  // items. That is what its `isBatch` means, and `first` is the index of a task's first item. Here
+  // each task is one item.
   const follow: FollowTasks = async (onEnd, signal) => {
     const signalOf = signalsFor(signal)
     const wait = async ({ id }: TaskHandle<Out>, first: number): Promise<void> => {
@@ -174,7 +175,10 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
   return Object.defineProperties(handles, Object.fromEntries(hidden)) as Batch<Out>
 }
 
-/** Waits for a task's final state. It takes a StoredTask, which does not fetch result files. */
+/**
+ * Waits for a task's final state. Unlike a normal handle, a StoredTask does not download the files
+ * of the result, which are not needed here.
+ */
 async function endOf(task: StoredTask<unknown>, signal: AbortSignal): Promise<BatchState> {
   try {
     await task.result({ signal })

@@ -24,7 +24,10 @@ const NO_STATS: QueueStats = {
 
 interface Published {
   readonly stats: QueueStats
-  /** The zxid of the latest refresh request (a write to the node `poke`) that these reflect. */
+  /**
+   * Pages request fresh statistics by writing to the queue's node `poke`. This is the zxid of the
+   * latest such write that these statistics answer.
+   */
   readonly upTo: number
   /** The version of the statistics node. */
   readonly version: number
@@ -109,7 +112,7 @@ export class QueueCapacity {
     if (maxPending === undefined) return
     const { stats, version } = await readStats(this.#context, this.#paths)
     this.#pending = stats.waiting + stats.delayed + stats.blocked
-    // New statistics include the tasks that this page has added before.
+    // A new version of the statistics is assumed to include the tasks that were admitted so far.
     if (version !== this.#published) this.#added = 0
     this.#published = version
   }

@@ -44,7 +44,8 @@ export async function* queueEvents(
 ): AsyncGenerator<QueueEvent, void, undefined> {
   const emitted = new Map<string, Emitted>()
   const { client } = context
-  // `eventsAcrossSessions` calls this once per session. Another client means a later session.
+  // `eventsAcrossSessions` calls this once per session. Each session has its own client, so a
+  // client other than the first one means that the session was replaced, and `resync` is due.
   const live = (session: QueueContext) => changes(session, paths, emitted, session.client !== client, signal)
   yield* eventsAcrossSessions(context, live, signal)
   if (signal?.aborted) throw abortError(signal)
@@ -102,13 +103,14 @@ async function* changes(
     }
     // The entry is kept after the task has ended, because the task may be retried.
     emitted.set(id, { attempt: record.attempt, upTo: mzxid })
-    // For a task that was added before this stream began, the first change counts as progress,
-    // because its previous attempt number is unknown.
+    // The task may already have ended when its creation is handled here. A page of the previous
+    // release may even have run it before adding it. Consumers still expect `waiting` first.
     if (type === 'NodeCreated' && state !== 'wait') {
-      // A page of the previous release ran the task before adding it, so it was created as ended.
       yield { kind: 'waiting', id, name, attempt, progress: undefined }
     }
-    // A write within the same attempt is progress. A new attempt number means the task waits again.
+    // A write within the same attempt is progress. A new attempt number means that the task waits
+    // again. If the task was added before this stream began, its previous attempt number is
+    // unknown, and its first change counts as progress.
     const continues = type === 'NodeDataChanged' && (known === undefined || known.attempt === record.attempt)
     yield {
       kind: state === 'wait' ? (continues ? 'progress' : 'waiting') : state,

@@ -143,7 +143,8 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     this.#capacity = new QueueCapacity(context, paths)
     const checked = checkQueueOptions(options)
     this.#names = checked.names
-    // A large value can only "spill" into a file where there is a file store.
+    // A value that is too large for the record is stored as a file ("spilled"). That is impossible
+    // without a file store.
     this.#valueLimit = context.files === undefined ? { ...checked.valueLimit, spills: false } : checked.valueLimit
     this.#schemas = checked.schemas
     this.#submitter = new Submitter(context, this.#paths)
@@ -196,11 +197,11 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     // may change its objects.
     const { signal, id: givenId, onProgress } = options
     const isGuarded = record.after.length > 0 || dedup !== null || !joinsSameId
-    // `place` is this call's position in its group. It is null unless this call or an earlier one
-    // of the group is storing files.
+    // `place` orders this call among the `add` calls for the same task group (the option `group`).
+    // It is null unless this call, or an earlier one for that group, is storing files.
     const place = this.#groups.enter(record.group, value.files.length > 0)
-    // `turn` is its position in the order of all writes. Storing files may take minutes, so a call
-    // with files takes no turn, and later calls of other groups do not wait for it.
+    // `turn` orders this call's write among all writes of this queue object. Storing files may take
+    // minutes, so a call with files gets no turn, and does not hold up the calls for other groups.
     const turn = value.files.length > 0 ? null : this.#turns.take(!isGuarded)
     try {
       // Validate the input, and enforce `maxPending`. On the first call, `admitTask` also creates
@@ -208,15 +209,16 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
       const admitted = checkInput(this.#schemas, name, input, value).then(() => this.#capacity.admitTask(givenId))
       await unlessAborted(admitted, signal)
       const task = { id, record: this.#keptForRepeats(record), dedup, joinsSameId }
-      // In an `ordered` group, the write must wait for the earlier calls. `after` resolves when
-      // they have ended; it is unrelated to the option of that name.
+      // If the group is configured as `ordered`, the write must wait for the group's earlier calls.
+      // The promise `after` resolves when they have ended. It is unrelated to the option `after`.
       const isOrdered = place !== null && limitsOf(this.#capacity.config, record.group).ordered === true
       const after = isOrdered ? place.after : undefined
       // Four cases follow: a task with files, one that waits for its group, a guarded one, and a
       // plain one.
       if (turn === null) {
         const hasConditions = isGuarded || givenId !== undefined
-        // A task that starts before its files are copied cannot be withdrawn without a trace.
+        // A task may start before its files have a copy in a second browser, but only if nothing
+        // can still stop or delay the call. A task that has started cannot be undone.
         const mayStartEarly = !hasConditions && !isOrdered && signal === undefined
         const terms = { signal, onProgress, hasConditions, mayStartEarly, after }
         return this.handle(name, await this.#fileSubmitter.submit(task, value, terms))
@@ -237,10 +239,14 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   }
 
   /**
-   * Extends how long the ended task is retained, if the client may use ZooKeeper servers. These do
-   * not resend a lost reply, so this page repeats the write for as long as its session lives. If
-   * the first write was applied, the task must still exist then, or it would run twice. The
-   * record's field `throttle` sets the minimum retention, which is otherwise COLLECT_AFTER.
+   * Returns the record with a longer retention, if the client may be connected to ZooKeeper
+   * servers.
+   *
+   * Those servers do not cache replies. After a lost reply, this page therefore repeats the write
+   * that adds the task, for as long as its session lives. If the first write was applied and the
+   * task has ended and been deleted meanwhile, the repeated write would run it again. So an ended
+   * task must be retained for longer than the session timeout. The record's field `throttle` sets
+   * that minimum retention, which is otherwise COLLECT_AFTER.
    */
   #keptForRepeats(record: TaskRecord): TaskRecord {
     const { client, isOnZooKeeper = false } = this.#context
@@ -263,9 +269,10 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     const hasFiles = value.files.length > 0
     const callNonce = nonceOfCall(this.#series, this.#calls++)
     const record = newRecord(name, hasFiles ? NO_VALUE : value.value(), callNonce, options)
-    // Internal labels keep the task from workers that cannot run it: those without a file store,
-    // and those of the previous release if the task uses a newer feature (`isNew`): an input that
-    // has spilled into a file, or a job as a dependency.
+    // Require internal labels, so that the task is not assigned to a worker that cannot run it. A
+    // task with files needs a worker with a file store. `isNew` means that the task uses a feature
+    // that workers of the previous release lack: its input was too large and became a file, or it
+    // depends on a job.
     const requires = hasFiles ? requireFilesLabel(record.requires) : record.requires
     const isNew = value.isSpilled || options.after?.some((one) => one instanceof StoredJob) === true
     return {
@@ -309,7 +316,8 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     this.#checkOpen()
     this.#checkName(name)
     const parts = {
-      // The inputs are added within the current session. The job's handle outlasts it (`lasting`).
+      // `context` is tied to the current session, in which all inputs must be added. `lasting`
+      // continues in later sessions, and is for the job's handle.
       context: pinSession(this.#context),
       lasting: this.#context,
       paths: this.#paths,
@@ -359,7 +367,8 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
       const first = dependencies[i] ?? []
       if (first.length === 0) return this.add(name, input, options)
       return Promise.all(first.map((one) => added[one])).then((handles) => {
-        // A dependency that was deduplicated has the id of the task that it joined.
+        // If a dependency turned out to be a duplicate, its handle has the id of the existing task.
+        // Replace the id in `after` by that one.
         const joinedIds = new Map(first.map((one, at) => [tasks[one]?.options?.id, handles[at]?.id]))
         const after = options?.after?.map((one) => joinedIds.get(idOf(one)) ?? one)
         return this.add(name, input, { ...options, ...(after === undefined ? {} : { after }) })

@@ -1,9 +1,12 @@
 /*
  * A worker is *unfit* for a task if it has the handler but cannot run the task, because its page
- * runs another release or cannot load its code. The worker returns the task and adds itself to
- * `unfit` in the task's record, and dispatchers no longer assign the task to it. For a temporary
- * problem, the entry only applies until the worker increments its *edition*, a counter in its
- * znode.
+ * runs another release or cannot load its code. The worker gives the task back, and adds itself to
+ * the list `unfit` in the task's record (the data of its znode). Dispatchers then no longer assign
+ * the task to that worker.
+ *
+ * If the problem is temporary, the entry also has the worker's *edition*, a counter in the worker's
+ * znode. The worker increments the counter when it wants to try again, and the entry then no longer
+ * applies.
  */
 import { backoff } from '../../base/backoff.ts'
 import type { TaskRecord } from './task-record.ts'
@@ -27,11 +30,17 @@ const TEXT_MAX = 2000
 const DELAY = 1000
 const DELAY_MAX = 30_000
 
-/** Returns the entry name for a worker that is unfit only until its edition changes. */
+/**
+ * Returns the value of `UnfitWorker.worker` for the worker with the id `wid`, if it is unfit only
+ * until its edition changes.
+ */
 export const thisEdition = (wid: string, { edition = 0 }: { readonly edition?: number | undefined }): string =>
   `${wid}~${edition}`
 
-/** True if the dispatcher must not assign the task to this worker. */
+/**
+ * True if the dispatcher must not assign the task to the worker `wid`. `offer` is the data of that
+ * worker's znode.
+ */
 export const isUnfit = (
   unfit: readonly UnfitWorker[],
   wid: string,
@@ -46,8 +55,10 @@ export function withUnfit(
   { worker, why }: UnfitWorker,
 ): Required<Pick<TaskRecord, 'unfit' | 'delay'>> {
   const others = unfit.filter((known) => widOf(known.worker) !== widOf(worker))
-  // Back off if the list does not stop reassignment: the worker got the task although it was
-  // listed, or the list is full, so that dropped workers would get the task again in turn.
+  // Normally the list keeps the task away from unfit workers, so the task needs no delay. In two
+  // cases it does not, and only a backoff prevents a busy loop: this worker got the task although
+  // it was listed, or the list is full, so that a worker is dropped from it and can get the task
+  // again.
   const mustWait = unfit.some((known) => known.worker === worker) || others.length >= WORKERS_MAX
   let left = TEXT_MAX
   const latestFirst = [{ worker, why }, ...others.toReversed()].slice(0, WORKERS_MAX).map((one) => {

@@ -1,7 +1,8 @@
 // Serializes the input or result of a task. The task's *record* (the data of its znode) has limited
-// space, so Blobs and large binary data are stored separately as files. The record then has their
-// metadata, and a text with a numbered placeholder (SentFile) for each. A file's `as` is its
-// original type. The text is JSON if possible, and otherwise has a prefix that *marks* its format.
+// space, so Blobs and large binary data are stored separately as files. The record then has the
+// files' metadata, and the serialized text of the value with a numbered placeholder (SentFile) for
+// each file. A file's `as` is its original type, such as `Blob` or `Uint8Array`. The text is JSON
+// if possible. Otherwise `markedText` prefixes it with `#`.
 import { utf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { FileRef } from '../../files/api.ts'
@@ -63,7 +64,10 @@ export class OutgoingValue {
     return this.files.at(-1)?.as === TEXT_FILE
   }
 
-  /** Returns the value in its stored form. `refs` are its files, as `device` has stored them. */
+  /**
+   * Returns the value in the form that goes into the record. `refs` refer to its stored files, in
+   * the order of `files`. `device` is the name of the device that stored them.
+   */
   value(refs: readonly FileRef[] = [], device?: string): Value {
     if (this.#plain !== null) return this.#plain
     const parts = this.files.map(
@@ -81,7 +85,8 @@ export class OutgoingValue {
 }
 
 /**
- * Decodes a value from its text and its restored files. If `text` is empty, the last file has it.
+ * Decodes a value from its text and its restored files. An empty `text` means that the text was too
+ * large for the record, and is the last of `files`.
  */
 export const withFiles = (text: string, files: readonly unknown[]): unknown =>
   text === '' ? fromMarkedText(String(files.at(-1)), files) : fromText(text, files)
@@ -114,7 +119,8 @@ export function toOutgoing(argument: string, original: unknown, { bytes: limit, 
     files.push(fileOf(content, place()))
     return new SentFile(files.length)
   }
-  // The first pass. Its result is kept, because a spill needs no second pass.
+  // The first pass extracts Blobs, and binary data that exceeds the limit by itself. Its result is
+  // kept for `spill`: a text that becomes a file does not need the second pass to shrink it.
   const whole = toText(argument, value, 'whole', takeLarger(limit))
   const wholeFiles = [...files]
   let sent = whole

@@ -22,7 +22,8 @@ export function handlersOf(handlers: unknown): ReadonlyMap<string, Handler<unkno
   if (!isPlain(handlers) && !(handlers instanceof Map)) {
     throw refuse('handlers', 'must be functions by name: this object has no methods')
   }
-  // Only a warning, because existing applications may pass no handlers.
+  // This is a warning and not an error, so as not to break existing applications that pass no
+  // handlers.
   warn('this worker has no handlers, so it gets no tasks')
   return byName
 }

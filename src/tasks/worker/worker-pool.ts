@@ -9,9 +9,9 @@ import type { Items, ItemsOutcome } from './run-items.ts'
 import { GivenBackError, UnfitError } from './unfit-error.ts'
 
 /**
- * How long an attempt waits for a new Web Worker to load, in milliseconds. The wait is shorter if
- * the task has a timeout, because the dispatcher counts it as part of the attempt, and ends the
- * attempt 2000 ms after its timeout.
+ * How long an attempt waits for a new Web Worker to load, in milliseconds. LOAD_WAIT_TIMED applies
+ * if the task has a timeout. It is shorter because the dispatcher counts the wait as part of the
+ * attempt, and allows an attempt only 2000 ms more than its timeout.
  */
 const LOAD_WAIT_TIMED = 1000
 const LOAD_WAIT = 10_000
@@ -51,20 +51,21 @@ export class WorkerPool {
   readonly #idle: PoolWorker[]
   readonly #all: Set<PoolWorker>
   /**
-   * The Web Workers that run an attempt, by `token.path`: the path of the attempt's *lease*, the
-   * znode that assigns it.
+   * The Web Workers that are reserved for an attempt. The key is `token.path`, the path of the
+   * attempt's *lease*: the znode that assigns the task to this task worker.
    */
   readonly #taken = new Map<string, PoolWorker>()
   /** Web Workers that are still loading although their attempt has stopped waiting. */
   readonly #loading = new Set<PoolWorker>()
   /**
-   * How many Web Workers may load concurrently. After a load failure it is 0, and 1 after
-   * `tryAgain`, so that a broken module costs little.
+   * How many more Web Workers `capacity` allows to be loaded. Normally there is no limit. So that a
+   * broken module costs little, a load failure sets this to 0, and `tryAgain` raises it to 1. A
+   * successful load removes the limit.
    */
   #loadsMax = Number.POSITIVE_INFINITY
   /**
-   * Ids of tasks whose Web Worker ended during their run. Code left behind by earlier tasks may be
-   * the cause, so each gets a fresh Web Worker next time.
+   * The ids of tasks whose Web Worker died while running them. The cause may have been code that an
+   * earlier task left running in it, so the next attempt of each gets an unused Web Worker.
    */
   readonly #suspects = new Set<string>()
   #stopSweep: (() => void) | null = null
@@ -127,12 +128,14 @@ export class WorkerPool {
 
   /**
    * Reserves a loaded Web Worker for an attempt, until the returned function is called. Rejects
-   * with UnfitError if none can be loaded. Rejects with GivenBackError if loading is slow: it
-   * should not count as part of the attempt, so the task returns to the queue, and the task worker
-   * offers fewer slots until loading is done.
+   * with UnfitError if none can be loaded.
    *
-   * With `hasCrashed` (an earlier attempt lost its page), the task runs alone, and other tasks are
-   * given back meanwhile.
+   * Rejects with GivenBackError if loading is slow, because the wait should not count as part of
+   * the attempt. The task then returns to the queue, and the task worker offers fewer slots until
+   * loading is done.
+   *
+   * `hasCrashed` means that a page died during an earlier attempt of this task. The task then runs
+   * alone, and other tasks are given back meanwhile.
    */
   async take(
     run: Pick<TaskContext, 'id' | 'token' | 'signal'>,
@@ -167,8 +170,9 @@ export class WorkerPool {
 
   /**
    * Waits until no other task runs in the pool. A task that runs out of memory crashes its whole
-   * page, so after a crash it runs alone: no other task uses memory, and a second crash counts
-   * against no other task.
+   * page, so it runs alone after a crash. It then has all the memory, and if it crashes again, that
+   * does not count towards the `maxCrashes` of any other task. Throws GivenBackError if the wait is
+   * aborted, or takes too long for a task with a timeout.
    */
   async #untilAlone(signal: AbortSignal, hasTimeout: boolean): Promise<void> {
     const alone = new WakeSignal()
