@@ -63,7 +63,7 @@ function notify<K extends 'onNotice' | 'onProgress' | 'onCopy'>(
  * passed on unchanged.
  */
 function openerOf(key: string, { invitation, ...options }: Options, latest: Latest): Opener {
-  const { iceServers, signal } = options
+  const { iceServers, signaling, signal } = options
   // `released` aborts when no provider or hook uses the keeper any more.
   const open: Opener['open'] = async (released, onNotice) => {
     let isOpening = true
@@ -78,6 +78,12 @@ function openerOf(key: string, { invitation, ...options }: Options, latest: Late
       },
       onProgress: (progress) => void notify(key, 'onProgress', progress),
       onCopy: (copy) => void notify(key, 'onCopy', copy),
+      ...(typeof signaling === 'function' && {
+        signaling: () => {
+          const newest = latest.current.signaling
+          return typeof newest === 'function' ? newest() : signaling()
+        },
+      }),
       ...(typeof iceServers === 'function' && {
         iceServers: () => {
           const newest = latest.current.iceServers

@@ -2,8 +2,8 @@ import './document.ts'
 import { act, createElement, type ReactNode, StrictMode } from 'react'
 import { createRoot, hydrateRoot } from 'react-dom/client'
 import { renderToString } from 'react-dom/server'
-import { expect, test } from 'vitest'
-import type { Keeper } from '../../../src/index.ts'
+import { expect, test, vi } from 'vitest'
+import { Keeper } from '../../../src/index.ts'
 import { KeeperProvider, useKeeper, useKeeperState, useValue } from '../../../src/react/index.ts'
 import { keeperOf, keepers, OpenKeeper } from '../../../src/react/open-keeper.ts'
 import { optionKey } from '../../../src/react/option-key.ts'
@@ -65,6 +65,23 @@ test('every hook has the error in `error` if a keeper cannot be opened', async (
   const root = createRoot(container)
   await act(async () => root.render(createElement(StrictMode, null, page)))
   expect(container.textContent).toBe('Unsupported')
+  await act(async () => root.unmount())
+})
+
+test('the keeper calls the signaling and iceServers functions of the latest render', async () => {
+  // Node cannot open a keeper, so the test only looks at the options that `open` gets.
+  const open = vi.spyOn(Keeper, 'open')
+  const root = createRoot(document.createElement('div'))
+  for (const token of ['old', 'new']) {
+    const props = { ensemble: 'tokens', signaling: () => [`wss://${token}`], iceServers: () => [{ urls: token }] }
+    await act(async () => root.render(createElement(KeeperProvider, props, createElement(Why))))
+  }
+  const { signaling, iceServers } = open.mock.calls[0]?.[0] ?? {}
+  open.mockRestore()
+  expect([signaling, iceServers].map((one) => typeof one === 'function' && one())).toEqual([
+    ['wss://new'],
+    [{ urls: 'new' }],
+  ])
   await act(async () => root.unmount())
 })
 
