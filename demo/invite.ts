@@ -21,7 +21,7 @@ export class InvitePanel {
   readonly #copy = byId('invite-copy', HTMLButtonElement)
 
   constructor() {
-    this.#link.addEventListener('focus', () => this.#link.setSelectionRange(0, this.#link.value.length, 'backward'))
+    this.#link.addEventListener('focus', () => this.#link.select())
     onPress(
       this.#copy,
       async () => {

@@ -15,7 +15,10 @@ const [into = 'dist-demo', signal] = process.argv.slice(2)
 function sidebarOf(pages: string): object {
   const entry = (document: string): object => {
     const heading = /^# (.*)/m.exec(readFileSync(join(pages, pageOf(document)), 'utf8'))?.[1] ?? document
-    return { text: document === 'README.md' ? 'Quick start' : heading.replace(/: .*/, ''), link: `/${pageOf(document)}` }
+    return {
+      text: document === 'README.md' ? 'Quick start' : heading.replace(/: .*/, ''),
+      link: `/${pageOf(document)}`,
+    }
   }
   const sections = Object.entries(CONTENTS).map(([text, documents]) => ({
     text,

@@ -24,19 +24,21 @@ function examplePage(name: string): string {
 
 /** Adapts what GitHub renders to VitePress: links to folders and READMEs, and themed pictures. */
 function adapt(text: string, folder: string): string {
-  return text
-    // Elsewhere, a link to the reference leads to the section that says how to build it.
-    .replace(/\([./\w]*demo\.md#the-api-reference\)/g, '(/api/index.md)')
-    .replace(/\]\((?!https?:|#)([^)#\s]+)/g, (link, target: string) => {
-      if (target.endsWith('README.md')) return `](${pageOf(target)}`
-      return existsSync(join(folder, target, 'index.md')) ? `](${target}/index.md` : link
-    })
-    .replace(/<picture>.*?<\/picture>/gs, (picture) => {
-      const [, dark] = /srcset="([^"]+)"/.exec(picture) ?? []
-      const [image = ''] = /<img[^>]*>/.exec(picture.replace(/\s+/g, ' ')) ?? []
-      const themed = (theme: string): string => image.replace('<img', `<img class="on-${theme}"`)
-      return (themed('light') + themed('dark').replace(/src="[^"]+"/, `src="${dark}"`)).replaceAll('src="', 'src="./')
-    })
+  return (
+    text
+      // Elsewhere, a link to the reference leads to the section that says how to build it.
+      .replace(/\([./\w]*demo\.md#the-api-reference\)/g, '(/api/index.md)')
+      .replace(/\]\((?!https?:|#)([^)#\s]+)/g, (link, target: string) => {
+        if (target.endsWith('README.md')) return `](${pageOf(target)}`
+        return existsSync(join(folder, target, 'index.md')) ? `](${target}/index.md` : link
+      })
+      .replace(/<picture>.*?<\/picture>/gs, (picture) => {
+        const [, dark] = /srcset="([^"]+)"/.exec(picture) ?? []
+        const [image = ''] = /<img[^>]*>/.exec(picture.replace(/\s+/g, ' ')) ?? []
+        const themed = (theme: string): string => image.replace('<img', `<img class="on-${theme}"`)
+        return (themed('light') + themed('dark').replace(/src="[^"]+"/, `src="${dark}"`)).replaceAll('src="', 'src="./')
+      })
+  )
 }
 
 /** Copies the documents into `folder` as the site's sources. Links to source files become text. */

@@ -41,6 +41,7 @@ export async function writeReference(folder: string, work: string): Promise<void
     excludeExternals: true,
     excludeProtected: true,
     sort: ['source-order'],
+    sortEntryPoints: false,
     validation: { notExported: false, invalidLink: true, notDocumented: true },
     requiredToBeDocumented: ['Function', 'Class', 'Interface', 'TypeAlias', 'Variable', 'Method', 'Accessor'],
     jsDocCompatibility: { defaultTag: false },

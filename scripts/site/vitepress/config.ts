@@ -16,7 +16,12 @@ function drawDiagrams({ renderer: { rules } }: MarkdownRenderer): void {
   rules.fence = (tokens, at, ...rest) => {
     const token = tokens[at]
     if (token?.info !== 'mermaid') return fence?.(tokens, at, ...rest) ?? ''
-    const svg = renderMermaidSVG(token.content, { bg: 'var(--vp-c-bg)', fg: 'var(--vp-c-text-1)' })
+    const svg = renderMermaidSVG(token.content, {
+      bg: 'var(--vp-c-bg)',
+      fg: 'var(--vp-c-text-1)',
+      muted: 'var(--vp-c-text-1)',
+      font: 'Arial',
+    })
     // The SVG imports a font from another host, which the site must not contact.
     const html = JSON.stringify(svg.replace(/@import url\(.*?\);/g, ''))
     return `<div class="diagram" v-html="${html.replaceAll('&', '&amp;').replaceAll('"', '&quot;')}"></div>`
