@@ -3,15 +3,15 @@ import { DEFAULT_LIMITS, type Limits, MiB, variableOf } from '../server/limits.t
 import type { WorkerEnvironment } from './platform.ts'
 
 export interface Settings {
-  /** The limits apply per route (ensemble name), because each route has its own Durable Object. */
+  /** The limits apply per ensemble name, because each name has its own Durable Object. */
   readonly limits: Limits & { readonly connectionsPerMinute: number; readonly foundingTopicsMax: number }
   readonly origins: readonly string[] | null
   readonly token: string | null
 }
 
 /**
- * Lower than in Node, because anyone who knows a Worker's URL can use it, and an object has 128 MB
- * of memory.
+ * The default limits are lower than those of the Node server, because anyone who knows a Cloudflare
+ * Worker's URL can use it, and a Durable Object has only 128 MB of memory.
  */
 const DEFAULTS: Settings['limits'] = {
   ...DEFAULT_LIMITS,
@@ -28,7 +28,10 @@ const known = new WeakMap<WorkerEnvironment, Settings>()
 const refuse = (name: string, why: string): KeeperError =>
   new KeeperError('BadArguments', `${name} ${why}`, { path: name })
 
-/** Reads the Worker's variables. Throws BadArguments. */
+/**
+ * Reads the settings from the Cloudflare Worker's environment variables. Throws BadArguments if one
+ * is invalid.
+ */
 export function settingsOf(env: WorkerEnvironment): Settings {
   const settings = known.get(env) ?? read(env)
   known.set(env, settings)

@@ -22,11 +22,14 @@ export interface FileLinksParts {
 }
 
 /**
- * How long a link stays needed after its last request, at least, in milliseconds. Also the interval
- * at which expired needs are removed.
+ * The minimum time for which a link stays needed after its last request, in milliseconds. It is
+ * also the interval at which expired needs are removed.
  */
 const NEEDED_FOR = 15_000
-/** The connect timeout in milliseconds. Hidden pages negotiate at only one step a second. */
+/**
+ * The connect timeout in milliseconds. It is long, because a hidden page performs only one step of
+ * the WebRTC negotiation per second.
+ */
 const REACH_WITHIN = 20_000
 /** How often `reach` polls for a link, in milliseconds. */
 const LOOK_EVERY = 200
@@ -44,7 +47,8 @@ const GONE_FOR = 15_000
  */
 export class FileLinks {
   /**
-   * For each browser, the sequence number of the last copy that it was chosen for (round-robin).
+   * For each browser, a counter value that shows when it was last chosen to store a copy of a file.
+   * copies.ts uses it to spread the copies round robin.
    */
   readonly turns = new Map<string, number>()
   readonly #parts: FileLinksParts
@@ -81,9 +85,9 @@ export class FileLinks {
   }
 
   /**
-   * Returns all links, sorted by preference. Links to the browsers in `first` come first, in that
-   * order; within one browser, the link to the named replica wins. Links to browsers that count as
-   * gone come last.
+   * Returns all links, sorted by preference. Links to the browsers of the peers in `first` come
+   * first, in that order. Among several links to one such browser, the link to the peer's own
+   * replica comes first. Links to browsers that count as gone come last.
    */
   all(first: readonly FilePeer[] = []): readonly FileLink[] {
     const rank = ({ peer }: FileLink): number => {

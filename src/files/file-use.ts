@@ -8,7 +8,10 @@ import { decodeRecord, type FileRecord, recordPath, reservationPath, userOf } fr
 
 /** Whether a file that this browser stores is needed. */
 export type FileUse =
-  /** A page is adding the file, or a newer version wrote its record. It must not be touched. */
+  /**
+   * A page is adding the file, or a newer release wrote a record that this one cannot read. The
+   * file must not be touched.
+   */
   | { readonly kind: 'pending' }
   /** A task refers to the file. */
   | { readonly kind: 'used'; readonly record: FileRecord; readonly version: number }
@@ -58,8 +61,8 @@ async function useOf(
   const record = node?.op === 'getData' ? decodeRecord(node.data) : null
   if (record === null || node?.op !== 'getData') return { kind: 'pending' }
   const path = recordPath(id)
-  // A record's `owner` is the path of the one task that uses the file. A file that several tasks
-  // may share has its own path there instead.
+  // If the file belongs to one task, the record's `owner` is the path of that task. If several
+  // tasks may share the file, `owner` is the path of the record itself.
   const isUsed =
     record.owner === path
       ? await hasUsers(client, id, signal)
@@ -95,8 +98,11 @@ async function hasUsers(client: ZnodeClient, id: string, signal?: AbortSignal): 
 
 /**
  * True if the task at `owner` still refers to the file. A task refers to its input's files until it
- * is done, and to its result's files from then on. `since` is the zxid of the transaction that
- * wrote the records of both. The task's record is read only if it has changed since then.
+ * is done, and to its result's files from then on.
+ *
+ * `since` is the zxid of the transaction that created the file's record, which also wrote the
+ * task's znode. If the task's znode has not changed since then, it still refers to the file, and
+ * its data need not be read.
  */
 async function isNamed(
   client: ZnodeClient,

@@ -32,7 +32,10 @@ export interface Folder {
   room(): Promise<number>
 }
 
-/** All numbers are bytes. `read` and `write` return how many they have read or written. */
+/**
+ * A file that is open for writing. Sizes and positions are in bytes. `read` and `write` return the
+ * number of bytes that they have read or written.
+ */
 export interface OpenFile {
   getSize(): Soon<number>
   truncate(size: number): Soon<unknown>
@@ -55,7 +58,7 @@ const TAIL_BYTES = 8 + END.length
  */
 const FLUSH_EVERY = 8
 
-/** The length of the content and its digests, without the tail. */
+/** The length on disk of a content of `size` bytes plus its digests, without the tail. */
 const lengthOf = (size: number): number => size + pieceCount(size) * DIGEST_BYTES
 
 /**
@@ -91,7 +94,7 @@ export class FolderStore implements FileStore {
   /** Starts or resumes writing a file. Rejects with QuotaExceeded (`noRoom`) if it does not fit. */
   async draft(id: string, size: number): Promise<Draft> {
     // Measuring the free space takes longer than storing a small file, so small files use the
-    // estimate. If it is wrong, the write fails anyway.
+    // estimate. If the estimate is too high, the write itself fails, which is just as safe.
     const room = size < this.#room / 100 ? this.#room : await this.#folder.room()
     this.#room = room - size
     const file = await this.#folder.open(id)

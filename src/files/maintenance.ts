@@ -21,13 +21,16 @@ const REST_SHARE = 10
 const REST_MAX = 60_000
 /**
  * If a browser that stores a file has been offline for this many milliseconds, the file is copied
- * to another one. A page that is reloaded is back by then. An offline replica loses its vote in the
- * ensemble after the same time.
+ * to another browser. That leaves enough time for a page to reload. It is also the time after which
+ * an offline replica loses its vote in the ensemble.
  */
 const AWAY_MAX = 30_000
 
 export interface MaintenanceParts {
-  /** This browser's entry in the registry of holders, without its free space (`room`). */
+  /**
+   * This browser's entry in the registry of browsers that store files, without its free space
+   * (`room`).
+   */
   readonly about: Omit<Holder, 'room'>
   readonly store: FileStore
   readonly links: FileLinks
@@ -46,8 +49,8 @@ export interface MaintenanceParts {
 export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
   const { about, store, clock, signal } = parts
   const repairs = new Repairs(parts)
-  // The session in which this browser's ephemeral holder node was created, and the free space in
-  // it.
+  // The session in which this browser's ephemeral holder node was created, and the free space that
+  // the node reports.
   let announced: ZnodeClient | null = null
   let announcedRoom = 0
   for (;;) {
@@ -65,8 +68,8 @@ export async function maintainFiles(parts: MaintenanceParts): Promise<void> {
       const ids = (await store.list()).map(({ id }) => id)
       took = clock.now() - began
       const uses = await removeUnused(client, store, ids)
-      // Browsers that download a large file register a znode, to relay the file to each other.
-      // Delete those of removed files.
+      // Each browser that downloads a large file registers a znode, so that these browsers can
+      // relay the file to each other. Delete these znodes for the files that were removed.
       await forgetFetchers(client, (id) => uses.get(id)?.kind === 'unused')
       await repairs.look(client, uses)
     } catch (error) {
@@ -137,7 +140,8 @@ class Repairs {
   }
 
   /**
-   * Copies each file, and replaces the holders in its record with the online ones and the new one.
+   * Copies each file to another browser. Then updates its record to list the online holders plus
+   * that browser.
    */
   async #repair(
     client: ZnodeClient,

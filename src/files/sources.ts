@@ -18,8 +18,8 @@ export const PASSED_ON_ABOVE: number = 2 * LIMITS.filePieceBytes
 
 /**
  * Returns the holders of a file that are online: those that have registered with an ephemeral
- * znode, or are among the `linked` peers. The browser that added the file comes last, because it
- * needs its uplink for further files.
+ * znode, or to which this browser has a link (`linked`). The browser that added the file comes
+ * last, because it needs its uplink to send the other files that it adds.
  */
 export async function holdersOf(
   client: ZnodeClient,
@@ -38,8 +38,8 @@ export async function holdersOf(
 
 /**
  * Registers this browser as a fetcher of the file, and returns the peer to fetch from. The fetchers
- * form binary trees below `holders` in the order of their arrival, so a parent has always started
- * earlier than its children.
+ * form binary trees whose roots are the `holders`, and each fetches from its parent. The trees are
+ * filled in the order of arrival, so a parent has always started earlier than its children.
  */
 export async function joinTree(
   client: ZnodeClient,
@@ -59,8 +59,8 @@ export async function joinTree(
       return isReplicaId(replica) ? [{ browser, replica }] : []
     })
   const place = fetchers.findIndex((one) => one.browser === browser)
-  // The first FAN_OUT fetchers get the first entry as their parent, the next ones the second, and
-  // so on.
+  // The first FAN_OUT fetchers get the first entry of this list as their parent, the next FAN_OUT
+  // get the second entry, and so on.
   return [...holders, ...fetchers][Math.floor(place / FAN_OUT)]
 }
 

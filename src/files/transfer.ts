@@ -31,8 +31,9 @@ export interface TransferParts {
 const SOURCES_MAX = 3
 const SLOW_AFTER = 5000
 /**
- * If another browser requests a piece that has not arrived yet, the request waits until this
- * transfer has been stalled for this many milliseconds. That is less than the request's timeout.
+ * If another browser requests a piece that has not arrived yet, the request waits for it, but only
+ * until this transfer has made no progress for this many milliseconds. That is less than the
+ * request's timeout.
  */
 const PASSES_ON_WITHIN = 4000
 /**
@@ -152,7 +153,10 @@ export class Transfer {
     }
   }
 
-  /** Answers another browser's request from the partial file. Null means: look in the store. */
+  /**
+   * Answers another browser's request from the partial file. Returns null if it cannot, in which
+   * case the caller looks for the complete file in the store.
+   */
   async answer(ask: Request): Promise<Bytes | null> {
     if (!this.#has(ask)) return null
     if (ask.kind !== 'piece') return this.#digests
@@ -196,7 +200,7 @@ export class Transfer {
     if ([...this.#asked].some((link) => !this.#failed.has(link))) this.#idleSince = null
     else if (this.#idleSince === null) this.#idleSince = now
     else if (now - this.#idleSince >= WAITS_AFTER) {
-      // Reported once, until there is a source again.
+      // Infinity keeps `onWaiting` from being called again until there has been a source.
       this.#idleSince = Number.POSITIVE_INFINITY
       this.#parts.onWaiting()
     }
@@ -300,8 +304,8 @@ export class Transfer {
   async #isPiece(index: number, bytes: Bytes): Promise<boolean> {
     const { hash } = this.#parts
     const found = await hash(bytes)
-    // For a file with a single piece, the list is just that piece's digest, so it can be derived
-    // here.
+    // For a file with a single piece, the list was not requested. It consists of just this piece's
+    // digest, so accept that as the list if its hash is the file's digest.
     if (this.#digests.length === 0 && base64Url(await hash(found)) === this.#file.digest) this.#digests = found
     return equalBytes(found, this.#digests.subarray(index * DIGEST_BYTES, (index + 1) * DIGEST_BYTES))
   }

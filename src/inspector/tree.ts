@@ -55,7 +55,10 @@ export class Tree {
   #rows: readonly Row[] = []
   /** The key of the selected row: a node's path, or `<path> more`. */
   #at = '/'
-  /** A selected node that the tree has not read yet, and must not treat as deleted. */
+  /**
+   * The path passed to `reveal`, until the next read has finished. That node may have no row yet,
+   * and must not be mistaken for a deleted one.
+   */
   #awaited: string | null = null
 
   /**
@@ -195,8 +198,8 @@ export class Tree {
     const row = this.#rows[[...this.element.children].indexOf(element as Element)]
     if (row === undefined) return
     if (row.left > 0) return this.#showMore(row.path)
-    // Clicking an expanded node only selects it, unless it is selected already or the click hit its
-    // arrow (the twisty).
+    // A click toggles the node. The exception is an expanded node that is not selected yet: it
+    // stays expanded, unless the click hit its arrow (the twisty).
     if (row.isAt || !row.isOpen || target.classList.contains('twisty')) this.#fold(row.path, !row.isOpen)
     this.#go(row.path, true)
   }

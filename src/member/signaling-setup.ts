@@ -37,11 +37,17 @@ export interface SignalingSetup {
    * secret and all members are in this browser.
    */
   readonly introductions: Introductions | null
-  /** All transports combined. It serves one replica id at a time; join it again for another. */
+  /**
+   * All transports combined. It serves one replica id at a time, so `join` must be called again
+   * when the id changes.
+   */
   readonly signaling: MemberSignaling
   /** The topic on which members with different secrets detect each other. */
   readonly mismatchTopic: string
-  /** Creates an unencrypted transport, for one topic, to all who know the ensemble's name. */
+  /**
+   * Creates an unencrypted transport for one topic. It reaches everyone who knows the ensemble's
+   * name, whatever their secret.
+   */
   readonly openMedium: () => Signaling
   /**
    * Wraps `webRtc` with a fallback: connections are relayed through a signaling server if WebRTC
@@ -54,13 +60,14 @@ export interface SignalingSetup {
    */
   readonly replicator?: (ensemble: EnsembleId, replica: RecordedReplica) => LogReplicator
   /**
-   * Creates what a page needs so that the log at a signaling server can count as a voter. Omitted
-   * when `replicator` is.
+   * Creates the PageVote, through which the log at a signaling server can count as a voter. Omitted
+   * without a secret or without signaling servers.
    */
   readonly vote?: (...of: Rest<ConstructorParameters<typeof PageVote>>) => PageVote
   /**
    * Returns the id of the ensemble with this name and secret whose log a signaling server stores,
-   * or null. Rejects if the server or the log cannot be read. Omitted when `replicator` is.
+   * or null. Rejects if the server or the log cannot be read. Omitted without a secret or without
+   * signaling servers.
    */
   readonly storedEnsemble?: () => Promise<EnsembleId | null>
   /** True once `storedEnsemble` has found a log, which proves that this secret is correct. */

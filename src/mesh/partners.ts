@@ -1,10 +1,11 @@
 /**
  * Pure functions that choose the members ("partners") to which a member needs links.
  *
- * A voter needs all voters. An observer (a member without a vote) needs the member that it follows
- * and a spare. It also needs the leader, if that has capacity for all observers or wants this one.
- * While an observer follows nobody, it tries more members the longer that lasts. Among many
- * observers, it chooses relays: observers that serve other observers.
+ * A voter needs links to all voters. An observer (a member without a vote) needs one to the member
+ * that it follows, and one to a spare that it could follow instead. It also needs one to the
+ * leader, if the leader has capacity for all observers or has asked for this one. While an observer
+ * follows nobody, it tries more and more members. If there are more observers than the leader can
+ * serve, it also tries relays: observers that serve other observers.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -60,8 +61,8 @@ export interface PartnerCandidate {
 const WIDEN_MS = 1000
 
 /**
- * The same interval among many observers. They all search together when the leader ends, and a
- * known relay may be full by now.
+ * Replaces WIDEN_MS if there are more observers than the leader can serve. It is shorter, because
+ * they all search together when the leader is gone, and a known relay may be full by now.
  */
 const WIDEN_CROWDED_MS = 400
 
@@ -90,19 +91,20 @@ export function partnersOf(
   const serving = crowded ? others.filter(({ stands }) => stands !== 'observes') : voting
   // An observer that knows no voter links to other observers: they introduce it to voters.
   const pool = serving.length > 0 ? serving : settled ? [] : others
-  // Link to the leader, which may not know of an observer that follows a relay. It needs to know,
-  // because all votes may be in one browser, and this observer in another.
+  // Link to the leader, which may not know of an observer that follows a relay. The leader must
+  // know of this observer to give it a vote, which matters if all voters are in one browser and
+  // this observer is in another.
   if (settled && !crowded && me.leader !== null) chosen.add(me.leader)
-  // An observer normally tries the leader first. But the leader's links are limited, so it comes
-  // last among many observers, and is never the spare.
+  // An observer normally tries the leader first (rank 0). If `crowded`, it tries the leader last,
+  // because the leader's links are limited. The leader is never the spare.
   const rank = (one: PartnerCandidate): number => Number(leads(one) === crowded)
   const ranked = pool
     .filter((one) => !chosen.has(one.id) && !(settled && leads(one)))
     // Prefer open links, then few failures, then `rank`.
     .sort((a, b) => Number(b.open) - Number(a.open) || a.failures - b.failures || rank(a) - rank(b) || a.draw - b.draw)
   const [first, widen] = crowded ? [2, WIDEN_CROWDED_MS] : [1, WIDEN_MS]
-  // Linked members have answered by now, and the search would be over if one of them had capacity.
-  // So they do not count towards the members that are added over time.
+  // Members that are already linked have answered by now, and had no capacity, or the search would
+  // be over. So they are kept, and the members that are tried over time are added to them.
   const linked = ranked.filter(({ open }) => open).length
   /** How many to add: one spare if this observer follows a member, else more as time passes. */
   const wanted = settled ? 1 : Math.max(first - chosen.size, linked) + Math.floor(searched / widen)

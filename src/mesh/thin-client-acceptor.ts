@@ -9,7 +9,8 @@ import type { MeshOptions } from './mesh-api.ts'
 
 /**
  * `topic` is the publish/subscribe topic on which thin clients and members exchange signals, the
- * messages that set up connections. `incarnation` is the number of this run of the replica.
+ * messages that set up connections. `incarnation` is a number that grows each time the replica is
+ * started.
  */
 export interface AcceptorParts
   extends Pick<MeshOptions, 'topic' | 'ensemble' | 'self' | 'incarnation' | 'signaling' | 'iceServers' | 'now'> {
@@ -30,15 +31,15 @@ interface ClientState {
   readonly steps: Negotiation[]
   open: boolean
   /**
-   * Shuts down the users of the channels. It must be called explicitly, because the channels may
-   * fire no event when this page closes the connection itself.
+   * Closes the connection's data channels and stops the code that serves them. It must be called
+   * explicitly, because the channels may fire no event when this page closes the connection itself.
    */
   endChannels: () => void
 }
 
 /**
- * Called for each client that is connected. `pipe` carries ZooKeeper's client protocol. `talk` is
- * the data channel for channel messages, the unstored messaging between pages.
+ * Called for each client that has connected. `pipe` carries ZooKeeper's client protocol. The data
+ * channel `talk` carries the messages that pages send each other through `keeper.channel`.
  */
 type Admit = (pipe: FramePipe, talk: RTCDataChannel) => void
 
@@ -96,7 +97,8 @@ export class ThinClientAcceptor {
   }
 
   /**
-   * Reports that this member is full. Otherwise the client would think it gone, and keep asking.
+   * Tells the client that this member accepts no more clients. Without an answer, the client would
+   * assume that the member is gone, and keep asking.
    */
   #full(client: ReplicaId): void {
     const { ensemble, self, incarnation, signaling } = this.#parts
@@ -147,7 +149,8 @@ export class ThinClientAcceptor {
         control.addEventListener('open', () => {
           state.open = true
           this.#admit(pipe, talk)
-          // `admit` has replaced `onclose`, so this calls both.
+          // `admit` has replaced `pipe.onclose` with its own handler. Wrap that handler, so that
+          // `#end` is still called.
           const closed = pipe.onclose
           pipe.onclose = (reason) => {
             closed?.(reason)

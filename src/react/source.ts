@@ -111,8 +111,8 @@ export class SourceMap {
     make: () => S,
     listener: () => void = () => undefined,
   ): readonly [S, release: () => void] {
-    // The cast is safe because a key always maps to the same kind of source: it starts with the
-    // name of its hook, or the map holds only one kind, as `keepers` does.
+    // The cast is safe because a key always maps to the same kind of source. Either the key starts
+    // with the name of its hook, or the whole map holds only one kind of source.
     let source = this.#sources.get(key) as S | undefined
     if (source === undefined || (source.hasFailed && source.isIdle)) {
       source = make()

@@ -50,8 +50,8 @@ export type CacheEvent =
 /**
  * An in-memory copy of a subtree, kept up to date by one recursive watch. Reading it never waits.
  * Several changes of one node may be reported as one. Among changes that are fetched together,
- * deletions are reported first, then the others in zxid order. Get one from `keeper.cache`.
- * Curator: CuratorCache.
+ * deletions are reported first, then the others in zxid order. Get one from `keeper.cache`. It
+ * corresponds to Curator's CuratorCache.
  *
  * The cache omits nodes that this session may not read. Descendants of such a node appear only when
  * they change. An ACL change raises no event, so the cache notices it only when it rereads the
@@ -197,7 +197,8 @@ export class Cache extends Opaque implements AsyncDisposable {
     await this.ready({ signal: wait.signal })
     let initialPutsAreOver = false
     for await (const { type } of this.events({ signal: wait.signal })) {
-      // The events begin with a `put` for each node, and one check after these is enough.
+      // The events begin with a `put` for each cached node. Check the condition once after these,
+      // and then after each event.
       initialPutsAreOver ||= type !== 'put'
       if (initialPutsAreOver && type !== 'stale' && condition(this.#nodes)) return this.#nodes
     }
@@ -311,8 +312,8 @@ export class Cache extends Opaque implements AsyncDisposable {
     for (const path of paths) this.#changed.delete(path)
     const nodes = new Map<string, Omit<CachedNode, 'path'> | null>()
     const take = (at: number, node: Omit<CachedNode, 'path'> | null) => nodes.set(paths[at] as string, node)
-    // `readNodes` reads in batches, with the last argument, and passes each result to `take`. A
-    // node that is missing or unreadable becomes null.
+    // `readNodes` reads each path with the function in its last argument, and passes the result to
+    // `take`. A node that is missing or unreadable becomes null.
     await readNodes(this.#client, paths, take, this.#stop.signal, (...read) =>
       unlessForbidden(dataOrNull(...read), null),
     )

@@ -72,8 +72,8 @@ export interface Hold extends AsyncDisposable {
    */
   readonly signal: AbortSignal
   /**
-   * Aborts when another page requests the lock with `locks.revoke`, with that page's `reason`.
-   * Finish your work and release the lock then, before it is taken away.
+   * Aborts when another page requests the lock with `locks.revoke`, with that page's `reason`. When
+   * it aborts, finish your work and release the lock before it is taken away.
    */
   readonly asked: AbortSignal
   /**
@@ -87,8 +87,9 @@ export interface Hold extends AsyncDisposable {
 
 /**
  * Creates the Hold for a lock or permits that this session has acquired; `path` is its node.
- * Rejects with NoNode if the node is gone or belongs to another session. A disconnect before this
- * resolves does not lose the lock, because the caller has no hold yet.
+ * Rejects with NoNode if the node is gone or belongs to another session. If the connection is
+ * interrupted during this call, the call waits for it to return, and the lock does not count as
+ * lost.
  *
  * `fence` becomes the token's `zxid`, and must be higher than those of all earlier holders. The
  * default is the zxid of the node's creation.
@@ -124,8 +125,8 @@ export async function openHold(
   }
   let stat: Stat
   try {
-    // The read is retried after a lost connection. Repeat it while the connection is interrupted,
-    // because the state listener below would miss that.
+    // The state listener below sees only later changes, so it would miss an interruption that has
+    // already begun. In that case read again, which waits until the connection is back.
     do stat = await look(signal)
     while (policy === 'suspended' && client.state === 'suspended')
     if (end.signal.aborted || stat.ephemeralOwner !== client.sessionId)

@@ -40,7 +40,8 @@ export function toJson(value: unknown, argument = 'value'): string {
   } catch (error) {
     fail(`: ${error}`, error)
   }
-  // Fast check: such parts serialize as `{}` or `null`, or start with `{"0":`.
+  // The slower pass with `check` is only needed if the text has a suspicious part. The values that
+  // `check` looks for serialize as `{}` or `null`, or start with `{"0":`.
   if (/\{(}|"0":)|null/.test(text ?? '')) JSON.stringify(value, check)
   return text ?? fail('')
 }

@@ -79,9 +79,9 @@ export function countHolders(contenders: readonly Contender[]): number {
 }
 
 /**
- * Joins a queue, and resolves with the path of the new node. The node's name has a nonce, by which
- * the node is found after a lost reply, so that no second one is created. (Curator's protection
- * mode does the same, but may find a node of an earlier session. This client has only one session.)
+ * Joins a queue, and resolves with the path of the new node. The node's name contains a nonce, by
+ * which the node is found after a lost reply, so that no second one is created. A node that is
+ * found always belongs to the current session, because a client has only one session.
  */
 export async function enterQueue(
   client: ZnodeClient,
@@ -130,9 +130,11 @@ export interface QueuePosition {
   /** The path of the contender to wait for, or null if this contender holds the lock. */
   readonly blocker: string | null
   /**
-   * The zxid of the queue's latest change. A holder can use it as its fencing token: earlier
-   * holders had to leave the queue first, so theirs are lower. (The zxid of the node's creation
-   * would not do, because a node that stole the lock is newer than those that were waiting.)
+   * The zxid of the latest change of the queue's children. A holder can use it as its fencing
+   * token: earlier holders had to leave the queue first, so their tokens are lower.
+   *
+   * The zxid of the node's creation would not work. A contender that steals the lock has a newer
+   * node than the waiting contenders, although they hold the lock after it.
    */
   readonly zxid: Zxid
 }
@@ -187,8 +189,8 @@ export async function stealLock(
         await client.multi(ops, signal === undefined ? {} : { signal })
         return path
       } catch (error) {
-        // The queue has changed meanwhile, it was deleted because it was empty, or the reply is
-        // lost.
+        // Try again if the queue has changed meanwhile, if it was deleted because it was empty, or
+        // if the reply was lost.
         if (!hasCode(error, 'NoNode', 'NodeExists', 'ConnectionLoss')) throw error
         if (hasCode(error, 'NoNode')) await ensureNode(client, queue, 'container', signal)
       }

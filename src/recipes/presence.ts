@@ -35,10 +35,12 @@ export interface Presence extends AsyncDisposable {
 
 /**
  * Maintains an ephemeral node at `path`, and resolves when it exists. If another client deletes the
- * node, it is recreated. If another session has a node there, perhaps an earlier session of this
- * page, this waits until that node is gone, because it will be deleted with its session. (Curator's
- * PersistentNode writes into it instead.) For a persistent node at the path, this warns in the
- * console and waits until a client deletes it.
+ * node, it is recreated.
+ *
+ * If another session has a node at the path, perhaps an earlier session of this page, the call
+ * waits until that node is gone. It does not take that node over, because the node would disappear
+ * with its session. If the node at the path is persistent, the call logs a warning and waits until
+ * a client deletes it.
  */
 export async function keepPresent(
   context: RecipeContext,
@@ -53,7 +55,7 @@ export async function keepPresent(
   if (options.signal?.aborted) leave()
   stop.signal.throwIfAborted()
   let current = data
-  // The first session. Each later one has another client.
+  // `session.client` stays the client of the current session. Later sessions have other clients.
   const session = pinSession(context)
   let node = new NamedEphemeral(session.client, path)
   // Runs once in each session: creates the node if the session is new, then watches it and

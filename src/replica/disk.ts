@@ -9,8 +9,9 @@ import type { Peer } from '../zab/peer.ts'
 import { restoring } from '../zab/writes.ts'
 
 /**
- * The next snapshot is due after this many entries per chunk of the last one. A chunk holds some
- * thousand znodes. So writing snapshots costs at most a few times as much as writing the log.
+ * The next snapshot is due after at least this many log entries for each chunk of the last
+ * snapshot. A chunk holds a few thousand znodes. So a larger tree is saved less often, and writing
+ * snapshots costs at most a few times as much as writing the log.
  */
 const ENTRIES_PER_CHUNK = 250
 /**
@@ -22,16 +23,17 @@ const ENTRIES_PER_CHUNK = 250
 const LOG_BYTES: number = LIMITS.historyBytesMax
 
 /**
- * If no pending write completes for this many ticks, the disk counts as failed, because some
- * browsers have databases that neither complete nor fail. It is a minute, enough for a whole tree
- * on a slow phone. It is counted in ticks, so that time spent asleep does not count.
+ * If no pending write completes for this many ticks, the disk counts as failed. This is needed
+ * because in some browsers a database write may neither complete nor fail. The limit equals a
+ * minute, enough to write a whole tree on a slow phone. It is counted in ticks, so that time spent
+ * asleep does not count.
  */
 const SILENT_TICKS = 1200
 
 /**
- * After this many ticks without a write, the committed zxid is written to the log. This is slightly
- * before the log's journal (a write-ahead file) is checkpointed into its database, so that both
- * share one write.
+ * After this many ticks without a write, the committed zxid is written to the log. The log moves
+ * the entries of its journal (a write-ahead file) into its database after a slightly longer idle
+ * time, so both need only one database write.
  */
 const IDLE_TICKS = 16
 
@@ -66,9 +68,12 @@ export class Disk {
   #writing = 0
   /** The number of ticks since a write last ended, or since the first unfinished one began. */
   #silentTicks = 0
-  /** A copy of the tree, which must be on the disk before the next write. */
+  /**
+   * A backup of the tree, taken before the log is emptied. It must be on disk before the next
+   * write.
+   */
   #copy: { readonly zxid: Zxid; readonly chunks: Iterable<Uint8Array> } | null = null
-  /** Resolves when the last copy is on disk. Null if later writes need not wait. */
+  /** Resolves when the latest backup is on disk. Null if writes need not wait for one. */
   #copied: Promise<void> | null = null
   /** The committed zxid that was last passed to the log. */
   #committed: Zxid
@@ -88,8 +93,8 @@ export class Disk {
   }
 
   write(order: Extract<Order, { kind: 'write' }>, server: ReplicaServer): void {
-    // `setAside` empties the log, because it conflicts with the ensemble's history. The tree's data
-    // would be lost without a copy.
+    // `setAside` empties the log, because the log conflicts with the ensemble's history. Back up
+    // the tree first, because its data would otherwise be lost.
     if (order.changes.some(({ kind }) => kind === 'setAside'))
       this.#copy = { zxid: server.status().applied, chunks: server.snapshot() }
     this.#changes.push(...order.changes)
@@ -127,7 +132,7 @@ export class Disk {
     return null
   }
 
-  /** Starts a write once any copy that was requested before it is on disk. */
+  /** Starts a write, after saving the pending backup of the tree if there is one. */
   #inOrder(write: () => Promise<void>): Promise<void> {
     if (this.#copy !== null) {
       const { zxid, chunks } = this.#copy
@@ -149,9 +154,10 @@ export class Disk {
   }
 
   /**
-   * Each write also stores the zxid committed before it, so one more write is needed after the last
-   * one. Otherwise, after a restart, an acknowledged entry would look like one that a leader may
-   * still truncate.
+   * Stores the committed zxid once the log has been idle for a while. Each write stores the zxid
+   * that was committed at the time, so the commit of the last entries needs a write of its own.
+   * Otherwise, after a restart, these entries would look uncommitted, as if a leader could still
+   * truncate them.
    */
   #noteCommitted(committed: Zxid): void {
     if (committed <= this.#committed || this.#writing > 0 || this.#last > 0 || this.failed) this.#idleTicks = 0

@@ -24,7 +24,8 @@ export interface HubOptions {
    */
   readonly isComplete: boolean
   /**
-   * True if `open` will provide a log store. Until then, pages are told that the store has failed.
+   * True if this server stores logs. Until `open` has provided the log store, pages that ask for a
+   * log are told that the store has failed.
    */
   readonly keepsLogs: boolean
   readonly notice: (message: string) => void
@@ -66,8 +67,8 @@ interface Client {
   readonly messages: RateLimit
   readonly bytes: RateLimit
   /**
-   * The handler of a connection that has become a link or a log connection. Null while it carries
-   * signals.
+   * The handler of a connection that now carries a relayed link or a stored log. Null while the
+   * connection carries signaling messages.
    */
   receiver: BinaryReceiver | null
   /** True once the hub has closed ("cut") the connection for a bad message or an exceeded limit. */
@@ -137,7 +138,10 @@ export class Hub {
     return this.#links?.open ?? 0
   }
 
-  /** The reply to a page's ping, which lists this server's features. */
+  /**
+   * The reply to a page's ping. It lists this server's features: `links` if it relays links,
+   * `keeps` if it stores logs, and `retires` if it can retire topics.
+   */
   get pong(): string {
     const keeps = this.#options.keepsLogs && { keeps: true, store: this.#stores?.id ?? undefined }
     // Retiring a topic is offered only if the record of it survives a restart.
@@ -168,7 +172,8 @@ export class Hub {
     const client: Client = { line, access, messages, bytes, receiver: null, isCut: false }
     if (resumed?.role === 'signals') this.#subscribe(client, resumed.topics)
     else if (resumed?.role === 'log') this.#openLog(client, resumed, true)
-    // A link in use is never idle long enough to be resumed, so its ends have abandoned this one.
+    // A relayed link is not resumed. The host only suspends idle connections, and a link in use is
+    // never idle that long, so both ends must have abandoned this one.
     else if (resumed?.role === 'link') line.close(CLOSE.normal, 'the link was idle')
     return {
       received: (data) => this.#received(client, data),
@@ -236,21 +241,21 @@ export class Hub {
     for (const topic of topics) {
       const limit = this.#topics.subscribe(client, topic)
       if (limit !== null) return this.#cutAtLimit(client, limit, 'too many topics')
-      // Only a topic that is derived from a secret (`isKey`) can be retired. If it is, tell the
-      // page.
+      // If the topic has been retired, notify the page and unsubscribe it. Only a topic that is
+      // derived from a secret (`isKey`) can be retired.
       if (!isKey(topic)) continue
       this.bootstrap.successorOf(topic).then(
         (next) => next !== null && this.#dismiss(topic),
-        // The store reports its own failure. Ignoring it is safe, because the log is fenced
-        // separately and safety does not depend on signals.
+        // The store reports its own failure. Missing a retirement here is safe, because the topic's
+        // logs are fenced separately, and safety does not depend on signaling messages.
         () => undefined,
       )
     }
   }
 
   async #retire(client: Client, { topic, next }: Extract<SignalMessage, { readonly type: 'retire' }>): Promise<void> {
-    // The first request to retire a topic wins, and `first` is its `next`. The outcome `taken`
-    // means that another device changed the secret first.
+    // Only the first request to retire a topic takes effect. `first` is the `next` of that request,
+    // or null on a failure. The outcome `taken` means that another device changed the secret first.
     const first = await this.bootstrap.retire(topic, next)
     if (first === next) this.#stores?.peers?.send({ type: 'retired', topic, next })
     let outcome: RetireOutcome = first === null ? 'failed' : 'taken'

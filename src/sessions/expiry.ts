@@ -5,7 +5,7 @@ const BUCKET_MS = 250
 
 /**
  * Tracks, in the leader, when each session expires if its client stays silent. Sessions are grouped
- * into time buckets, so that a touch costs O(1). ZooKeeper: ExpiryQueue.
+ * into time buckets, so that `touch` costs O(1). It corresponds to ZooKeeper's ExpiryQueue.
  */
 export class SessionExpiry {
   readonly #buckets = new Map<number, Set<SessionId>>()

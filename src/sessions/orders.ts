@@ -33,8 +33,8 @@ export type ServerOrder =
    */
   | { readonly kind: 'checkKey'; readonly connection: ConnectionId; readonly proof: KeyProof }
   /**
-   * Forward these writes to the leader, which turns one replica's requests into txns in this order.
-   * The bytes are opaque to Zab.
+   * Forward these write requests to the leader. The leader turns them into txns, and preserves the
+   * order of each replica's requests. The bytes are opaque to Zab.
    */
   | { readonly kind: 'requested'; readonly requests: Uint8Array[] }
   /**
@@ -67,9 +67,10 @@ export interface ConnectionInfo {
  * take events and return commands (*orders*). One object holds the tree, the sessions, the watches
  * and, while this replica leads, the requests that are proposed and not yet applied.
  *
- * The host calls it between two commands of the Zab state machine. It never calls the host, except
- * for `entropy`. `now` is the monotonic clock and `wall` the wall clock, both in milliseconds. Only
- * the simulator's implementation omits the optional methods.
+ * The host calls it only between two commands of the Zab state machine. The server never calls the
+ * host, except through the `entropy` argument of `received`. `now` is the monotonic clock and
+ * `wall` the wall clock, both in milliseconds. Only the simulator's implementation omits the
+ * optional methods.
  */
 export interface ReplicaServer {
   /** The zxid of the last applied entry. */
@@ -109,9 +110,9 @@ export interface ReplicaServer {
    */
   answerOffline?(packet: Uint8Array): Uint8Array | null
   /**
-   * The sessions that were active since the last call, encoded for the leader: those whose clients
-   * have sent something, and those of clients in this replica's own page or process, as long as
-   * their ports are open.
+   * Returns the sessions that were active since the last call, encoded for the leader's `touch`. A
+   * session is active if its client has sent something. A client in this replica's own page or
+   * process counts as active for as long as it is connected.
    */
   touched(): Uint8Array
   /**
@@ -144,8 +145,9 @@ export interface ReplicaServer {
    */
   apply(zxid: Zxid, txn: Uint8Array, continues?: boolean): readonly ServerOrder[]
   /**
-   * Applies a `config` or `format` entry. `text` is the new content of /zookeeper/config; it is
-   * empty for a `format` entry, which changes nothing there.
+   * Applies a log entry that changes the ensemble's configuration (`config`) or its data format
+   * (`format`). `text` is the new content of /zookeeper/config. It is empty for a `format` entry,
+   * which leaves that node unchanged.
    */
   applyConfig(zxid: Zxid, text: string): readonly ServerOrder[]
   /**
@@ -171,7 +173,8 @@ export interface ReplicaServer {
   /**
    * Turns a request into a txn, checked against the tree and everything that is prepared and not
    * yet applied. Never fails: a request that cannot be done becomes an error txn. Txns are
-   * idempotent, because they hold results and not operations. ZooKeeper: PrepRequestProcessor.
+   * idempotent, because they hold results and not operations. This corresponds to ZooKeeper's
+   * PrepRequestProcessor.
    */
   prepare(zxid: Zxid, request: Uint8Array, now: number, wall: number): Uint8Array
   /**
@@ -181,11 +184,14 @@ export interface ReplicaServer {
   followPrepared?(below: string): void
   /** The changes that were prepared since the last call, in order. */
   takePrepared?(): readonly PreparedChange[]
-  /** Restarts the timeouts of these sessions, as encoded by `touched` here or in a learner. */
+  /**
+   * Restarts the timeouts of these sessions. They come from `touched`, on this or another replica.
+   */
   touch(sessions: Uint8Array, now: number): void
   /**
-   * Returns requests: to end expired sessions and, every TIMES.reap milliseconds, to delete
-   * containers and TTL nodes that are not needed any more. Only while leading.
+   * Called regularly while leading. Returns orders with requests that end the expired sessions.
+   * Every TIMES.reap milliseconds, it also requests the deletion of container and TTL nodes that
+   * are no longer needed.
    */
   ticked(now: number, wall: number): readonly ServerOrder[]
 

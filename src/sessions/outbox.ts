@@ -4,8 +4,9 @@ import type { ConnectionId, ServerOrder } from './orders.ts'
 export const NOTHING: readonly ServerOrder[] = Object.freeze([])
 
 /**
- * Collects the commands (*orders*) that one call to the ZooKeeper server logic returns to its host.
- * All packets for one connection are joined into one frame.
+ * Collects the commands (*orders*) that the ZooKeeper server logic produces during one call. The
+ * server logic does no I/O itself: it returns the orders from `take` to its caller, which carries
+ * them out. All packets for one connection are joined into one frame.
  */
 export class Outbox {
   #orders: ServerOrder[] = []

@@ -6,10 +6,12 @@ import type { ServerEnd } from './connection.ts'
 import type { ConnectionId } from './orders.ts'
 
 /**
- * The modes of a watch, as bits. ZooKeeper keeps two tables of watches, for data and for children,
- * and a persistent watch has a mode in each. Before ZooKeeper 3.9, and here unless
- * `watchesCoexist`, a connection has only one mode for a path in each table: the last watch
- * replaces the others (ZOOKEEPER-4466).
+ * The modes of a watch, as bits. ZooKeeper keeps two tables of watches, one for data and one for
+ * children. A persistent or recursive watch is in both tables, so it has two bits.
+ *
+ * Before ZooKeeper 3.9, a connection has only one mode for a path in each table: a new watch
+ * replaces the earlier one (ZOOKEEPER-4466). The same holds here, unless the connection has
+ * `watchesCoexist`.
  */
 export const WATCH = { data: 1, child: 2, persistent: 4 | 8, recursive: 16 | 32 } as const
 
@@ -47,7 +49,8 @@ type Watcher = Pick<ServerEnd, 'id' | 'watchesCoexist'>
 
 /**
  * The watches of this replica's connections. They are in memory only, are never replicated, and end
- * with the connection. ZooKeeper: WatchManager (twice) and WatcherModeManager.
+ * with the connection. This corresponds to ZooKeeper's two WatchManagers and its
+ * WatcherModeManager.
  */
 export class WatchIndex {
   /** The watch modes of each connection on each path, as bits of `WATCH`. */
@@ -65,7 +68,7 @@ export class WatchIndex {
     return this.#size
   }
 
-  /** Adds a watch. Returns false if the connection has reached its limit. */
+  /** Adds a watch. Returns false if the connection's watches have reached their memory limit. */
   add({ id, watchesCoexist }: Watcher, path: string, modes: number): boolean {
     let kept = this.#modes(id, path)
     const watched = this.#byConnection.get(id)
@@ -102,9 +105,10 @@ export class WatchIndex {
 
   /**
    * Returns the connections that watch this change, and consumes their one-shot watches. The caller
-   * must still check that they may read the znode. The map's value is true if the client will
-   * probably read the znode next: it used a one-shot watch, or the znode is new and the client
-   * watches its parent recursively.
+   * must still check that they may read the znode.
+   *
+   * A connection maps to true if its client will probably read the znode next. That is assumed if
+   * it had a one-shot watch, or if the znode is new and the client watches its parent recursively.
    */
   fire({ type, path }: ZnodeChange): ReadonlyMap<ConnectionId, boolean> {
     // `above` returns the nearest ancestor that may have a recursive watch.

@@ -16,8 +16,9 @@ export class SeveralSignalings implements Signaling {
   /** The negotiation steps that were already passed on, as JSON, oldest first. */
   readonly #passed = new Set<string>()
   /**
-   * The transports that have finished joining. The others are not used yet, because an
-   * application's own transport may not expect that. Null before `join` and after `leave`.
+   * The transports that have finished joining. Nothing is sent on the others yet, because a
+   * transport that the application supplies may not expect a `send` before its `join` has resolved.
+   * Null before `join` and after `leave`.
    */
   #ready: Set<Signaling> | null = null
 
@@ -27,8 +28,8 @@ export class SeveralSignalings implements Signaling {
 
   async join(topic: string, onSignal: (signal: Envelope) => void, self: ReplicaId): Promise<void> {
     const receive = (signal: Envelope): void => {
-      // Only negotiation steps need deduplication. Other signals are idempotent, or are encrypted
-      // and have a sequence number.
+      // Only negotiation steps (kind `signal`) need deduplication. Other messages are idempotent,
+      // or are encrypted and have a sequence number.
       if (signal.kind !== 'signal' || this.#isNew(JSON.stringify(signal))) onSignal(signal)
     }
     for (const medium of this.#media) medium.onreach = () => this.onreach?.()

@@ -16,7 +16,10 @@ import { type ReadOptions, readLog, readTail, recordEntries } from './recover.ts
 import type { Database } from './schema.ts'
 import type { DemandReadable, Recovered } from './txn-log.ts'
 
-/** How many records to check for a write first. An application writes early in a new ensemble. */
+/**
+ * How many records at the start of a log are checked for a write, before the whole log is read. Few
+ * are enough, because an application usually writes soon after it has created an ensemble.
+ */
 const FIRST_RECORDS = 8
 
 /** An identity stored in this browser. `lock` is null if another worker holds it. */
@@ -26,22 +29,32 @@ export interface LocalIdentity {
 }
 
 /**
- * A free log that could be opened. The summary is only for choosing: the claim reads the log again.
+ * A summary of a free log that could be read. It serves only to choose a log: the chosen one is
+ * read again when it is claimed.
  */
 export interface IdentityCandidate {
   readonly local: LocalIdentity
   readonly currentEpoch: number
   /** The last zxid of the log. */
   readonly last: Zxid
-  /** Grows each time the log is opened, and follows the clock, so it shows when that last was. */
+  /**
+   * Increases each time the log is opened. It is derived from the clock, so it also shows when the
+   * log was last opened.
+   */
   readonly incarnation: number
   /** The highest zxid that this log knows to be committed. Later entries may be committed too. */
   readonly committed: Zxid
   /** The newest configuration record in the log. */
   readonly config: Entry | null
-  /** True if its replica is a voter in the newest configuration among its ensemble's free logs. */
+  /**
+   * True if the log's replica is a voter, according to the newest configuration in any free log of
+   * its ensemble.
+   */
   readonly voter: boolean
-  /** True if the log records which ensemble it was forked from. No other log here records that. */
+  /**
+   * True if the log records which ensemble it was forked from. Only the log of the replica that
+   * made the fork has this information.
+   */
   readonly forked: boolean
   /** True if this log is the entire history of an ensemble to which nothing was written. */
   readonly unused: boolean
@@ -142,7 +155,10 @@ export async function joinsUnused(
   open: (identity: Identity) => Promise<Database>,
 ): Promise<boolean> {
   if (isUnused === undefined) return false
-  /** Returns the ensemble's creator, and whether these first entries contain no write. */
+  /**
+   * Returns the replica that created the ensemble, and whether these entries contain no write.
+   * Returns null if they have no configuration.
+   */
   const judge = (entries: readonly Entry[]) => {
     const config = entries.findLast(({ kind }) => kind === 'config')
     if (config === undefined) return null
@@ -220,7 +236,7 @@ export function chooseEnsemble(
   const running = local.flatMap(({ lock, identity }) => (lock === null && fits(identity) ? [identity.ensemble] : []))
   const logs = free.filter((one) => fits(one.local.identity)).sort(byNewestEntries)
   const first = logs.find(({ local: one }) => running.includes(one.identity.ensemble)) ?? logs[0]
-  // The running ensembles have no free log to compare, so choose by id.
+  // If no running ensemble has a free log to compare, choose the running one with the lowest id.
   if (running.length > 0 && (first === undefined || !running.includes(first.local.identity.ensemble))) {
     return running.sort()[0] ?? null
   }

@@ -40,7 +40,9 @@ export interface OpenOptions extends JournalOptions, Pick<ReadOptions, 'onRead'>
 export interface JournalOptions {
   /** Where the write-ahead journal is stored. Default: the origin private file system (OPFS). */
   readonly journals?: JournalFiles
-  /** Returns true if a log with this record may use a journal. Default: `recordAllowsJournal`. */
+  /**
+   * Returns true if a log that has this entry may use a journal. Default: `recordAllowsJournal`.
+   */
   allowsJournal?(entry: Entry): boolean
 }
 
@@ -50,11 +52,11 @@ const after = (ms: number, act: () => void): (() => void) => {
 }
 
 /**
- * Opens the log and fences off earlier owners. The caller must hold its lock. Returns null if the
- * database has no identity record.
+ * Opens the log and fences off earlier owners. The caller must hold the log's Web Lock. Returns
+ * null if the database does not yet have the ids of its ensemble and replica (its *identity*).
  *
  * When this resolves, the following are durable, in this order:
- * 1. The higher incarnation, a number that grows with each opening.
+ * 1. The new *incarnation*, a number that grows each time the log is opened.
  * 2. The removal of a torn last record, together with the replica's demotion to non-voting.
  * 3. The entries from the write-ahead journal, now in IndexedDB.
  *
@@ -125,9 +127,11 @@ const readIdentity = async (db: Database) => {
 /**
  * Writes the log with group commit: all writes that are issued synchronously, or while a
  * transaction runs, share the next transaction. A transaction starts only after the previous one
- * has completed, so that a crash preserves a prefix of the writes. It issues all its requests
- * together and then commits. It reads nothing, unless the log is truncated within a record. An
- * append is usually one record in one store.
+ * has completed, so that a crash preserves a prefix of the writes.
+ *
+ * Each transaction issues all its requests together and then commits. It reads nothing, unless the
+ * log is truncated in the middle of a record. An append usually writes one record to one object
+ * store.
  */
 class IndexedDbTxnLog implements TxnLog {
   onlost: ((why: KeeperError) => void) | null = null
@@ -135,7 +139,7 @@ class IndexedDbTxnLog implements TxnLog {
   readonly #db: IDBDatabase
   readonly #layout: Layout
   readonly #writes = new GroupCommit((writes) => this.#commit(writes), asFailure)
-  /** Settles with the last snapshot. They are written one after the other. */
+  /** Settles when the latest snapshot is written. Snapshots are written one after the other. */
   #snapshots: Promise<unknown> = Promise.resolve()
 
   constructor(databases: IDBFactory, db: IDBDatabase, layout: Layout) {
@@ -183,8 +187,8 @@ class IndexedDbTxnLog implements TxnLog {
     const before = layout.state.committed
     for (const { committed } of writes) layout.noteCommitted(committed)
     const steps = layout.planAll(writes)
-    // Each log record carries the committed zxid. If none is written, the state record must carry
-    // it.
+    // The committed zxid is stored with each log record. If it has advanced and there is nothing
+    // else to write, the state record is written to store it.
     const writesState = layout.takeStateChanged() || (steps.length === 0 && layout.state.committed > before)
     if (steps.length === 0 && !writesState) return
     const stores = new Set<Store>(steps.map(storeOf))
@@ -247,15 +251,16 @@ class IndexedDbTxnLog implements TxnLog {
   }
 
   /**
-   * Writes the chunks one by one, in a store of their own, so that the log can be written
-   * meanwhile. A last write then activates the snapshot, and drops the log up to `dropUpTo`.
-   * Returns the number of chunks.
+   * Writes the snapshot's chunks one by one to their own object store, so that the log can be
+   * written meanwhile. A last write then activates the snapshot, and drops the log up to
+   * `dropUpTo`. Returns the number of chunks.
    */
   async #saveSnapshot(zxid: Zxid, config: Entry | null, chunks: Iterable<Uint8Array>, dropUpTo: Zxid): Promise<number> {
     const written = this.#layout.beginSnapshot()
     let count = 0
     try {
-      // Leaving the loop early ends the iterator, so that the tree need not keep its old versions.
+      // `chunks` reads a copy-on-write view of the tree. Throwing out of the loop closes the
+      // iterator, which releases that view.
       for (const bytes of chunks) {
         if (this.#writes.failure !== null) throw this.#writes.failure
         const index = count++

@@ -25,8 +25,8 @@ export const REPAIRS_MAX = 3
  * Creates the fixed nodes of a queue, unless it exists. They are created in one transaction, so
  * that a queue exists as a whole or not at all.
  *
- * The buckets of tasks and keys are created on demand (see `needBuckets`), because each tab
- * holds all nodes of all queues.
+ * The buckets are created later, on demand (see `needBuckets`). Every tab holds the whole tree in
+ * memory, so 512 empty buckets per queue would be wasteful.
  */
 export async function ensureQueue(client: ZnodeClient, paths: QueuePaths, signal?: AbortSignal): Promise<void> {
   if ((await untilAnswered(client, (call) => client.exists(paths.root, call), signal)) !== null) return
@@ -42,9 +42,10 @@ export async function ensureQueue(client: ZnodeClient, paths: QueuePaths, signal
 }
 
 /**
- * The path of an ephemeral node that announces a dispatcher (the code that assigns tasks to
- * workers) in the leader's process. The node is missing on ZooKeeper servers, and until the
- * ensemble has a queue. The path must not change, because pages of the previous release read it.
+ * The path of an ephemeral node that exists while a dispatcher (the code that assigns tasks to
+ * workers) runs in the process of the ensemble's leader. It never exists on ZooKeeper servers, and
+ * is not created until the ensemble has a queue. Pages of the previous release read this path, so
+ * it must keep its unrelated name.
  */
 export const LEADERS_DISPATCHER = '/tk/adds-buckets'
 
@@ -76,9 +77,9 @@ export async function findBuckets(client: ZnodeClient, paths: QueuePaths): Promi
 }
 
 /**
- * Creates the buckets of these nodes, unless they are known to exist. The create requests are sent
- * before the caller's next request, and a client's requests are executed in order. So the caller
- * need not wait, and its transactions keep their order.
+ * Creates the parent buckets of these nodes, unless they are known to exist. The caller need not
+ * wait for that: the create requests are sent immediately, and a client's requests are executed in
+ * order. Because it does not wait, the caller's own transactions keep their order.
  */
 export function needBuckets(client: ZnodeClient, nodes: readonly string[]): void {
   const there = knownTo(client)

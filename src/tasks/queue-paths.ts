@@ -28,8 +28,8 @@ export const sameLease = (a: TaskLease, b: TaskLease): boolean =>
 
 /**
  * A request to the worker `wid` to also run a task for which another worker has the lease
- * (speculative execution). It is the node `a/<wid>/+<the lease's wid>+<id>.<attempt>`, which the
- * previous release ignores.
+ * (speculative execution). It is the node `a/<wid>/+<the lease's wid>+<id>.<attempt>`. Workers of
+ * the previous release ignore nodes with such a name.
  */
 export interface Speculation {
   readonly wid: string
@@ -68,8 +68,8 @@ const bucketName = (index: number): string => index.toString(16).padStart(2, '0'
 export const leaseName = (id: string, attempt: number): string => `${id}.${attempt}`
 
 /**
- * The id of the task that the schedule `sid` adds for one of its times. If this id is taken by a
- * task that was added far too early, ScheduleRunner uses a longer one.
+ * The id of the task that the schedule `sid` adds for one of its times. A dispatcher whose clock
+ * was far ahead may already have used this id. ScheduleRunner then uses a longer one.
  */
 export const scheduledTaskId = (sid: string, time: number): string => `${sid}@${time}`
 
@@ -117,7 +117,10 @@ export class QueuePaths {
   readonly dead: string
   readonly keys: string
   readonly schedules: string
-  /** Created by the first dispatcher that needs it. Queues that never had a rate lack it. */
+  /**
+   * The parent of the rate limits' counters. It is created on demand, so a queue that never had a
+   * rate limit lacks it.
+   */
   readonly rates: string
   readonly poke: string
 
@@ -179,9 +182,10 @@ export class QueuePaths {
   }
 
   /**
-   * The node that exists while the worker has the right to start runs by itself: *prefetched*
-   * tasks, which were assigned before it had a free slot, and speculative runs. Pausing the queue
-   * waits until these nodes are gone, or the rights have expired.
+   * The node that exists while the worker has the right to start runs without asking the
+   * dispatcher. That applies to speculative runs, and to *prefetched* tasks, which were assigned
+   * before the worker had a free slot. Pausing the queue waits until these nodes are gone, or the
+   * rights have expired.
    */
   right(wid: string): string {
     return `${this.mailboxes}/${wid}/own`

@@ -5,13 +5,14 @@ import { isStreamMark, mayOvertake } from './channel-sender.ts'
 /**
  * Restores the sending order of messages that arrive on the two channels of a link between
  * replicas: `control`, and `bulk` for large transfers such as snapshots. The sender uses one
- * channel at a time, and sends a *mark* on it whenever it switches to the other. Heartbeats and
- * relayed signaling messages (`mayOvertake`) need no order, and are delivered immediately.
+ * channel at a time. Before it switches to the other, it sends a *mark* on the channel that it
+ * leaves. Heartbeats and relayed signaling messages (`mayOvertake`) need no order, and are
+ * delivered immediately.
  */
 export class ChannelReceiver {
-  /** True while it is the turn of `bulk`, false while it is that of `control`. */
+  /** Which channel is being delivered: `bulk` if true, `control` if false. */
   #streaming = false
-  /** Messages that arrived before their turn. */
+  /** Messages that arrived on a channel while the other one was being delivered. */
   readonly #held: { readonly control: Uint8Array[]; readonly bulk: Uint8Array[] } = { control: [], bulk: [] }
   #heldBytes = 0
 

@@ -5,9 +5,10 @@ import type { Znode } from './znode.ts'
  * changing. Creating it costs O(1). When the tree first changes a node that has not been read yet,
  * it passes the old version to `keepReplaced`.
  *
- * A node's `serial` is its position in the order of creation, which is also the order of the tree's
- * map, so one number tracks which nodes have been read. A version's `era` is the number of views
- * that had been created before it.
+ * A node's `serial` is its position in the order of creation. The view reads the nodes in that
+ * order, so `#readUpTo` is enough to know which have been read. Each version of a node has an
+ * `era`: the number of views that had been created when it was written. A version with a higher era
+ * than this view's is too new for it.
  */
 export class FrozenTree {
   readonly #nodes: Iterator<Znode>
@@ -19,8 +20,8 @@ export class FrozenTree {
   readonly #ended: (tree: FrozenTree) => void
 
   /**
-   * Creates a view of the versions up to `era` of the nodes up to `serialMax`. `ended` is called
-   * when the tree no longer needs to report changes.
+   * `nodes` iterates over the live tree. The view includes the nodes up to `serialMax`, in their
+   * versions up to `era`. `ended` is called when the tree no longer needs to call `keepReplaced`.
    */
   constructor(nodes: Iterator<Znode>, era: number, serialMax: number, ended: (tree: FrozenTree) => void) {
     this.#nodes = nodes

@@ -28,7 +28,10 @@ function decidesWith(peer: Peer, { id, demoted }: Learner): boolean {
   return hasQuorum(config, (one) => one === id || one === options.id)
 }
 
-/** Leader: sends an active follower an early Commit for what is on this disk, if that is due. */
+/**
+ * On the leader: sends an active follower an early Commit for the entries on the leader's disk. It
+ * does so only if the two form a quorum, and the follower has had no Commit for these entries.
+ */
 export function commitEarly(peer: Peer, role: Leading, learner: Learner, orders: Order[]): void {
   const { zxid } = peer.durable
   // `informedUpTo` is the last Commit sent to this follower. `late` is set while a leader that was
@@ -40,10 +43,13 @@ export function commitEarly(peer: Peer, role: Leading, learner: Learner, orders:
   sendToLearner(learner, { kind: 'commit', nonce: learner.nonce, zxid, early: true }, orders)
 }
 
-/** Follower, after an early Commit or an Ack: what both disks have is committed. */
+/**
+ * On a follower, after it has received an early Commit or sent an Ack: marks as committed the
+ * entries that both the leader's disk (`earlyUpTo`) and its own (`acked`) have.
+ */
 export function takeEarlyCommit(peer: Peer, { earlyUpTo, acked }: Following): void {
   peer.committed = Math.max(peer.committed, Math.min(earlyUpTo, acked)) as Zxid
 }
 
-/** Leader: no replica has shown a client more than this. */
+/** On the leader: the highest zxid that any replica may have shown to a client. */
 export const shownUpTo = (peer: Peer, role: Leading): Zxid => Math.max(peer.committed, role.earlyUpTo) as Zxid

@@ -71,7 +71,8 @@ export function trySettle(peer: Peer, orders: Order[]): void {
   // `continueSearch` may start following a relay, which ends this role.
   continueSearch(peer, orders)
   if (peer.role !== role) return
-  // This replica was demoted before it started. A later demotion sends its notice itself.
+  // Report a demotion that happened before this replica started. Later demotions are reported when
+  // they happen.
   if (peer.demoted && peer.round === 0) {
     orders.push({
       kind: 'notice',
@@ -82,8 +83,9 @@ export function trySettle(peer: Peer, orders: Order[]): void {
   peer.round++
   const { preferredLeader } = peer
   peer.preferredLeader = null
-  // The successor's epoch and zxid are unknown here. Use this replica's own, which are no higher;
-  // the successor's notification will correct them.
+  // `preferredLeader` is the successor that the last leader named when it handed over. Its epoch
+  // and zxid are unknown here, so use this replica's own, which are no higher. The successor's
+  // notification will correct them.
   role.vote =
     preferredLeader !== null && peer.now < preferredLeader.until && peer.links.has(preferredLeader.leader)
       ? { ...ownVote(peer), leader: preferredLeader.leader }
@@ -109,8 +111,8 @@ export function candidateLost(peer: Peer, role: Looking, orders: Order[]): void 
 }
 
 /**
- * Another replica follows this one already, because it has counted the votes sooner or has never
- * stopped following. That counts as a vote.
+ * Handles a replica that asks to follow this one while this one is still looking. The other replica
+ * has counted the votes sooner, or has never stopped following. Its request counts as a vote.
  */
 export function onEarlyFollower(peer: Peer, role: Looking, from: ReplicaId, orders: Order[]): void {
   mark(orders, 'early-follower')
@@ -130,10 +132,12 @@ export const ownVote = (peer: Peer): Vote => ({
 })
 
 /**
- * True if this replica stands for election. It must be eligible, have links to a quorum, and not be
- * pausing, either for replicas that may have newer logs (`defersUntil`) or after `stepAside`. A
- * replica whose tree has diverged from the others' first lets them lead. It does stand after
- * `timing.establish` without a leader, because its log may hold entries that no other reachable log
+ * True if this replica stands for election. It must be eligible and have links to a quorum. It must
+ * not be waiting for replicas that may have newer logs (`defersUntil`), or have withdrawn in
+ * `stepAside` (`asideUntil`).
+ *
+ * A replica whose tree has diverged from the others' stands only after `timing.establish` without a
+ * leader. It must stand eventually, because its log may hold entries that no other reachable log
  * has.
  */
 const standsForElection = (peer: Peer, role: Looking): boolean =>
@@ -145,8 +149,9 @@ const standsForElection = (peer: Peer, role: Looking): boolean =>
   (!peer.diverged || peer.now - role.since > peer.options.timing.establish)
 
 /**
- * True if this replica is eligible to lead: as a voter, or in one of four exceptions. One of them
- * is `standsInUntil`: it has committed entries that the last leader lost, and leads in its place.
+ * True if this replica is eligible to lead. A voter is, and the other four conditions are
+ * exceptions for replicas without a vote. Until `standsInUntil`, this replica stands in for a
+ * leader or sole voter whose log lacks entries that this replica has.
  */
 const isCandidate = (peer: Peer): boolean =>
   amVoter(peer) ||
@@ -156,8 +161,8 @@ const isCandidate = (peer: Peer): boolean =>
   isLastResort(peer)
 
 /**
- * True if this replica could be elected given a link to the witness. False if so many other voters
- * are unreachable or have more recent logs that the rest is no quorum.
+ * True if this replica could be elected if it had a link to the witness. That needs a quorum of
+ * itself, the witness, and the linked voters whose logs are no more recent than its own.
  */
 export function wouldWinWith(peer: Readonly<Peer>, witness: ReplicaId): boolean {
   const config = quorumConfig(peer)
@@ -173,9 +178,10 @@ export function wouldWinWith(peer: Readonly<Peer>, witness: ReplicaId): boolean 
 const leadsWithoutVote = (peer: Peer): boolean => !peer.demoted && !peer.closing && votesAtServer(quorumConfig(peer))
 
 /**
- * True if this replica has lost its vote by a record that is not committed yet. Its log may be the
- * only one with that record, and then no other replica can win. So it stands for election without
- * counting itself (Raft thesis, 4.2.2), and steps down once the record is committed.
+ * True if a configuration record that is not committed yet has removed this replica's vote. Its log
+ * may be the only one with that record, and then no other replica can win. So it stands for
+ * election without counting itself (Raft thesis, 4.2.2), and steps down once the record is
+ * committed.
  */
 function mayHoldLongestLog(peer: Peer): boolean {
   const { history } = peer
@@ -248,12 +254,13 @@ export function onNotification(peer: Peer, from: ReplicaId, link: LinkId, n: Not
   const role = peer.role
   // Record whether the sender leads, so that two simultaneous leaders can detect each other.
   noteRival(peer, from, n)
-  // A replica that is looking has all its writes on disk, and its vote for itself reports where its
-  // log ends. Use that to check whether it has lost durable state.
+  // Check whether the sender has lost durable state. If the sender is looking, all its writes are
+  // on disk, so a vote for itself shows exactly where its log ends.
   const looks = n.state === 'looking' || n.state === 'observing'
   const says = { acceptedEpoch: n.accepted, ...(n.leader === from ? { currentEpoch: n.epoch, zxid: n.zxid } : {}) }
-  // An `observing` sender still gets a reply. It may have forgotten that it is a voter, or may
-  // already know that it has lost state.
+  // If it has lost state, a `looking` sender is told so, and its vote is ignored. The notification
+  // of an `observing` sender is still handled: it may have forgotten that it is a voter, or may
+  // already know of its loss.
   if (looks && reportRegression(peer, from, link, says, orders) && n.state === 'looking') return
   if (role.kind !== 'looking') {
     // This replica voted for the sender and is waiting for it to lead, but the sender no longer
@@ -262,8 +269,8 @@ export function onNotification(peer: Peer, from: ReplicaId, link: LinkId, n: Not
     if (role.kind === 'following' && role.phase === 'discovery' && role.leader === from && n.state === 'observing')
       return stepDown(peer, 'it does not stand for election', orders)
     if (looks) {
-      // A learner that looks for a leader no longer follows this replica, so it must not count for
-      // it any more (ZOOKEEPER-3109).
+      // If the sender was one of this replica's learners, it has stopped following. Remove it, so
+      // that it no longer counts towards a quorum (ZOOKEEPER-3109).
       const { learners } = role.kind === 'leading' ? role : role.relay
       if (learners.get(from)?.link === link) {
         learners.delete(from)
@@ -283,10 +290,11 @@ export function onNotification(peer: Peer, from: ReplicaId, link: LinkId, n: Not
   // The sender leads or looks for a leader, so it does not follow this replica any more.
   if (state !== undefined && n.state !== 'following') state.earlyInfo = null
   if (n.state === 'leading' && n.leader === from) {
-    // Do not follow a leader that has just redirected this replica to a relay, or that it avoids.
+    // Do not follow a leader that has just redirected this replica to a relay, or that this replica
+    // has recently rejected.
     if (searchesElsewhere(peer, from) || avoids(peer, from)) return
-    // The sender leads. Follow it if it is established, or if its history is no worse than this
-    // replica's: then it may need this one for its quorum.
+    // The sender leads. Follow it if it is established. Also follow it if its log is at least as
+    // recent as this replica's, because it may need this replica for its quorum.
     if (n.established || (!peer.demoted && noWorse(n, ownVote(peer)))) {
       mark(orders, 'vote-joined-existing-leader')
       startFollowing(peer, from, orders)
@@ -330,19 +338,20 @@ function onVote(peer: Peer, role: Looking, from: ReplicaId, link: LinkId, n: Not
 }
 
 /**
- * Handles a vote in a replica that does not stand for election. It still supports a candidate whose
- * log is at least as recent as its own. Its vote may count even if its own log does not list it as
- * a voter, because that log may end before the joint configuration that adds it (Raft thesis,
- * 4.2.2). The candidate decides that from its own log.
+ * Handles a vote in a replica that does not stand for election. The replica still supports a
+ * candidate whose log is at least as recent as its own. It does so even if its own log does not
+ * list it as a voter, because that log may end before the configuration that adds it (Raft thesis,
+ * 4.2.2). The candidate decides from its own log whether the vote counts.
  *
- * While this replica supports no candidate, it adopts any round, because a candidate that needs it
- * may be in a lower one. It ignores candidates that it cannot support, and their rounds: two of
- * them in different rounds would make it announce forever.
+ * While this replica supports no candidate, it adopts even a lower round, because a candidate that
+ * needs it may be in one. It ignores candidates that it cannot support, and does not adopt their
+ * rounds. Otherwise two such candidates in different rounds would make it switch back and forth
+ * forever.
  */
 function support(peer: Peer, role: Looking, n: Notification, vote: Vote, answer: () => void, orders: Order[]): void {
   if (n.state !== 'looking' || !isReachable(peer, vote) || !noWorse(vote, ownVote(peer))) return
-  // The sender votes for this replica, after a hand-over or because it stood before. Answer that it
-  // does not stand.
+  // The sender votes for this replica, after a hand-over or because this replica was a candidate
+  // earlier. Reply that it does not stand for election.
   if (vote.leader === peer.options.id) return answer()
   // `free`: this replica supports no other candidate yet.
   const free = role.vote.leader === peer.options.id
@@ -398,8 +407,8 @@ function stepAside(peer: Peer, role: Looking, orders: Order[]): void {
     role.supportedSince = peer.now
   if (peer.now - role.supportedSince <= establish) return
   mark(orders, 'steps-aside')
-  // A candidate that can win must at some point stand alone, with all the others withdrawn. So the
-  // pauses are random, and vary more the longer there is no leader.
+  // The pauses are random, so that a candidate that can win eventually stands while all the others
+  // have withdrawn. They vary more the longer there is no leader.
   const spread = Math.min(2 * establish, peer.now - role.since - establish)
   role.asideUntil = peer.now + silence + nextRandom(peer) * spread
   announce(peer, role, orders)
@@ -420,8 +429,8 @@ function adopt(peer: Peer, role: Looking, vote: Vote, orders: Order[]): void {
  */
 export function decide(peer: Peer, role: Looking, orders: Order[]): void {
   const config = quorumConfig(peer)
-  // A witness follows its candidate although it never stands for election itself, because no other
-  // voter can decide without it.
+  // A witness never stands for election, but must still decide to follow its candidate, because the
+  // other voters have no quorum without it.
   const follows = peer.options.witness === true && role.vote.leader !== peer.options.id
   if (config === null || !(follows || standsForElection(peer, role))) return
   const agrees = (id: ReplicaId): boolean => {

@@ -37,8 +37,8 @@ import { isHiddenForLong, isSteadilyVisible, makePong } from './visibility.ts'
  */
 const PAUSE_MIN = 30_000
 /**
- * The same for an adopted leader. It retries sooner, because no other replica gets a vote while it
- * leads, and its successor may only have been slow.
+ * The first pause for an adopted leader, instead of PAUSE_MIN. It retries sooner, because no other
+ * replica is made a voter while it leads, and its successor may only have been slow.
  */
 const PAUSE_ADOPTED = 3000
 /** The longest pause. The backoff also resets once this much time has passed after a pause. */
@@ -61,9 +61,9 @@ export const successor = (
 
 /**
  * Returns the replica that should become the only voter after this leader, or null. A gateway
- * passes its vote only to another gateway, because it will come back and a page may not. With
- * `keepVote`, the heir must be in this browser or a gateway. A closing leader may also choose a
- * replica that is still synchronizing.
+ * passes its vote only to another gateway, because a gateway that stops will be restarted, whereas
+ * a page may never return. With `keepVote`, the heir must be in this browser or a gateway. A
+ * closing leader may also choose a replica that is still synchronizing.
  */
 export const heir = (peer: Peer, role: Leading, fits: (learner: Learner) => boolean = anyLearner): Learner | null => {
   const { lasting, keepVote } = peer.options
@@ -138,9 +138,9 @@ function othersFormQuorum(peer: Peer, role: Leading): boolean {
 }
 
 /**
- * True if exactly two voters will remain, both pages in other browsers. The number of voters must
- * be odd, so those two will end up with a single vote. A closing leader therefore gives that vote
- * to one of them right away, while its own page is still alive.
+ * True if exactly two voters will remain after this leader, both pages in other browsers. The
+ * number of voters must be odd, so only one of the two would keep its vote anyway. A closing leader
+ * therefore makes one of them the only voter immediately, while its own page is still alive.
  */
 export function leavesOneVote(peer: Peer): boolean {
   const staying = votersOf(configOf(peer.history)).filter((id) => isStaying(peer, id))
@@ -159,15 +159,15 @@ export function onStepDownRequested(peer: Peer, reason: string, orders: Order[],
   if (role.kind === 'following') return closes ? announceClosing(peer, role, orders) : undefined
   if (role.kind !== 'leading') return stepDown(peer, reason, orders)
   if (role.phase !== 'broadcast') {
-    // No other replica can commit without this sole voter. So it first finishes becoming the
-    // leader, and gives its vote away afterwards.
+    // If this replica is the only voter, no other can commit without it. So even though it is
+    // closing, it first finishes becoming the leader, and gives its vote away afterwards.
     const config = quorumConfig(peer)
     if (closes && config !== null && votesAlone(config, peer.options.id)) return
     return stepDown(peer, reason, orders)
   }
-  // A sole voter sends its goodbye, if the record that names the heir is already on its disk. If
-  // not, and it is closing, it proposes that record now. Both return true if they handled the
-  // request.
+  // A sole voter sends its goodbye if the record that names the heir is already on its disk.
+  // Otherwise, if it is closing, it proposes that record now. Each call returns true if it has
+  // handled the request.
   if (sayGoodbye(peer, role, orders)) return
   if (closes && prepareGoodbye(peer, role, orders)) return
   // If this replica is closing, the successor must be connected to a quorum without it.
@@ -224,8 +224,9 @@ function handOver(peer: Peer, role: Leading, { id }: Learner, orders: Order[]): 
 }
 
 /**
- * 2. Once the successor has the whole log, asks all voters to vote for it, and steps down. They
- *    would otherwise vote for the highest id. Steps down anyway if the successor takes too long.
+ * 2. Once the successor has the whole log, asks all voters to vote for it, and steps down. Without
+ *    that request they would vote for the highest id. Steps down anyway if the successor takes too
+ *    long.
  */
 export function tryHandOver(peer: Peer, role: Leading, orders: Order[]): void {
   const { handingOver } = role

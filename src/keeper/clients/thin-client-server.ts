@@ -25,11 +25,12 @@ export class ThinClientServer {
   ) {
     const { ensemble, replica: self, incarnation } = started
     this.#started = started
-    // Serves a client's data channel for the files of tasks. Returns a function that stops that.
+    // Serves the data channel over which a client transfers the files of tasks. Returns a function
+    // that stops serving it.
     const files = (channel: RTCDataChannel): (() => void) => {
       let end = (): void => channel.close()
-      // Load the file code on the client's first message. The client waits for a response before it
-      // sends more.
+      // Load the code for files on the client's first message. No message is missed meanwhile,
+      // because the client waits for a response before it sends more.
       channel.onmessage = async () => {
         channel.onmessage = null
         try {

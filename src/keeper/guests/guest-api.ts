@@ -19,8 +19,8 @@ export interface WorkForOptions extends Pick<KeeperOpenOptions, 'iceServers' | '
    */
   readonly signaling?: readonly string[] | (() => readonly string[] | Promise<readonly string[]>)
   /**
-   * Aborts `workFor` with `Aborted` while it waits for a member. Afterwards it stops the guest, as
-   * `close` does.
+   * While `workFor` waits for a member, aborting makes it reject with `Aborted`. After it has
+   * resolved, aborting stops the guest, as `close` does.
    */
   readonly signal?: AbortSignal
   /**

@@ -11,9 +11,9 @@ import type { CheckedOptions } from '../options.ts'
 import { wait } from '../page/clock.ts'
 import type { WorkerHost } from '../tab/worker-host.ts'
 
-/** A started worker, and the identity of its replica. */
+/** A started Web Worker, and the ids and state of the replica that it runs. */
 export type Entered = readonly [WorkerHost, Started]
-/** Starts this page's worker. */
+/** Starts the Web Worker that runs this page's replica. */
 export type Start = (options: Pick<StartOptions, 'create' | 'join' | 'fork' | 'move'>) => Promise<Entered>
 
 // All times are in milliseconds.
@@ -22,8 +22,9 @@ export type Start = (options: Pick<StartOptions, 'create' | 'join' | 'fork' | 'm
 const RETRY_MIN = 250
 const CONFIRM_EVERY = 1000
 /**
- * How long members have to answer, once the page is connected to the server that grants the right
- * to create an ensemble. A short time is enough, because that server refuses if it knows of one.
+ * How long the first search waits for members to answer, counted from when the page has connected
+ * to the first signaling server. A short time is safe, because that server does not let the page
+ * create an ensemble if it knows of an existing one.
  */
 const ANSWER_WAIT = 800
 /**
@@ -45,7 +46,7 @@ const DENIED: ReadonlyMap<string, string> = new Map([
   ['full', 'the signaling server cannot remember another ensemble, because it is full or its store fails'],
 ])
 
-/** This advice is given only if no signaling server can have the ensemble's data. */
+/** Appended to a notice only if no signaling server can have the ensemble's data. */
 const CREATE_ADVICE = " Open it with create: 'always' to create one here, or use an invitation."
 
 interface Status {
@@ -100,7 +101,7 @@ export class EnsembleFinder {
    * 2. the ensemble whose members answer, or whose log a signaling server stores;
    * 3. with `create: 'auto'`, a new ensemble, once the first signaling server grants it.
    *
-   * It waits for as long as there is none of them. Rejects as `Keeper.open` does.
+   * It keeps trying until one of them exists. Rejects as `Keeper.open` does.
    */
   async enter(): Promise<Entered> {
     const here = await this.#startHere()
@@ -115,8 +116,8 @@ export class EnsembleFinder {
 
   /**
    * Starts the replica that this browser has stored, or resolves with null if there is none. If the
-   * stored replica has a different secret, it joins the ensemble that has this page's secret
-   * instead.
+   * stored replica has a different secret than this page, the page looks for an ensemble with its
+   * own secret and joins it. If it finds none, this rejects with WrongSecret.
    */
   async #startHere(): Promise<Entered | null> {
     try {
@@ -148,12 +149,13 @@ export class EnsembleFinder {
 
   /**
    * Called when no member answers. Joins the ensemble whose log a signaling server stores, if there
-   * is one. Otherwise creates the ensemble if this page may. Failing both, it resolves with the
-   * milliseconds to search for members before the next attempt.
+   * is one. Otherwise creates the ensemble if this page may. If it can do neither, it resolves with
+   * the milliseconds to search for members before the next attempt.
    */
   async #tryToFound(): Promise<Entered | number> {
     const { servers, topic } = this.#setup
-    // `kept` is the id of the stored ensemble, or false if the server could not be read.
+    // `kept` is the id of the ensemble whose log a signaling server stores. It is null or undefined
+    // if there is none, and false if the server could not be read.
     const kept = await this.#setup.storedEnsemble?.().catch(() => false as const)
     if (kept) return this.#join(kept)
     // A new ensemble would hide the data that this server may have.
@@ -180,8 +182,9 @@ export class EnsembleFinder {
   }
 
   /**
-   * Chooses between the page's own, still empty ensemble and another one of the same name. The
-   * other one wins if only its members answer.
+   * Chooses between the page's own, still empty ensemble and another one of the same name, and
+   * resolves with the chosen id. The other ensemble is chosen if its members answer and no member
+   * of the page's own does.
    *
    * Resolves with null if the signaling server knows another ensemble whose members are all
    * offline. That happens if this page was closed while creating its own, and another page has
@@ -197,7 +200,8 @@ export class EnsembleFinder {
       throw error
     })
     if (found !== null && found !== 'otherSecret') return found
-    // Confirm the own ensemble without a lease. `founded` means that the server knows another one.
+    // Report the page's own ensemble to the server, without a lease. A refusal with `founded` means
+    // that the server knows another ensemble.
     const answer = await servers?.confirm(topic, null, await bootstrapMark(topic, own))
     return answer?.kind === 'refused' && answer.founded ? null : own
   }

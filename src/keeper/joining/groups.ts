@@ -105,7 +105,8 @@ export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper
   const { ensemble, secret = null, invitation } = group
   const opening = invitation === undefined ? keepers.open({ ...own, ensemble, secret }) : keepers.join(invitation, own)
   const isThis = (one: Group): boolean => one.ensemble === ensemble && one.invitation === invitation
-  // A link may also be pasted while this page still waits for its group.
+  // Also follow an invitation link that is pasted into this tab, even while the group is still
+  // opening.
   const over = new AbortController()
   const follow = async (): Promise<void> => {
     if (await followAddress(key, onInvitation)) location.reload()
@@ -125,20 +126,22 @@ export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper
     return keeper
   } catch (error) {
     over.abort()
-    // Drop an invitation that has never worked, so that it does not replace a working group.
-    // These errors mean that the remembered secret or invitation cannot work.
+    // These errors mean that the remembered secret or invitation cannot work. If it is an
+    // invitation that has never worked, drop it, so that it does not replace a working group.
     const isDeadEnd = error instanceof KeeperError && ['NoNode', 'WrongSecret', 'BadArguments'].includes(error.code)
     const others = groupsAt(key).filter((one) => !isThis(one))
     if (isDeadEnd && invitation !== undefined && group.id === undefined) store(key, others)
-    // An old link has restored a secret that was changed since. Move it to the end of the list.
+    // An old link has made an outdated secret of this group the current one. Move that entry to the
+    // end of the list, so that the next call uses the group's other entry.
     else if (isDeadEnd && others[0]?.ensemble === ensemble) store(key, [...others, group])
     throw error
   }
 }
 
 /**
- * Replaces the current group if this browser has changed its secret. Such a change creates a new
- * ensemble, and records the invitation to it, with the ids of the ensembles that it `replaces`.
+ * Updates the current group after `changeSecret` was called in this browser. That call creates a
+ * new ensemble, and stores an invitation to it together with the ids of the ensembles that it
+ * `replaces`. If the current group is one of those, the invitation becomes the current group.
  */
 async function followChange(key: string): Promise<void> {
   const [current] = groupsAt(key)
@@ -176,7 +179,7 @@ async function followAddress(key: string, ask: GroupOptions['onInvitation']): Pr
 
 /**
  * True if the invitation adds nothing to this group: it leads to the same ensemble, and does not
- * promote a client to a member.
+ * upgrade this browser's role from `client` to `member`.
  */
 function isSame({ ensemble, invitation, id: opened }: Group, invited: Invitation): boolean {
   if (invitation === undefined) return ensemble === invited.ensemble && (opened ?? invited.id) === invited.id

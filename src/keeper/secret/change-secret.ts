@@ -40,9 +40,12 @@ const isSame = (a: Secret | undefined, b: Secret): boolean => typeof a === typeo
 
 /**
  * Implements `Keeper.changeSecret`, which forks the ensemble: a new ensemble (the *child*) starts
- * with the data of the old one (the *parent*), under the new secret. This function records the
- * change, reserves the child at the signaling server, and reopens the keeper. The `open` then
- * performs the remaining steps (`finishChange` in handover.ts), as it would after a crash.
+ * with the data of the old one (the *parent*), under the new secret.
+ *
+ * This function records the change in the browser, and registers the child at the signaling server,
+ * so that no other device creates an empty ensemble for the new secret. It then reopens the keeper.
+ * `open` finds the recorded change and performs the remaining steps (`finishChange` in
+ * handover.ts), just as it would after a crash.
  *
  * `opened` are the options of the current keeper.
  */
@@ -80,8 +83,8 @@ export async function changeSecret(
     )
     try {
       await handover.demandServers()
-      // If `Keeper.openGroup` remembers this ensemble, record the invitation that replaces it
-      // there.
+      // If the ensemble was opened with `Keeper.openGroup`, also record an invitation to the child.
+      // `openGroup` then uses that invitation instead of the old secret.
       if (isRemembered(name)) {
         const replaces = [parent, ...stored.flatMap(({ group }) => group?.replaces ?? [])]
         const invitation = writeInvitation(invitationOf(setup, change.child, 'member'))
@@ -90,8 +93,9 @@ export async function changeSecret(
       }
       await handover.reserve()
     } catch (error) {
-      // Roll back only a first attempt, because an earlier one may already have closed the old
-      // ensemble's log at the signaling servers.
+      // Delete the recorded change only if this is the first attempt. An earlier attempt may
+      // already have closed the old ensemble's log at the signaling servers, and then the change
+      // must be finished.
       if (begun === undefined && !hasCode(error, 'Aborted')) await updateChanges(name, [change])
       throw error
     }
@@ -100,14 +104,15 @@ export async function changeSecret(
   }
   // The session ends first, so that its locks and tasks are free in the fork.
   await keeper.close()
-  // Pass the derived key, to avoid stretching the password again.
+  // Pass the key that was derived from the new secret, so that the slow derivation from a password
+  // is not repeated.
   const changed = await open({ ...options, secret: setup.key?.root ?? secret, join: change.child })
   const until = performance.now() + UPLOAD_WAIT
   const waits = (): boolean => performance.now() < until && changed.state !== 'closed' && signal?.aborted !== true
   // `isKept` is true once the signaling servers have replaced the old log with the child's.
   const isKept = await untilReplaced(change.child, waits)
-  // If other devices are expected, wait until the signaling server has the vote, because only then
-  // can another device write on its own.
+  // If other devices are expected, wait until the signaling server has become the ensemble's voter.
+  // Only then can another device write while this one is offline.
   if (isKept && options.keepVote !== true && network.expectsOthers(change.child))
     while (waits() && !(await votesAtServer(changed).catch(() => true))) await wait(POLL_EVERY)
   return changed

@@ -12,14 +12,14 @@ import type { SignalServers } from '../../signaling/signal-servers.ts'
 import type { ServerLink } from './server-link.ts'
 
 /**
- * How long the dialer waits before it gives up an attempt that the other side has answered, and
- * tries the other route, in milliseconds. Foreground pages connect within three seconds.
+ * How long the dialer waits for an answered attempt to connect, in milliseconds. It then gives up,
+ * and tries the other route (WebRTC or relayed). Foreground pages connect within three seconds.
  */
 const TRY_WITHIN = 10_000
 /**
- * How long a connection that needs a relay waits for a disconnected signaling server to return, in
- * milliseconds. A restart of the server ends all links that it relays, and WebRTC would take 20 s
- * to fail again.
+ * If a member can only be reached through a signaling server and that server is disconnected, this
+ * is how long to wait for it before trying WebRTC again, in milliseconds. The server may only be
+ * restarting, and WebRTC would take 20 s to fail again.
  */
 const SERVER_RETURNS_WITHIN = 30_000
 /** The maximum number of members for which a WebRTC failure is remembered. */
@@ -47,13 +47,13 @@ interface Attempt {
 /**
  * Opens a member's connections to other members. It tries WebRTC first, and falls back to relaying
  * through a signaling server if WebRTC finds no path or one side lacks it. The dialing side
- * (`initiator`) chooses the route, and the other side follows. It has no timers: `ticked` drives
- * it.
+ * (`initiator`) chooses the route, and the other side follows. The two sides negotiate by
+ * exchanging descriptions: SDP offers and answers for WebRTC, or steps of type `socket` for a
+ * relayed link. This class has no timers: `ticked` drives it.
  *
- * The caller is the mesh, which decides whom to connect to and retries failed attempts. It reports
- * a failure to the application in a notice, unless the last argument of `onclose` or `refuse`,
- * called `again`, is true. The two sides negotiate by exchanging descriptions: SDP offers and
- * answers for WebRTC, or steps of type `socket` for a relayed link.
+ * The caller is the mesh, which decides whom to connect to and retries failed attempts. The mesh
+ * also reports each failure to the application in a notice. Passing true as the last argument
+ * (`again`) of `onclose` or `refuse` suppresses that notice.
  */
 export class MemberConnections {
   /** The signaling servers. Their `links` is true while a connected one offers to relay links. */
@@ -138,7 +138,8 @@ export class MemberConnections {
       events.onclose(reason, !attempt.open && attempt.answered && this.#turnsToServer(peer))
     }
     const giveUp = (): void => {
-      // Without a fallback, the mesh decides how long to wait, and emits the notice.
+      // If relaying is unavailable or has been tried, keep waiting. The mesh then times out the
+      // attempt, and emits the notice.
       if (!this.#servers.links || this.#failed.has(peer)) return
       connection.close()
       ended('no path was found in time')
@@ -158,14 +159,19 @@ export class MemberConnections {
         events.onclose(why, this.#turnsToServer(peer))
       },
       close: () => {
-        // The mesh has timed out this attempt, so relaying may be tried again from now on.
+        // The mesh has timed out this attempt. Forget the earlier failures, so that the next WebRTC
+        // failure falls back to relaying again.
         if (this.#end(attempt) && attempt.answered && !attempt.open) this.#failed.delete(peer)
         connection.close()
       },
     }
   }
 
-  /** Records a WebRTC failure. Returns whether the next attempt will be relayed. */
+  /**
+   * Records a WebRTC failure, and returns whether the next attempt will be relayed. It will not if
+   * no server relays links, or if a failure was already recorded. In that case the record is
+   * cleared, and the next attempt starts over with WebRTC.
+   */
   #turnsToServer(peer: ReplicaId): boolean {
     if (this.#failed.delete(peer) || !this.#servers.links) return false
     this.#remember(peer, 'server')

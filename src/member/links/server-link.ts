@@ -33,8 +33,8 @@ const KIND = { part: 0, last: 1, taken: 2, end: 3, arrived: 4 } as const
 /** The maximum size of a fragment, which bounds how long a heartbeat waits behind one message. */
 const PART_BYTES = LIMITS.frameBytesMax
 /**
- * The maximum of unacknowledged bytes on all ports but `control`. The ports share one WebSocket,
- * and heartbeats must not queue behind more than this.
+ * The maximum number of unacknowledged bytes on all ports but `control`, in total. The ports share
+ * one WebSocket, so this limits how much data a heartbeat on `control` can queue behind.
  */
 const WINDOW = 96 * 1024
 /** `WebSocket.OPEN`. */
@@ -67,8 +67,9 @@ export class ServerLink {
   /** The port that sent last in the round robin of the ports that share the window. */
   #turn = 0
   /**
-   * Byte totals for WINDOW: sent, acknowledged by the other end (`#arrivedThere`), received
-   * (`#arrivedHere`), and acknowledged by this end (`#reported`).
+   * Byte totals for WINDOW. This end has sent `#sent` bytes, and the other end has acknowledged
+   * `#arrivedThere` of them. This end has received `#arrivedHere` bytes, and has acknowledged
+   * `#reported` of them.
    */
   #sent = 0
   #arrivedThere = 0
@@ -97,7 +98,8 @@ export class ServerLink {
     const theirs = step.type === 'socket' ? readDescription(step.sdp) : null
     if (!this.#open || theirs === null) return
     if (this.#sealer !== null) {
-      // The initiator repeats its description until it receives ours, so ours may have been lost.
+      // This is a repeated description. The initiator repeats its own until it receives this end's,
+      // which may therefore have been lost. Send it again.
       if (!this.#parts.initiator) this.#describe()
       return
     }

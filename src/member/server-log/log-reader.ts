@@ -20,14 +20,15 @@ export type FindKnown = (ends: readonly string[]) => Promise<number>
 /**
  * Downloads and decrypts a server log (an ensemble's log at a signaling server) as it was when the
  * connection opened. It reads backwards from the end and caches the blocks, so that a device
- * downloads only what it lacks, and only once. All methods reject with NotKept; its reason `moved`
- * means that the log has changed meanwhile.
+ * downloads only what it lacks, and only once. Failures are reported as NotKept errors; the reason
+ * `moved` means that the log has changed meanwhile.
  *
- * A record is a snapshot or a batch of entries, with the log's position after it (`end`). It is
- * stored as one or more encrypted blocks, the last of which has `ends` set. The blocks form a
- * chain: `after` is the authentication `tag` of the previous one. They are numbered from `first` to
- * just before `next`. Those before `boundary` are an uploaded snapshot; the later ones were
- * appended.
+ * A *record* is a snapshot or a batch of entries. Its `end` is the log's position after it. A
+ * record is stored as one or more encrypted *blocks*, the last of which has the flag `ends`. The
+ * blocks form a chain: each block's `after` is the authentication `tag` of the previous block.
+ *
+ * The blocks are numbered from `first` to just before `next`. Those before `boundary` hold a
+ * snapshot that was uploaded to replace the older part of the log. The later ones were appended.
  */
 export class LogReader {
   readonly #channel: LogChannel
@@ -68,9 +69,9 @@ export class LogReader {
   }
 
   /**
-   * Returns the records that the replica lacks, preceded by the last record that it has, without
-   * content. Returns null if the replica has none of the records, or if the server cannot cheaply
-   * read back that far.
+   * Returns the records that the replica lacks. The list starts with an empty placeholder for the
+   * last record that the replica has. Returns null if it has none of the records that the server
+   * can return in backward reads.
    */
   async missing(findKnown: FindKnown): Promise<ServerLogRecord[] | null> {
     // `oldest` is the first block that the server can return in a backward read.
@@ -98,7 +99,8 @@ export class LogReader {
     const known = this.#tail.slice(0, next - boundary).reverse()
     const snapshot = await this.#range(first, boundary)
     const appended = [...(await this.#range(boundary, next - known.length)), ...known]
-    // An uploaded snapshot begins with the tag of the last block that it replaces.
+    // An uploaded snapshot and the first block after it both chain to the last block that the
+    // snapshot replaced, so their `after` must be equal.
     const [uploaded, follower] = [snapshot[0], appended[0]]
     if (uploaded !== undefined && follower !== undefined) demandEqual(uploaded.after, follower.after)
     demandChain(snapshot)
@@ -121,8 +123,8 @@ export class LogReader {
   }
 
   /**
-   * Adds the blocks that precede the tail, going backwards and stopping at a damaged block. That
-   * block fails the read only in the next step, if it turns out to be needed.
+   * Adds the blocks that precede the tail, newest first, and stops at a damaged block. It fails
+   * only if it can add none, so damage in blocks that are never needed does no harm.
    */
   async #prepend(messages: readonly Uint8Array[]): Promise<void> {
     const until = this.#log.next - this.#tail.length

@@ -9,7 +9,10 @@ import type { UploadSlot } from './compactor.ts'
 import type { LogActivity } from './log-channel.ts'
 import type { VotingReplica } from './server-vote.ts'
 
-/** The replica's side of the server log, the copy of its log at a signaling server. */
+/**
+ * The methods of the replica that are needed for the *server log*: the copy of the ensemble's log
+ * at a signaling server.
+ */
 export interface RecordedReplica extends ServerLogReplica {
   /** Omitted if the replica never uses a signaling server's vote, as in a gateway. */
   readonly vote?: PageVoter | undefined
@@ -68,10 +71,11 @@ export interface LogReplicatorParts {
 /** A replica that has found no leader for this long contacts the signaling servers. */
 const ASKS_MS = 2000
 /**
- * A replica that has or is opening a link to another member catches up from a server log only after
- * this long without a leader. Catching up restarts the replica, which would delay an election, and
- * elections take less than this. The wait is bounded because the linked members may be dead. It
- * does not apply if a server has the vote, because no election succeeds without that.
+ * How long a replica must be without a leader before it catches up from a server log, if it has or
+ * is opening a link to another member. Catching up restarts the replica, which would delay an
+ * election, and elections take less than this. The wait is bounded because the linked members may
+ * be dead. There is no wait if a server has the vote, because no election can succeed without that
+ * server.
  */
 const LEADERLESS_MS = 15_000
 /** The initial and the maximum backoff before reconnecting to a server. */
@@ -90,12 +94,12 @@ const OBSTACLE_PAUSES: ReadonlyMap<string, number> = new Map([
   ['damaged', 15_000],
   ['sent in vain', 3_600_000],
 ])
-/** The outcomes which show that not even a snapshot fits. */
+/** The outcomes of a connection which show that the server has no space even for a snapshot. */
 const NO_ROOM: readonly (string | null)[] = ['too large', 'sent in vain']
 /**
  * A connection is closed if the server has not answered for this long: VOTE_SILENCE_MS if the
- * replica needs its vote, else SILENCE_MS. Four round trips are added, which is what a new
- * connection takes with TCP, TLS and the WebSocket upgrade.
+ * replica needs the server's vote, else SILENCE_MS. The time of four round trips is added, which is
+ * what a new connection takes with TCP, TLS and the WebSocket upgrade.
  */
 const VOTE_SILENCE_MS = 5000
 const SILENCE_MS = 30_000
@@ -143,22 +147,23 @@ export class LogReplicator {
   readonly #parts: LogReplicatorParts
   readonly #servers = new Map<string, Server>()
   /**
-   * Pending snapshot uploads. They outlive role changes, because a leader that loses its server
-   * goes back to `looking`.
+   * The unfinished snapshot upload for each server. These survive a change of role, because a
+   * leader that loses its connection to the server goes back to `looking`, and can resume the
+   * upload when it leads again.
    */
   readonly #slots = new Map<string, UploadSlot>()
   /** The replica writes the logs while it leads, and reads them while it has no leader. */
   #does: 'writes' | 'reads' | 'nothing' = 'nothing'
   /** When `#does` last changed. */
   #since: number
-  /** The id of the witness, if one is a voter according to this replica. */
+  /** The id of the witness, if this replica's configuration has it as a voter. Otherwise null. */
   #voter: ReplicaId | null = null
   /** True if the replica may catch up from a server that has no vote. */
   #mayTake = false
   /**
-   * True from a connection's `runWitness` until its `endWitness`. No other connection may run a
-   * witness meanwhile, even if the first witness has ended by itself: the first connection would
-   * receive the second witness's writes, and store them at the wrong server.
+   * True from a connection's `runWitness` until its `endWitness`. No other connection may start a
+   * witness meanwhile, even if the first witness has ended by itself. Otherwise the first
+   * connection would receive the second witness's writes, and store them at the wrong server.
    */
   #hasWitness = false
 
@@ -180,7 +185,8 @@ export class LogReplicator {
     this.#does = does
     this.#since = now()
     for (const [url, { state }] of this.#servers) {
-      // A voting connection must survive the election, and ends by itself (see voteWith).
+      // A connection in the state `voting` runs the witness, so it must survive the election. It
+      // ends by itself (see voteWith).
       if (state.name === 'voting') continue
       if (state.name !== 'waiting') state.close()
       this.#servers.delete(url)
@@ -205,8 +211,8 @@ export class LogReplicator {
     const { keepers } = servers
     for (const [url, { state }] of this.#servers) {
       if (state.name === 'waiting' || state.name === 'voting') continue
-      // If the leader may now use this server's vote, close the connection. A later tick
-      // reconnects.
+      // Close the connection if the server no longer stores logs, or if the leader may now use the
+      // server's vote and could not when it connected. A later tick reconnects.
       const mayVoteNow = this.#does === 'writes' && state.offersVote === false && this.#offersVote(url) !== false
       if (mayVoteNow || !keepers.includes(url)) state.close()
     }
@@ -226,8 +232,9 @@ export class LogReplicator {
   }
 
   /**
-   * Returns whether the leader may use this server's vote. The vote moves only to the first server,
-   * so that all pages choose the same one, and only if that has space (`ifRoom`).
+   * Returns whether the leader may use this server's vote. It is true if a server already has the
+   * vote. It is `ifRoom` if the vote may move to this server, provided that the server has space.
+   * The vote moves only to the first server, so that all pages choose the same one.
    */
   #offersVote(url: string): boolean | 'ifRoom' {
     const { replica, servers } = this.#parts
@@ -235,7 +242,9 @@ export class LogReplicator {
   }
 
   /**
-   * Returns the step of the most advanced server. An obstacle takes precedence until it is gone.
+   * Returns the progress to report to the application. If the last connection to any server ended
+   * with `damaged`, `failed` or `full`, that is reported. Otherwise it is the step of the server
+   * that has got furthest.
    */
   #step(): Step {
     const { keepers, greeting } = this.#parts.servers
@@ -308,7 +317,8 @@ export class LogReplicator {
       ...vote,
       lost: () => {
         concluded('lost')
-        // Another server may have the vote, even one that is currently disconnected.
+        // Report the loss only if all servers are connected and lack the vote. A disconnected
+        // server may still have it.
         const lacks = (url: string): boolean =>
           !servers.keepers.includes(url) || this.#servers.get(url)?.outcome === 'lost'
         if (!servers.greeting && servers.status.every(({ url, open }) => open && lacks(url))) vote.lost()

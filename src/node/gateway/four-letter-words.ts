@@ -1,5 +1,6 @@
 // ZooKeeper's "four-letter words": monitoring commands such as `ruok` or `mntr`, sent as plain text
-// to the client port. The gateway answers in ZooKeeper's format, so that existing tools work.
+// to the client port. The gateway, a Node process that runs a replica, answers in ZooKeeper's
+// format, so that existing tools work.
 import { RELEASE } from '../../base/build.ts'
 import type { ReplicaState } from '../../replica/api.ts'
 import type { ConnectionReport } from './tcp-connection.ts'
@@ -28,8 +29,8 @@ const VERSION = `3.8.0-${RELEASE.replace(' ', '-')}`
 const NOT_SERVING = 'This ZooKeeper instance is not currently serving requests\n'
 
 /**
- * Answers for a gateway that has no replica yet, because it is waiting for a member of its
- * ensemble. That is normal, so `ruok` succeeds and a supervisor does not restart the gateway.
+ * Returns the answer of a gateway that has no replica yet, because it is waiting for a member of
+ * its ensemble. That is normal, so `ruok` succeeds and a supervisor does not restart the gateway.
  */
 export const answerWhileWaiting = (word: Word): string =>
   word === 'ruok' ? 'imok' : word === 'isro' ? 'null' : NOT_SERVING
@@ -42,7 +43,9 @@ export interface Report {
   readonly settings: Readonly<Record<string, string | number>>
 }
 
-/** Returns the answer to a four-letter word. ZooKeeper: the package server.command. */
+/**
+ * Returns the answer to a four-letter word. ZooKeeper's own are in its package `server.command`.
+ */
 export function answerWord(word: Word, report: Report): string {
   const { needsService, answer } = ANSWERS[word]
   const { role, serving } = report.state

@@ -174,9 +174,9 @@ export class WebSocketProxy {
     const address = addressOfClient(request, this.#options.addressOf)
     const open = this.#openByAddress.count(address)
     const places = this.#options.connectionsPerAddress ?? CONNECTIONS_PER_ADDRESS
-    // A page cannot see why a WebSocket handshake was refused. So a page above the limit gets a
-    // WebSocket that closes with the reason. That also takes a connection, so above twice the limit
-    // the request gets an HTTP error.
+    // A page cannot see why a WebSocket handshake was refused. So above the limit, the handshake is
+    // accepted, and the WebSocket is then closed with the reason. Such WebSockets are connections
+    // too, so at twice the limit the handshake itself is refused with an HTTP error.
     const refusal = open >= 2 * places ? ('429 Too Many Requests' as const) : this.#admit(request)
     if (open >= places && !this.#reported) {
       this.#reported = true

@@ -34,8 +34,8 @@ export interface SignalOptions extends SignalLimits {
    * accepted. Return `true`, or an {@link Authorization} with an owner or a quota, to accept the
    * request. Any other value refuses it, and so does an exception or a rejection.
    *
-   * `route` is {@link routeOf} the ensemble's name, as the page states it. It is null for a page of
-   * an older release.
+   * `route` is the hash of the ensemble's name that {@link routeOf} returns. The page supplies it,
+   * and it is null for a page of an older release.
    *
    * @defaultValue every request is accepted
    */
@@ -61,19 +61,20 @@ export interface SignalOptions extends SignalLimits {
   /**
    * A directory in which the server records which ensembles exist, so that pages can create
    * ensembles immediately after a restart. Without such records, no page may create an ensemble in
-   * the first 30 s, while members report the existing ones. It cannot be combined with a PostgreSQL
-   * `keep`.
+   * the first 30 s, while members report the existing ones. This option cannot be used if `keep` is
+   * a PostgreSQL URL.
    *
    * @defaultValue nothing is recorded, unless `keep` is set
    */
   readonly data?: string
   /**
    * A directory or a `postgres://` URL where the server stores the log of every ensemble that has a
-   * secret, encrypted by its pages. A device that is online alone reads there what the others have
-   * written. The store also holds the records that `data` would hold.
+   * secret, encrypted by its pages. From that log, a device can read what the others have written
+   * even while they are offline. The store also records which ensembles exist, so `data` is not
+   * needed.
    *
-   * A directory serves one process, and a database any number. The store must be initialized once,
-   * with `tabkeeper init` or `firstStart`.
+   * A directory can be used by only one server process, and a database by any number. The store
+   * must be initialized once, with `tabkeeper init` or `firstStart`.
    *
    * @defaultValue no logs are stored
    */

@@ -44,9 +44,11 @@ export class FolderStore extends BatchingStore implements NodeStore {
 
   /**
    * Opens the folder, and creates it if it does not exist. Rejects with StorageFailed or
-   * Unsupported. If `ondamage` is given, a damaged write-ahead log is reported to it and the folder
-   * opens anyway: failing would stop all ensembles, whereas pages can repair the few logs that are
-   * affected.
+   * Unsupported.
+   *
+   * If `ondamage` is given, damage to LevelDB's write-ahead log is reported to it, and the folder
+   * opens anyway. Failing would stop all ensembles that use this server, although only a few have
+   * lost writes, and their pages can restore those.
    */
   static async open(directory: string, ondamage: ((message: string) => void) | null = null): Promise<FolderStore> {
     return new FolderStore(directory, await openLevel(directory, ondamage), ondamage)
@@ -75,9 +77,10 @@ export class FolderStore extends BatchingStore implements NodeStore {
       for (const { gte, lt } of ranges.length > PURGED_RANGES_MAX ? [ALL_KEYS] : ranges) {
         if (this.#isClosed) return
         const { db } = this.#level
-        // Compaction skips a file that LevelDB has just written to its deepest level, although the
-        // file contains deleted values. Tombstones for two impossible keys around the range make it
-        // overlap a newer file, so the second compaction rewrites it.
+        // Compaction skips a file that LevelDB has just written to its deepest level, even if the
+        // file contains deleted values. So compact, delete two keys that cannot exist on either
+        // side of the range, and compact again. The two tombstones end up in a newer file that
+        // overlaps the skipped one, which forces LevelDB to rewrite it.
         const ends = [`${gte.slice(0, -1)}\0`, `${lt}\0`] as const
         await db.compactRange(...ends)
         await db.batch(ends.map((key) => ({ type: 'del', key })))

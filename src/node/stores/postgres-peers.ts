@@ -8,6 +8,7 @@ import { dialFailure } from '../net/address.ts'
 const PART_LENGTH = 7900
 /** New messages are dropped while more than this many characters are queued for the database. */
 const WAITING_MAX = 8 * 1024 * 1024
+/** The time within which another process usually replies to a broadcast, in milliseconds. */
 const ROUND_TRIP_MS = 100
 /** How often, in milliseconds, an idle connection is tested and a broken one is replaced. */
 const CHECK_EVERY = 1000
@@ -16,9 +17,11 @@ const NOTIFY = 'SELECT pg_notify($1, part) FROM unnest($2::text[]) AS part'
 
 /**
  * Broadcasts messages between the signaling server processes that share a database, with LISTEN and
- * NOTIFY. Messages that are sent while a statement runs are batched into the next statement. The
- * notifications of one statement arrive together and in order, so a batch can be split into parts
- * of the form `sender partsLeft base64`.
+ * NOTIFY. Messages that are sent while a statement runs are batched into the next statement.
+ *
+ * A batch is encoded in base64, and split into notifications of the form `<sender> <parts left>
+ * <part>`. The receiver can simply concatenate the parts, because the notifications of one
+ * statement arrive together and in order.
  */
 export class PostgresPeers implements Peers {
   readonly #newClient: () => Client

@@ -1,6 +1,9 @@
 import type { Platform } from '../api.ts'
 
-/** `every` is null where there are no timers, as in the tests of applications. */
+/**
+ * The clock and the interval timer. `every` is null where there are no timers, as in the tests of
+ * applications.
+ */
 export interface RelayPlatform extends Pick<Platform, 'now'> {
   readonly every: Platform['every'] | null
 }
@@ -9,8 +12,8 @@ export interface Pace<P> {
   /** True if shared values may be sent now. */
   isTime(): boolean
   /**
-   * Records that values for `peer` are being sent now (`leave` is true), or else schedules them for
-   * the next interval.
+   * Reports that there are values for `peer`. If `leave` is true, they are being sent now, and a
+   * new interval starts. Otherwise the peer is scheduled for the end of the current interval.
    */
   shows(peer: P, leave: boolean): void
 }
@@ -21,8 +24,8 @@ export interface Pace<P> {
  * become one frame per link. Without timers, nothing is delayed.
  *
  * When the interval ends, the peers with pending values are added to `ready`, and `send` is called.
- * The timer runs only while values are pending, because waking the worker costs as much as a
- * message.
+ * The timer runs only while values are pending, because each firing wakes the worker, which costs
+ * as much as handling a message.
  */
 export function createPace<P>(platform: RelayPlatform, ms: number, ready: Set<P>, send: () => void): Pace<P> {
   const waiting = new Set<P>()

@@ -8,7 +8,9 @@ export interface LocalEnd {
   readonly id: ReplicaId
   readonly about: PeerAbout
   /**
-   * Gates each outgoing message. Null sends it now; a promise delays it, or drops it by rejecting.
+   * Called before each message is sent from this end. If it returns null, the message is sent
+   * immediately. If it returns a promise, the message is sent when that resolves, and dropped if it
+   * rejects.
    */
   readonly mayLeave?: (message: Message) => Promise<void> | null
 }

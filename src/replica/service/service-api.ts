@@ -23,16 +23,16 @@ export interface StartOptions {
   /** Join the ensemble with this id. Others with the same name are ignored, and none is created. */
   readonly join?: EnsembleId
   /**
-   * True if this browser had data of the ensemble `join` a moment ago. If the data is gone now,
-   * `start` rejects with `NoNode`.
+   * True if the page has just seen that this browser stores the ensemble `join`. If that data is
+   * gone now, `start` rejects with `NoNode`.
    */
   readonly known?: boolean
-  /** Instead of joining that ensemble, create a new one from this browser's data of it. */
+  /** Instead of joining the ensemble `join`, create a new one from this browser's copy of it. */
   readonly fork?: boolean
   /**
-   * For a change of the secret. Unless this browser already has the ensemble `join`, it is created
-   * as a fork of `parent`, from the most advanced of this browser's logs and the server logs
-   * `logs`.
+   * Set during a change of the secret, which moves the data from the ensemble `parent` to the new
+   * ensemble `join`. Unless this browser already has `join`, it is created as a fork of `parent`.
+   * The data comes from the most recent log among this browser's own and the server logs in `logs`.
    */
   readonly move?: {
     readonly parent: EnsembleId
@@ -48,17 +48,20 @@ export interface StartOptions {
    */
   readonly keepVote?: boolean
   /**
-   * How long a leader's page may be hidden before it hands over, in milliseconds. Default: TIMES.
+   * How long a leader's page may be hidden before it hands over, in milliseconds. The default is in
+   * the table TIMES.
    */
   readonly handoverAfterHidden?: number
   /**
-   * The 32-byte key by which both ends of a link prove that they know the secret. Without a secret,
-   * it is null if members may be in other browsers, and omitted if all are in this browser.
+   * The 32-byte key by which both ends of a link prove that they know the secret. For an ensemble
+   * without a secret, pass null if members may be in other browsers, and omit it if all are in this
+   * browser.
    */
   readonly linkKey?: Uint8Array | null
   /**
-   * Sessions of earlier pages of this browser, in any ensemble. Those of this ensemble whose lock
-   * is free are closed before the replica serves any client.
+   * Sessions of earlier pages of this browser, in any ensemble. A page holds a Web Lock for its
+   * session while it lives. Sessions of this ensemble whose lock is free are closed before the
+   * replica serves any client.
    */
   readonly formerSessions?: readonly FormerSession[]
 }
@@ -92,8 +95,8 @@ export interface Started {
   /** The ensemble that this one was forked from. Only the replica that made the fork knows it. */
   readonly forkedFrom: Ancestry | null
   /**
-   * The locks of those `formerSessions` whose pages are gone. These sessions have ended by the time
-   * the page's client has one.
+   * The locks of those `formerSessions` whose pages are gone. These sessions are closed before this
+   * page's own session opens.
    */
   readonly endedSessions: readonly string[]
 }
@@ -120,16 +123,17 @@ export interface ReplicaService extends ServerLogReplica {
    */
   start(options: StartOptions, events: MessagePort): Promise<Started>
   /**
-   * Passes the worker this side's channels of the link to `peer`. These are data channels, ports
-   * through which the page relays them, or ports to another worker of this browser. `attempt` is
-   * the dialer's number for this connection attempt.
+   * Passes the worker this side's channels of the link to `peer`. They are WebRTC data channels, or
+   * MessagePorts through which the page relays the data channels, or MessagePorts to another worker
+   * of this browser. `attempt` is the number that the initiating side gave this connection attempt.
    */
   addLink(peer: ReplicaId, attempt: number, ends: LinkChannels): Promise<void>
   /** Closes the link of this attempt. */
   dropLink(peer: ReplicaId, attempt: number): Promise<void>
   /**
-   * Passes the fingerprints of this attempt's connection, after `addLink`. With a secret, the
-   * handshake waits for them, because it binds its proof to the connection.
+   * Passes the certificate fingerprints of this attempt's WebRTC connection, after `addLink`. With
+   * a secret, the handshake waits for them, because they tie its proof of the secret to this
+   * connection.
    */
   bindLink(peer: ReplicaId, attempt: number, binding: LinkBinding): Promise<void>
   /**
@@ -144,8 +148,8 @@ export interface ReplicaService extends ServerLogReplica {
    */
   connectClient(port: MessagePort, from: 'page' | 'peer', relayPort?: MessagePort): Promise<void>
   /**
-   * Answers this page's plain reads from the replica's tree, without a session. An answer is null
-   * if the read needs a session.
+   * Answers this page's reads that set no watch from the replica's tree, without a session. An
+   * answer is null if the read needs a session.
    */
   answerOffline(packets: readonly Uint8Array[]): Promise<readonly (Uint8Array | null)[]>
   /**
@@ -170,9 +174,9 @@ export interface ReplicaService extends ServerLogReplica {
    * round-trip time to the server, in milliseconds. Until `nextWrite` returns null, nothing else
    * may write to that log.
    *
-   * Returns false if the witness is of no use here now. Either its log is not a prefix of this
-   * replica's, so that `nextRecord` or `takeRecords` must come first; or the replica neither leads
-   * nor needs the witness in order to lead.
+   * Returns false, and starts nothing, in two cases. Either the server log is not a prefix of this
+   * replica's log, so the two must first be reconciled with `nextRecord` or `takeRecords`. Or this
+   * replica does not lead, and does not need the witness's vote to become the leader.
    */
   runWitness(end: string | null, roundTrip: number): Promise<boolean>
   /**
@@ -183,12 +187,14 @@ export interface ReplicaService extends ServerLogReplica {
    */
   nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null>
   /**
-   * Reports that the server has completed all writes up to the number `stored`.
+   * Reports the server's acknowledgments to the witness. All writes up to the number `stored` are
+   * complete.
    *
-   * It is also called for each stored block of a long record, so that the witness's numbered
-   * requests to confirm its lease need not wait for the whole record. It returns the number of the
-   * latest request. `asked` is the number that was returned before this block was sent, or
-   * initially 0; all requests up to it count as confirmed.
+   * The witness also makes numbered checks that this page still has the log's write lease. This
+   * method returns the number of the latest check, and `asked` reports that the checks up to that
+   * number have succeeded. The page calls it after each stored block of a long record, with the
+   * number that it got before it sent the block (initially 0). So a check need not wait for the
+   * whole record.
    */
   witnessHeard(asked: number, stored?: number): Promise<number>
   /** Ends the witness, because the connection to its server has closed or another page runs it. */
@@ -198,7 +204,7 @@ export interface ReplicaService extends ServerLogReplica {
   reconfig(voters: readonly ReplicaId[]): Promise<void>
   /** Reports whether the page is hidden. It counts as visible until the first call. */
   pageHidden(hidden: boolean): Promise<void>
-  /** Reports that the page or gateway of `peer` has announced its shutdown. */
+  /** Reports that the page or gateway (server process) of `peer` has announced its shutdown. */
   saidGoodbye(peer: ReplicaId): Promise<void>
   /**
    * Reports that another page has opened a session (16 hexadecimal digits). If that page is in this
@@ -234,8 +240,9 @@ export interface WitnessWrite {
   /** The sequence number of this write, starting at 1. */
   readonly number: number
   /**
-   * The record to append to the server log. If null, the page must only ask the server to confirm
-   * that it is still the last writer. An earlier confirmation does not count.
+   * The record to append to the server log. If it is null, the page writes nothing, and only asks
+   * the server to confirm that no other page has written since. It must ask again even if it got
+   * such a confirmation earlier.
    */
   readonly record: ServerLogRecord | null
 }
@@ -251,10 +258,10 @@ export interface WaitNotice {
 /** The events that the worker sends to its page, in order, over one port. */
 export type WorkerEvent =
   /**
-   * Sent every 250 ms, or every second to the hidden page of a caught-up observer. It drives the
-   * page's links and thin clients, because a hidden page's own timers are throttled. `hasSibling`
-   * is true if there is a link to another page of this browser, and `hasOther` if there is one to a
-   * page of another browser.
+   * Sent every 250 ms, or every second to the hidden page of a caught-up observer. The page uses it
+   * instead of its own timers, which are throttled while it is hidden. `hasSibling` is true if
+   * there is a link to another page of this browser, and `hasOther` if there is one to a page of
+   * another browser.
    */
   | { readonly kind: 'tick'; readonly hasSibling?: boolean; readonly hasOther?: boolean }
   | { readonly kind: 'changed'; readonly state: Parameters<ReplicaListener['changed']>[0] }
@@ -287,12 +294,13 @@ export type WorkerEvent =
   /** The lock of this incarnation is free: its worker is gone. */
   | { readonly kind: 'lockFreed'; readonly peer: ReplicaId; readonly incarnation: number }
   /**
-   * The last event of a replica that has replaced its log with the server log. Another worker can
-   * start from that log once this one has released it.
+   * The last event of a replica that has overwritten its own log with the server log. Once this
+   * worker has released the log's lock, a new worker can start from it.
    */
   | { readonly kind: 'logReplaced' }
   /**
    * The last event in all other cases. `databaseClosed` is true if the browser has closed the log's
-   * database. If that still exists, another worker can use it once this one has released it.
+   * database. If the database still exists, a new worker can use it once this worker has released
+   * its lock.
    */
   | { readonly kind: 'ended'; readonly error: ErrorData | null; readonly databaseClosed?: boolean }

@@ -25,7 +25,8 @@ export async function abandonedSessions(
 
 /**
  * Returns the names of the locks that live pages and workers hold or are waiting for. Shared
- * requests do not count, because they come from watchers, which may be frozen.
+ * requests do not count: they come from SiblingWatchers, and a frozen watcher may hold the lock of
+ * a page that is gone.
  */
 async function takenLocks(locks: LockManager): Promise<ReadonlySet<string | undefined>> {
   const { held = [], pending = [] } = await locks.query()
@@ -56,21 +57,23 @@ const FEW_PAGES = 3
 
 export interface SiblingListener {
   /**
-   * Called when this worker was granted the lock. So that replica's worker is definitely gone, or
-   * no page holds that session any more. The session itself may still exist.
+   * Called when a replica or a session has released its lock. For a replica, this means that its
+   * worker is definitely gone. For a session, it means that no page uses the session any more,
+   * although it may not have expired yet.
    */
   died(holder: LivenessLock): void
 }
 
 /**
- * Detects the death of this browser's other replicas and pages ("siblings") through the Web Locks
- * that they hold while alive. It notices a crash within about 50 ms, and is never wrong about the
- * holder that it saw. If this worker was frozen, though, another worker may run that replica by
- * then. It watches a lock only after seeing it held, so a replica that is starting is not dead.
+ * Detects the death of this browser's other replicas and pages ("siblings"). Each holds a Web Lock
+ * while it is alive, so this requests those locks and waits until one is granted. It notices a
+ * crash within about 50 ms, and a reported holder has definitely died. If this worker was frozen,
+ * though, the report is late, and a new worker may already run that replica. A lock is watched only
+ * after it was seen held, so a replica that is still starting is not reported as dead.
  *
- * No lock may be granted to this worker while its page is being left. Chromium then freezes the
- * worker in the middle of a task, and the whole tab crashes if a lock's callback runs in that
- * state.
+ * No lock may be granted to this worker while the user navigates away from its page. Chromium then
+ * freezes the worker in the middle of a task, and the whole tab crashes if a lock's callback runs
+ * in that state.
  */
 export class SiblingWatcher {
   readonly #locks: LockManager
@@ -93,10 +96,9 @@ export class SiblingWatcher {
   }
 
   /**
-   * Must be called regularly, because a lock query makes the browser evict pages from its
-   * back/forward cache, which would otherwise keep their locks. One query does that for all
-   * workers, and lists the requests of all of them, so each worker queries less often the more
-   * there are.
+   * Must be called regularly. A page in the back/forward cache keeps its locks, and a lock query
+   * makes the browser evict such pages. A query by any one worker is enough for that, and its cost
+   * grows with the number of workers. So each worker queries less often the more pages there are.
    */
   async ticked(): Promise<void> {
     const pages = this.#watched.size / PAGE_LOCKS
@@ -122,7 +124,8 @@ export class SiblingWatcher {
   }
 
   /**
-   * Stops watching the session lock of this worker's own page, which is released when that is left.
+   * Stops watching the session lock of this worker's own page. That lock is released when the user
+   * leaves the page, and must not be granted to this worker then (see the class comment).
    */
   ignore(name: string): void {
     this.#ignored = name
@@ -145,8 +148,8 @@ export class SiblingWatcher {
     // release it immediately, so that the next holder does not have to wait.
     this.#locks.request(name, { mode: 'shared', signal }, done).then(
       async () => {
-        // If this worker was frozen, the lock was granted long ago. A restored page may hold it
-        // again, and continue its session.
+        // If this worker was frozen, the lock may have been granted long ago. The page may since
+        // have been restored, taken the lock again and continued its session.
         if (holder.kind === 'session' && (await takenLocks(this.#locks).catch(() => null))?.has(name)) return
         if (!this.#stopped) this.#listener.died(holder)
       },
@@ -157,8 +160,9 @@ export class SiblingWatcher {
 }
 
 /**
- * True if this replica is linked to a page whose browser id satisfies `fits`. Adopted replicas
- * (those of dead tabs) and gateways (`lasting`) are not pages.
+ * True if this replica is linked to a page whose browser id satisfies `fits`. Two kinds of peers
+ * are not pages: `adopted` replicas, which another tab runs for a dead tab, and `lasting` ones,
+ * which run in a server process.
  */
 export const hasPage = ({ peer }: Replica, fits: (browser: string) => boolean): boolean =>
   [...peer.links.values()].some(({ about }) => about.adopted !== true && about.lasting !== true && fits(about.browser))

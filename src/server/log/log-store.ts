@@ -45,7 +45,10 @@ export interface LogStoreLimits {
    */
   readonly perEnsemble: number
   readonly inAll: number
-  /** By how much a voting page may exceed `perEnsemble`. Default: `VOTER_RESERVE`. */
+  /**
+   * By how much a page that casts the log's vote may exceed `perEnsemble`. Default:
+   * `VOTER_RESERVE`.
+   */
   readonly reserve?: number
 }
 
@@ -82,27 +85,28 @@ export interface LogListing {
 /** Pages are warned that space is running out when this fraction of a quota is used. */
 const FULL = 0.9
 /**
- * Extra space for a voting page whose log is full, so that it can still write the record that moves
- * the vote back to the devices. That record follows the proposals that were in flight when the log
- * filled up, and those that were sent until the leader learned of it. Each of these two groups may
- * exceed its limit by a batch.
+ * Extra space for a full log that is a voter in its ensemble (see LogStore). The leader must still
+ * be able to write the configuration record that moves the vote back to the devices. Two groups of
+ * proposals may precede that record: those in flight when the log filled up, and those sent before
+ * the leader learned of it. Each group is at most the in-flight limit plus one batch.
  */
 const VOTER_RESERVE = 2 * (LIMITS.witnessInFlightBytesMax + LIMITS.batchBytesMax)
 /**
- * A snapshot upload retains the last blocks that it replaces, so that devices that are slightly
- * behind need not fetch the snapshot. Their size is this fraction of the snapshot's, up to
- * `RETAINED_MAX`.
+ * When an uploaded snapshot replaces older blocks, the last of those are retained, so that devices
+ * that are slightly behind need not fetch the snapshot. The retained size is this fraction of the
+ * snapshot's, up to `RETAINED_MAX`.
  */
 const RETAINED_SHARE = 1 / 8
 const RETAINED_MAX = 2 * 1024 * 1024
 
 /**
- * A process's usage totals include other processes' writes only after a scan. Scans run at most
- * once a minute, and take at most a hundredth of the time.
+ * If several processes share the store, each learns how much the others have written only by
+ * scanning it. Scans run at most once a minute, and take at most a hundredth of the time.
  */
 const RECOUNT = { everyMs: 60_000, share: 1 / 100 } as const
 /**
- * How often a deletion or a fence is attempted while it loses races to a page at another process.
+ * How many times `#force` attempts its edit. An attempt fails if a page writes to the log through
+ * another process at the same moment.
  */
 const FORCE_ATTEMPTS = 100
 
@@ -116,7 +120,10 @@ const listingOf = (id: string, log: StoredLog): LogListing => ({
   written: new Date(log.heard).toISOString(),
 })
 
-/** Returns the log's list of browsers with this one added, or null if the list needs no change. */
+/**
+ * Returns the log's list of browsers with this one added, or null if the list needs no change. The
+ * list stops at two, because it only has to show whether more than one browser uses the log.
+ */
 const withBrowser = ({ browsers = [] }: StoredLog, browser: string | null): readonly string[] | null =>
   browser === null || browsers.length > 1 || browsers.includes(browser) ? null : [...browsers, browser]
 
@@ -256,8 +263,8 @@ export class LogStore {
     if (typeof open === 'string') return open
     if (open.log === null || !follows(open.log, number, tag) || open.discardUnfinished()) return 'moved'
     this.#leases.hold(id, by)
-    // A leader answers `sync` based on this reply, so check the store and not only the cache:
-    // another process may have written.
+    // A leader takes this reply as proof that it still leads, and answers `sync` on that basis. So
+    // check the store and not only the cache: another process may have written.
     return this.#counted(await open.verify())
   }
 
@@ -292,8 +299,9 @@ export class LogStore {
     const { number, bytes, snapshot } = block
     if (!follows(log, number, bytes)) return 'moved'
     const isSnapshot = snapshot !== null
-    // Unless this block continues the connection's own unfinished record or snapshot, that is
-    // discarded. The log then ends earlier than the page expects.
+    // If this block does not continue the connection's own unfinished record or snapshot, any
+    // unfinished one is discarded. The log then ends earlier than the page expects, so the block is
+    // refused.
     const continues = unfinished?.by === by && unfinished.isSnapshot === isSnapshot && !snapshot?.begins
     if (!continues && open.discardUnfinished()) return 'moved'
     // A record needs a complete snapshot before it, and a later block of a snapshot needs the first
@@ -310,8 +318,8 @@ export class LogStore {
       if (head.bytes === 0) Object.assign(head, termsOf(head, by.access))
       const browsers = withBrowser(head, by.browser)
       if (browsers !== null) head.browsers = browsers
-      // Remember the size at which the quota was exceeded, so that the reserve is granted only
-      // once.
+      // Remember the log's size when it first exceeded the quota. The reserve is counted from
+      // there, so it is granted only once.
       if (!isSnapshot) head.overdrawnAt = size > quota ? (head.overdrawnAt ?? head.bytes) : undefined
       head.heard = Date.now()
       head.day = this.#days.today
@@ -326,8 +334,8 @@ export class LogStore {
 
   /**
    * Starts the upload of a snapshot that will replace the blocks before `number`. The log must
-   * currently end there, with `tag`. If the upload with this id has already started, this returns
-   * its progress.
+   * currently end there, with `tag`. `upload` is the upload's id. If that upload has already
+   * started, this returns its progress.
    */
   async upload(id: string, number: number, tag: Uint8Array, upload: string, by: LogUser): Promise<UploadProgress> {
     const open = this.#writable(id, by, await this.#open.get(id)?.load())
@@ -381,7 +389,7 @@ export class LogStore {
     const log = { ...open.log }
     await open.written
     const { blocks, damaged } = await (backward ? readBackward : readForward)(this.#store, id, log, number, bytes)
-    // `isStale` means that blocks which this connection knows were deleted or replaced.
+    // `isStale` is set if blocks that this connection knows of were deleted or replaced.
     if (by.isStale) return 'moved'
     if (damaged === null) return blocks
     // A block also seems to be missing if another process has replaced it, or if its write failed.
@@ -420,8 +428,9 @@ export class LogStore {
 
   /**
    * Fences the logs of a topic whose secret has changed: once this resolves, no process appends to
-   * them or confirms a leader. If the succeeding log `next` has a complete snapshot, they are
-   * deleted instead. Rejects if the store fails.
+   * them or renews their write leases. `next` is the id of the log that succeeds them. If that log
+   * has a complete snapshot, the old logs are deleted instead, and the result is `replaced`.
+   * Rejects if the store fails.
    */
   async retire(topic: string, next: string): Promise<'retired' | 'replaced'> {
     const ids = new Set([...this.#open.keys()].filter((id) => id.startsWith(`${topic}/`)))
@@ -448,8 +457,8 @@ export class LogStore {
     const isAbandoned = ({ day = 0, upload, begun }: StoredLog): boolean => Boolean(upload ?? begun) && day < today
     const deleted: string[] = []
     for await (const [id, stored] of this.#heads()) {
-      // Finish a retirement whose page closed after changing the secret, before it could request
-      // the deletion.
+      // Finish a change of the secret whose page closed before it could request the deletion of the
+      // old log.
       if (stored.successor !== undefined) await this.retire(id.slice(0, id.indexOf('/')), stored.successor)
       if (!isOld(stored) && !isAbandoned(stored)) continue
       await this.#with(id, async (open) => {
@@ -532,8 +541,8 @@ export class LogStore {
 
   /**
    * True if a log or snapshot may grow by `added` bytes, to `size`. Only a page that `votes` may
-   * use the last tenth of the server's quota. Pass the log as `overdrawn` if it may also use
-   * VOTER_RESERVE.
+   * use the last tenth of the server's quota. `overdrawn` is the log if it may exceed its own quota
+   * by VOTER_RESERVE, and null otherwise.
    */
   #fits(size: number, quota: number, added: number, votes: boolean, overdrawn: StoredLog | null): boolean {
     const { inAll, reserve = VOTER_RESERVE } = this.#limits
@@ -542,7 +551,8 @@ export class LogStore {
       this.#refusals.atLimit('keepBytes', what)
       return false
     }
-    // The operator may have lowered the quota below the log's size.
+    // The reserve starts at the quota, or at the log's size if the operator has lowered the quota
+    // below that.
     const most = overdrawn === null ? quota : Math.max(quota, overdrawn.overdrawnAt ?? overdrawn.bytes) + reserve
     if (size > most) this.#refusals.count('quota')
     return size <= most

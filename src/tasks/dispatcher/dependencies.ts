@@ -4,8 +4,8 @@ import type { RecordState } from '../records/task-record.ts'
 export type Readiness =
   | { readonly kind: 'ready' }
   /**
-   * `unknown` lists the dependencies whose records must be read. `last` is the last dependency that
-   * has not ended.
+   * `unknown` lists the dependencies whose records (znodes) have not been read yet. `last` is the
+   * last dependency in the task's list that has not ended.
    */
   | { readonly kind: 'blocked'; readonly unknown: readonly string[]; readonly last: string }
   | { readonly kind: 'failed'; readonly dependency: string; readonly how: string }
@@ -14,14 +14,16 @@ interface Waiter {
   readonly id: string
   /** The dependencies that it currently waits for. */
   readonly after: readonly string[]
-  /** The tasks whose results its attempts may read. They are kept until it has ended. */
+  /**
+   * The tasks whose results its attempts may read. They are not deleted until this task has ended.
+   */
   readonly uses: readonly string[]
   readonly onDepFail: 'fail' | 'run'
 }
 
 /**
- * The dispatcher's dependency graph. A task *uses* each of its dependencies until it has ended
- * itself, because any of its attempts may read their results. Used tasks must not be deleted.
+ * The dispatcher's dependency graph. A task *uses* each of its dependencies until the task itself
+ * has ended, because any of its attempts may read their results. Used tasks must not be deleted.
  */
 export class Dependencies {
   /** Maps a dependency's id to the unfinished tasks that use it. */

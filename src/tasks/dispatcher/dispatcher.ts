@@ -31,8 +31,9 @@ import { QueueDispatcher } from './queue-dispatcher.ts'
 export interface DispatcherOptions {
   /**
    * How many ended tasks each queue keeps. Older ones are deleted, but not within ten seconds of
-   * their end. Default: the latest 1000, plus those of the last five minutes while the total is at
-   * most 32 MiB. Failed tasks have a separate limit, `keepFailed` in the queue's configuration.
+   * their end. By default a queue keeps the latest 1000. It then also keeps those that ended in the
+   * last five minutes, as long as the total size is at most 32 MiB. Failed tasks have a separate
+   * limit, `keepFailed` in the queue's configuration.
    */
   readonly keep?: number
   /**
@@ -48,9 +49,10 @@ export interface DispatcherOptions {
 }
 
 /**
- * How many queues are loaded concurrently. In the leader's process (START_CONCURRENCY), they all
- * share one commit round. Elsewhere (READ_CONCURRENCY) the limit is low, because a ZooKeeper server
- * closes a connection that requests too much.
+ * How many queues are loaded concurrently. In the leader's process the limit is START_CONCURRENCY,
+ * which is high so that the queues' first writes are committed together. Elsewhere it is
+ * READ_CONCURRENCY, which is low because a ZooKeeper server closes a connection that requests too
+ * much.
  */
 const START_CONCURRENCY = 32
 const READ_CONCURRENCY = 4
@@ -169,8 +171,9 @@ export class Dispatcher {
   }
 
   /**
-   * Creates the znode that announces a dispatcher in the leader's process. Pages of the previous
-   * release run their own short tasks directly only while it exists.
+   * Creates the znode that announces a dispatcher in the leader's process. It is for pages of the
+   * previous release, which have a shortcut for running their own short tasks, and take it only
+   * while this znode exists.
    */
   async #announce(): Promise<void> {
     const { client, clock } = this.#context
@@ -200,7 +203,8 @@ export class Dispatcher {
   async #discover(): Promise<void> {
     const { client, nodeAt } = this.#context
     const names = (await childrenOf(client, QUEUES_ROOT)).filter(isWord)
-    // In the leader's process, each QueueDispatcher determines its own urgency.
+    // In the leader's process the order does not matter here, because each QueueDispatcher finds
+    // out for itself how urgently it must load.
     if (nodeAt !== undefined) return names.forEach((name) => void this.#queue(name))
     const later: string[] = []
     const workersOf = (at: number) => new QueuePaths(names[at] as string).workers

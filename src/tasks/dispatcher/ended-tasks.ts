@@ -14,20 +14,25 @@ export interface EndedEntry {
 export interface Retention {
   /** The number of most recently ended tasks to keep. */
   readonly keep: number
-  /** Tasks that ended after this time are also kept, while the total size is at most `bytes`. */
+  /**
+   * Beyond `keep`, tasks that ended after this time are also kept, as long as the total size of the
+   * ended tasks is at most `bytes`.
+   */
   readonly recent: number
   readonly bytes: number
   /** Tasks that ended before this time are deleted regardless of `keep` and `recent`. */
   readonly old: number
-  /** Tasks that ended after this time are always kept. This overrides all other fields. */
+  /**
+   * Only tasks that ended at or before this time may be deleted, whatever the other fields allow.
+   */
   readonly before: number
 }
 
 /**
  * Decides which ended tasks to delete, oldest first. A task beyond the retention limits may still
  * be *needed*: another task uses its result, a worker still has a lease (an assignment) for it, or
- * its `keptUntil` is in the future. Needed tasks are set aside, so they neither count towards the
- * limits nor are checked repeatedly.
+ * its `keptUntil` is in the future. Once a task is found to be needed, it is set aside until
+ * `release`. Meanwhile it does not count towards the limits, and is not checked again.
  */
 export class EndedTasks {
   readonly #inOrder = new Heap<EndedEntry>((a, b) => a.facts.mzxid < b.facts.mzxid)
@@ -55,7 +60,10 @@ export class EndedTasks {
     if (!this.#needed.delete(id)) this.#bytes -= bytes
   }
 
-  /** Makes a task that may no longer be needed eligible for deletion again. */
+  /**
+   * Makes a task that was set aside eligible for deletion again. `next` checks whether it is still
+   * needed.
+   */
   release(id: string): void {
     const entry = this.#needed.get(id)
     if (entry === undefined) return

@@ -43,8 +43,8 @@ export async function tryElect(
       const ctl = await readNode(client, paths.ctl)
       return ctl?.data != null && equalBytes(ctl.data, utf8(nonce)) ? ctl.stat.version : null
     }
-    // NodeExists: `lead` exists, and may be this session's own. NoNode with `depose`: there was no
-    // `lead` to delete, so run for a normal election.
+    // NodeExists means that `lead` exists. If it is this session's own, delete it. NoNode with
+    // `depose` means that there was no `lead` to delete, so try again without deposing.
     if (hasCode(error, 'NodeExists')) await resign(client, paths)
     else if (hasCode(error, 'NoNode') && depose) return tryElect(client, paths, nonce, false)
     else if (!hasCode(error, 'NoNode')) throw error
@@ -81,10 +81,12 @@ const endingClients = new WeakSet<ZnodeClient>()
 
 /**
  * Closes the client's session when its connection is lost. Used for a dispatcher in the leader's
- * process, where a lost connection means that the replica no longer leads and its prepared changes
- * may never commit. The client would otherwise resend writes that were based on those changes,
- * perhaps to a new leader. There a different change may have given a record the same version, so
- * the version check would wrongly pass.
+ * process, where a lost connection means that the replica no longer leads, and that its prepared
+ * changes may never commit.
+ *
+ * Otherwise the client would resend writes that were based on those changes, perhaps to a new
+ * leader. The writes' version checks would not prevent that, because the new leader may have given
+ * a znode the same version through a different change.
  */
 function endWithConnection(client: ZnodeClient): void {
   if (endingClients.has(client)) return
@@ -116,9 +118,9 @@ export class TermClient {
 
   /**
    * Resolves once everything that the leader prepared before this call has been applied. In the
-   * leader's process, the dispatcher's state is ahead of what reads return, so this commits a
-   * fence-only transaction as a barrier. Elsewhere the state only has applied changes, and there is
-   * nothing to wait for.
+   * leader's process, the dispatcher knows of prepared changes that reads do not show yet, so this
+   * commits a fence-only transaction as a barrier. Elsewhere the dispatcher knows only applied
+   * changes, and there is nothing to wait for.
    */
   async untilApplied(): Promise<void> {
     if (this.isInLeadersProcess) await this.commit([this.#fence])
@@ -148,8 +150,8 @@ export class TermClient {
       return null
     } catch (error) {
       if (hasCode(error, 'ConnectionLoss')) throw new TermOverError()
-      // Throw instead of returning an index: the state would react to an index with new orders,
-      // which would fail in the same way.
+      // Throw instead of returning an index. The dispatcher would react to an index by trying other
+      // writes, which would fail in the same way.
       if (hasCode(error, 'QuotaExceeded', 'NoAuth')) throw error
       const failed = failedOp(error)
       if (failed === null) throw error

@@ -28,12 +28,14 @@ export class PreparedFacts {
   readonly #state: DispatcherState
   /** Called with the time of the latest change. */
   readonly #sawTime: (time: number) => void
-  /** The number of reads in progress. `#changedAt` is only filled while this is above 0. */
+  /**
+   * The number of calls of `read` in progress. `#changedAt` is only filled while this is above 0.
+   */
   #reading = 0
   #serial = 0
   /** The latest deletion of a lease, by which `#speculationGone` recognizes a winning run. */
   #consumed: PreparedChange | null = null
-  /** The serial number of each path's latest change. */
+  /** For each path, the value of the counter `#serial` at its latest change. */
   readonly #changedAt = new Map<string, number>()
 
   constructor(paths: QueuePaths, state: DispatcherState, sawTime: (time: number) => void) {
@@ -67,8 +69,8 @@ export class PreparedFacts {
     switch (place.kind) {
       case 'record':
         if (!isGone) return this.#takeRecord(place.id, change)
-        // Either a newer task has reused the id, or this server reports no zxid for changes. The
-        // record must be read.
+        // The known task is newer than this deletion. Either it has reused the id, or this server
+        // reports no zxids for changes. Only reading the record can show which.
         if ((this.#state.factsOf(place.id)?.czxid ?? 0) > change.zxid) return false
         this.#state.noRecord(place.id)
         return true
@@ -102,7 +104,8 @@ export class PreparedFacts {
     const hasWon =
       zxid > 0 && this.#consumed?.zxid === zxid && this.#consumed.path === this.#paths.lease(wid, id, attempt)
     this.#state.speculations.gone(speculation)
-    // The losing worker may be unresponsive, and would otherwise get the next task.
+    // The worker with the lease has lost the race, perhaps because it is frozen. Give it no new
+    // task until it shows that it is alive.
     if (hasWon) this.#state.workerUnresponsive(wid)
   }
 
@@ -112,7 +115,7 @@ export class PreparedFacts {
    */
   #takeRecord(id: string, { kind, data, version, zxid, time }: PreparedChange): boolean {
     const known = this.#state.factsOf(id)
-    // A newer version was read when the term began.
+    // The dispatcher has already read a newer version of the record, when it took over the queue.
     if (known !== null && known.mzxid > zxid) return true
     const created = kind === 'create' ? { czxid: zxid, ctime: time } : known
     if (created === null) return false
@@ -146,8 +149,8 @@ export class PreparedFacts {
 }
 
 /**
- * True for a create that the same transaction undoes. Transactions do this to assert that a node is
- * absent.
+ * True for a create that is followed by a delete of the same node in the same transaction.
+ * Transactions use this pair to assert that a node is absent.
  */
 const isUndone = (change: PreparedChange, next: PreparedChange | undefined): boolean =>
   change.kind === 'create' && next?.kind === 'delete' && next.zxid === change.zxid && next.path === change.path

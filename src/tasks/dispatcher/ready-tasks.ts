@@ -83,7 +83,10 @@ class GroupQueue {
   }
 }
 
-/** Orders by priority, then by creating transaction, then by the order of the `add` calls. */
+/**
+ * Orders tasks by priority, then by the zxid of their creation, then by the order of the `add`
+ * calls.
+ */
 const compareTasks = (a: TaskFacts, b: TaskFacts): number =>
   a.priority - b.priority || a.czxid - b.czxid || a.call - b.call || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0)
 
@@ -113,8 +116,8 @@ export class DemandQueue {
   readonly requires: Labels
   readonly unfit: readonly UnfitWorker[]
   /**
-   * True once it was reported that every worker with the handler and labels is unfit for these
-   * tasks.
+   * True once a task of this demand has been put in `ReadyTasks.stranded`, so that this happens
+   * only once.
    */
   isStranded = false
   readonly groups = new Map<string, GroupQueue>()
@@ -162,8 +165,8 @@ class Group {
    */
   isHeld = false
   /**
-   * If true, no new task may start while `between` (the number of tasks between two attempts) is
-   * above 0.
+   * In an ordered group, no new task may start while another task awaits a retry. `between` is the
+   * number of the group's tasks that are between two attempts.
    */
   isOrdered = false
   between = 0
@@ -195,10 +198,12 @@ class Group {
   }
 
   /**
-   * Lets the group start tasks again, and raises its pass to at least `from`. When a task has ended
-   * or the rate limit allows a start, `from` is 0, so the group keeps the turn that it has earned.
-   * After a configuration change, `from` is the pass of the group served last: a limit may have
-   * held this group for a long time, and it earns no credit for that.
+   * Lets a held group start tasks again, and raises its pass to at least `from`.
+   *
+   * `from` is 0 when a task has ended or the rate limit allows a start, so the group keeps its
+   * place in line. After a configuration change, `from` is the pass of the group served last.
+   * Otherwise a group that was held for a long time would have a very low pass, and would take all
+   * turns until it had caught up.
    */
   release(from: number): void {
     if (!this.isHeld) return
@@ -212,7 +217,7 @@ class Group {
 export class ReadyTasks {
   /**
    * Tasks that cannot run because every suitable worker has declared itself unfit: the first task
-   * of each such demand. The reader empties this list.
+   * of each such demand. The dispatcher takes them from this list, and reports them.
    */
   readonly stranded: TaskFacts[] = []
   /** Counts recent starts, for the rate limits of the queue and its groups. */
@@ -225,8 +230,8 @@ export class ReadyTasks {
   #config: QueueConfig = {}
   #running = 0
   /**
-   * The pass of the group that was served last. A group that had no tasks restarts from here, so it
-   * earns no credit while idle.
+   * The pass of the group that was served last. A group that had no tasks restarts from here, so
+   * that it cannot save up turns while it is idle.
    */
   #pass = 0
   #now = 0

@@ -13,11 +13,15 @@ const SLACK = 100
  * Avoids stragglers: keeps the *tail*, the last waiting tasks of a queue, away from a slow worker
  * if faster workers would finish them sooner. One instance serves one batch of assignments.
  *
- * The Forecast has each worker's current runs and its *pace*: its typical handler `duration`, and
- * its `lag`, the time for a write and file transfers. Both are in milliseconds.
+ * `Forecast.lineOf` returns a worker's current runs and its *pace*. The pace consists of
+ * `duration`, the typical time of a handler, and `lag`, the time for a write and the file
+ * transfers. Both are in milliseconds.
  */
 export class TailRule {
-  /** When a skipped worker must be considered again. */
+  /**
+   * When the rule must be applied again to the workers that it has skipped, because a faster
+   * worker's run is overdue by then.
+   */
   nextAt = Number.POSITIVE_INFINITY
   readonly #workers: WorkerIndex
   readonly #forecast: Forecast
@@ -45,8 +49,9 @@ export class TailRule {
     const duration = this.#forecast.lineOf(worker.wid)?.record.pace?.duration ?? 0
     // `meanRate` is 1 / duration averaged over all workers, so the product is this one's slowdown.
     if (duration <= SLACK || duration * meanRate <= SLOW_FACTOR) return false
-    // Over the faster workers so far: their total tasks per millisecond, their longest time for one
-    // task, and the earliest time at which one of them would be overdue.
+    // These accumulate over the faster workers: `rate` is their total tasks per millisecond,
+    // `latency` their longest time for one task, and `until` the earliest time at which a run of
+    // theirs is overdue.
     let rate = 0
     let latency = 0
     let until = Number.POSITIVE_INFINITY

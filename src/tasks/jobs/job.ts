@@ -102,8 +102,8 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   }
 
   /**
-   * Passes each task to `onEnd` as it ends. At the end, it throws if inputs are missing, or if
-   * results were deleted (`collected`).
+   * Passes each of the job's tasks to `onEnd` as it ends. After the last one, it throws if not all
+   * inputs were added, or if the queue has already deleted some results (`collected`).
    */
   readonly #follow: FollowTasks = async (onEnd, signal) => {
     const tracker = new JobTracker(this.#paths, this.key, ({ id, record, range }) =>
@@ -184,7 +184,8 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
 
   async cancel(reason = ''): Promise<void> {
     const cancelled = String(reason).slice(0, 2000)
-    // Mark the head, which stops the page that adds inputs. An earlier reason is kept.
+    // Mark the head as cancelled, which stops any page that is still adding inputs. If it was
+    // cancelled before, the earlier reason is kept.
     await this.rewriteHead((head) => ({ cancelled, ...head }))
     const tracker = new JobTracker(this.#paths, this.key)
     // Repeat until nothing is left, because a batch may move items into new tasks just before it is
@@ -198,9 +199,9 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   }
 
   /**
-   * Cancels the job, and deletes its tasks. Unlike elsewhere, a task may be deleted here while it
-   * has a lease (is assigned to a worker), because its id is never reused. The head is deleted
-   * last, so that if this page crashes, the job can still be found and deleted.
+   * Cancels the job, and deletes its tasks. Normally a task is not deleted while it is still
+   * assigned to a worker. Here that is safe, because the ids of a job's tasks are never reused. The
+   * head is deleted last, so that if this page crashes, the job can still be found and deleted.
    */
   async delete(): Promise<void> {
     const { client } = this.#context

@@ -22,7 +22,8 @@ type Queue<M extends TaskMap<M>> = Pick<TaskQueue<M>, keyof TaskQueue<M>>
 
 /**
  * Returns a factory for forwarding methods. Each method copies its arguments, waits for the target
- * from `object`, and then calls the target's method of the same name.
+ * from `object`, and then calls the target's method of the same name. `object` gets the method's
+ * first argument, so that a `signal` in it can abort the wait.
  */
 const laterMethods =
   <T extends object>(object: (options: unknown) => Promise<T>) =>
@@ -36,10 +37,11 @@ const laterMethods =
   }
 
 /**
- * A stand-in for a TaskQueue whose code, a dynamically imported chunk, is still loading. Whatever a
- * TaskQueue does synchronously, such as throwing for invalid options, this does synchronously too.
- * It forwards all other calls in order, with copies of their inputs (CopiedInput) and options from
- * the time of the call. The base class Opaque keeps UI frameworks from wrapping it in a Proxy.
+ * A stand-in for a TaskQueue whose code, a dynamically imported chunk, is still loading. Errors
+ * that a TaskQueue throws synchronously, such as those for invalid options, are thrown
+ * synchronously here too. Calls are forwarded in order once the code has loaded. Their inputs and
+ * options are copied at the time of the call, so that later changes by the caller have no effect.
+ * The base class Opaque keeps UI frameworks from wrapping it in a Proxy.
  */
 class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
   readonly name: string
@@ -85,8 +87,8 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
         throw error
       },
     )
-    // Calls without a signal take the same path as those with one. Otherwise they would resume
-    // first, and the calls would be reordered.
+    // Calls without a signal get one that never aborts. Otherwise they would resume a few
+    // microtasks before the calls with a signal, and overtake them.
     return unlessAborted(this.#opening, signalIn(options) ?? new AbortController().signal)
   }
 

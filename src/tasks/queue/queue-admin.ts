@@ -99,9 +99,9 @@ export abstract class QueueAdmin extends Opaque {
         // with BadVersion, and the loop writes the same configuration again.
         const write = () => client.setData(this.#paths.root, encodeConfig(next), { version })
         const { mzxid } = await untilAnswered(client, write)
-        // A worker may hold a short-lived right to start tasks without asking the dispatcher. Wait
-        // until those rights have ended, so that the new limits are in force when this call
-        // resolves.
+        // A worker may have a short-lived right to start tasks without asking the dispatcher, and
+        // so without regard to the new limits. Wait until all such rights have ended, so that the
+        // limits are in force when this call resolves.
         if (hasLimits(next)) await untilRightsEnd(this.#context, this.#paths, mzxid)
         return next
       } catch (error) {
@@ -139,8 +139,9 @@ export abstract class QueueAdmin extends Opaque {
     const { client, clock } = this.#context
     using wait = waitSignal(clock, options)
     await ensureQueue(client, this.#paths, wait.signal)
-    // A write to `poke` asks the dispatcher for new statistics. Statistics whose `upTo` is at least
-    // the zxid of this write include all tasks that were added before it.
+    // A write to the znode `poke` asks the dispatcher for new statistics. Statistics cover all
+    // changes up to their zxid `upTo`. Once that reaches the zxid of this write, they include all
+    // tasks that were added before this call.
     const { mzxid } = await untilAnswered(client, (call) => client.setData(this.#paths.poke, null, call), wait.signal)
     for (let empty = false; !empty; ) {
       // The callback reads the statistics with a watch, and returns true to wait for their next
@@ -215,11 +216,11 @@ export abstract class QueueAdmin extends Opaque {
   }
 
   /**
-   * Retries the tasks that have failed permanently. Each waits for those of its dependencies
-   * (`after`) that are retried with it.
+   * Retries the tasks that have failed permanently. If a task and one of its dependencies (`after`)
+   * are both retried, the task waits for the dependency.
    *
-   * Of several tasks with one deduplication key, only the latest is retried, and not even that one
-   * if another task holds the key or has replaced it. Skipped tasks stay failed, and so do the
+   * Of several tasks with the same deduplication key, only the latest is retried. It is skipped too
+   * if another task now holds the key, or has replaced it. Skipped tasks stay failed, and so do the
    * tasks that would fail because they depend on them.
    *
    * @returns The number of retried tasks.
@@ -231,14 +232,15 @@ export abstract class QueueAdmin extends Opaque {
     const outcomes = new Map<string, Promise<RetryOutcome>>()
     for (const { id, record } of letters) {
       const isLatest = record.dedup === '' || (latest.get(record.dedup) === id && replacedBy(record) === null)
-      // The dead letters are sorted oldest first, and a task is older than its dependents. So the
-      // outcomes of its dependencies are already in the map, and none of them waits for this task.
+      // The dead letters are sorted oldest first, and a task is newer than its dependencies. So
+      // `outcomes` already has those of its dependencies that are dead letters, and no two retries
+      // wait for each other.
       const before = record.after.flatMap((other) => {
         const outcome = outcomes.get(other)
         return outcome === undefined ? [] : [outcome.then((known) => ({ other, stays: known === 'stays' }))]
       })
-      // Retry the task after its dependencies, unless it is superseded or would fail with one of
-      // them.
+      // Retry the task after its dependencies. Skip it if a later task has its deduplication key,
+      // or if it would fail again because a dependency stays failed.
       const retrying = Promise.all(before).then((known) => {
         const fails = record.onDepFail === 'fail' && known.some(({ stays }) => stays)
         return fails || !isLatest ? 'stays' : this.#retryLetter(id, new Set(known.map(({ other }) => other)))
@@ -264,7 +266,9 @@ export abstract class QueueAdmin extends Opaque {
     return [...letters.values()].sort((a, b) => a.czxid - b.czxid)
   }
 
-  /** Retries one task, which then waits for `others`, its dependencies in the same bulk retry. */
+  /**
+   * Retries one task, which then waits for `others`: its dependencies that were dead letters too.
+   */
   async #retryLetter(id: string, others: ReadonlySet<string>): Promise<RetryOutcome> {
     try {
       return (await new StoredTask(this.#context, this.#paths, id).retryWith(others)) ? 'retried' : 'gone'

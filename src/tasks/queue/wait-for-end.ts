@@ -24,7 +24,10 @@ function waitsOf(client: ZnodeClient): Set<StateListener> {
   return listeners
 }
 
-/** The callbacks of waits that the library has started itself, and that `isAwaited` ignores. */
+/**
+ * The callbacks of waits that the library has started for its own purposes. `isAwaited` ignores
+ * them.
+ */
 const inBackground = new WeakSet<object>()
 
 /**
@@ -69,7 +72,7 @@ export const isAwaited = (client: ZnodeClient, path: string): boolean => watches
 /**
  * Resolves with the record of a task once the task has ended. If the session is lost meanwhile, for
  * example because the page has slept, the wait continues in the next session. `missing` creates the
- * error for a task that does not exist.
+ * error for a task that does not exist. `isBackground` hides the wait from `isAwaited`.
  */
 export function waitForEnd(
   context: Pick<QueueContext, 'client' | 'clock' | 'renewed'>,
@@ -108,8 +111,8 @@ export function waitForEnd(
         },
         (error, isLost) => {
           leave()
-          // `renewed` resolves when there is a new session. `context.client` then belongs to that
-          // one.
+          // `renewed` resolves when there is a new session, and `context.client` is then that
+          // session's client.
           if (isLost && context.renewed !== undefined) context.renewed(options.signal).then(begin, fail)
           else fail(error)
         },
@@ -121,14 +124,15 @@ export function waitForEnd(
 }
 
 /**
- * Waits for a task within one session. Calls either `found`, with the record of the ended task or
- * with null if it does not exist, or `failed`, with a flag for a lost session. The returned
- * function cancels the wait.
+ * Waits for a task within one session, and returns a function that cancels the wait. Calls `found`
+ * with the record of the ended task, or with null if the task does not exist. On an error it calls
+ * `failed`, with `isLost` set if the session was lost.
  *
- * There may be thousands of waits, so each usually costs one read: the read sets a watch, and the
- * watch event carries the new record. ZooKeeper servers send no data with the event. Then a read
- * without a watch follows, because the task has most probably ended, and a new watch would never
- * fire. If the task has not ended, or after a reconnection, the next read sets a watch again.
+ * There may be thousands of waits, so each usually costs only one read: the read sets a watch, and
+ * the watch event carries the new record. ZooKeeper servers send no data with the event, so there
+ * the record is read again. That read sets no watch, because the task has most probably ended, and
+ * the watch would never fire. If the task has not ended, or after a reconnection, the next read
+ * sets a watch again.
  */
 function waitInSession(
   client: ZnodeClient,

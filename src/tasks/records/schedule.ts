@@ -65,7 +65,7 @@ export interface Schedule {
   readonly overlap?: OverlapRule
   /** The id of the task that was added last. Only stored for `overlap: 'skip'`. */
   readonly last?: string
-  /** The record that is copied for each added task. */
+  /** The stored form of the task to add. Each added task is a copy of it. */
   readonly template: TaskRecord
 }
 
@@ -173,17 +173,17 @@ function timeOf(argument: string, value: unknown): number {
 }
 
 /**
- * Returns the schedule to store when `added` replaces `known`. If the times are unchanged, it keeps
- * its position, so a page can set the schedule on every load without delaying or repeating a task.
- * Otherwise it restarts from now.
+ * Returns the schedule to store when `added` replaces `known`. If both have the same times, the
+ * next due time of `known` is kept. So a page can set the schedule on every load without delaying
+ * or repeating a task. Otherwise the next due time is calculated from now.
  */
 export function replaceSchedule(added: Schedule, known: Schedule | null, now: number): Schedule {
   if (known === null) return added
   const { cron, tz, every, next, last } = known
   const replaced = { ...added, ...(last === undefined ? {} : { last }) }
   const wanted = added.start ?? 0
-  // Records of older versions have no `start`. There, `wanted` counts as the old start if `next` is
-  // a whole number of intervals after it.
+  // Schedules stored by older versions have no `start`. For those, assume that the start is
+  // unchanged if `next` is a whole number of intervals after the new start.
   const start = known.start ?? (every > 0 && (next - wanted) % every === 0 ? wanted : 0)
   const isSame = cron === added.cron && tz === added.tz && every === added.every && start === wanted
   return { ...replaced, next: isSame && next !== 0 ? nextTime(known, now) : firstAfter(added, now) }
@@ -199,10 +199,12 @@ function firstAfter({ cron, tz, every, start = 0 }: Omit<Schedule, 'template'>, 
 }
 
 /**
- * Returns when the next task is due, correcting for clock skew. Normally this is the stored `next`.
- * If that is later than the first time after `now`, a clock that was ahead has advanced the
- * schedule too far, and the first time after `now` is returned instead. Exception: if the latest
- * task was added less than one interval early, it counts for its time, and `next` stays.
+ * Returns when the next task is due. Normally this is the stored `next`.
+ *
+ * But a dispatcher whose clock was ahead may have added tasks early, and advanced `next` too far.
+ * If `next` is later than the schedule's first time after `now`, that first time is returned
+ * instead. The exception is a task that was added less than one interval early: it counts as on
+ * time, so `next` stays.
  */
 export function nextTime(schedule: Schedule, now: number): number {
   const { cron, tz, every, next, start = 0 } = schedule
@@ -217,8 +219,9 @@ export function nextTime(schedule: Schedule, now: number): number {
 }
 
 /**
- * True if a task that was added at `at` counts as the task for `time`. It may be early by less than
- * the following interval, or by less than a minute if no time follows.
+ * True if a task that was added at `at` counts as the task for the scheduled `time`. It must be
+ * early by less than the gap from `time` to the next scheduled time, or by less than a minute if
+ * there is no next time.
  */
 export const isServed = (schedule: Schedule, time: number, at: number): boolean =>
   time - at < (firstAfter(schedule, time) || time + LATE_MAX) - time
@@ -233,8 +236,8 @@ interface DueTimes {
 
 /**
  * Returns the times that get a task at `now`, according to the schedule's `missed` rule. Their
- * number is limited by `room` (1 or more), TASKS_MAX and the size of a transaction. Throws
- * BadArguments if this device does not know the time zone.
+ * number is limited by `room` (how many tasks the caller can add, at least 1), by TASKS_MAX and by
+ * the size of a transaction. Throws BadArguments if this device does not know the time zone.
  */
 export function dueTimes(schedule: Schedule, now: number, room: number = TASKS_MAX): DueTimes {
   const { missed, template, cron, tz, every } = schedule

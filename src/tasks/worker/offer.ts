@@ -18,8 +18,8 @@ const TRY_AGAIN_AFTER_MAX = 300_000
 
 /**
  * The capacity that a task worker currently offers to the dispatcher, in *slots* (concurrent
- * tasks). Pausing, the Web Worker pool and stuck handlers all affect it. It outlives sessions, as
- * handlers and Web Workers do.
+ * tasks). Pausing, the Web Worker pool and stuck handlers all affect it. The same Offer is used
+ * across sessions, because running handlers and Web Workers survive the end of a session.
  */
 export class Offer {
   readonly #clock: Clock
@@ -28,14 +28,14 @@ export class Offer {
   readonly #pool: WorkerPool | null
   readonly #changes = new EventTarget()
   /**
-   * The numbers of handlers that still run although their run has ended: `#kept` still occupy a
-   * slot, and `#givenUp` no longer do.
+   * These count the handlers that still run although their run has ended. `#kept` counts those that
+   * still occupy a slot, and `#givenUp` those that no longer do.
    */
   #kept = 0
   #givenUp = 0
   /**
-   * Incremented to let the dispatcher assign tasks again that this worker temporarily could not
-   * run.
+   * A counter that the worker publishes to the dispatcher. When it increases, the dispatcher may
+   * again assign the tasks that this worker temporarily could not run.
    */
   edition = 0
   #tryAgainAfter = TRY_AGAIN_AFTER
@@ -81,7 +81,7 @@ export class Offer {
     this.#changed()
   }
 
-  /** Sets the worker's share of the machine's cores. */
+  /** Changes the number of slots, for example to the worker's new share of the machine's cores. */
   resize(slots: number): void {
     this.#slots = slots
     this.#changed()
@@ -106,8 +106,8 @@ export class Offer {
   }
 
   /**
-   * Keeps a slot occupied, for at most `patience`, by a handler that still runs although its run
-   * has ended.
+   * Keeps a slot occupied for the task `id`, whose handler still runs although its run has ended.
+   * The slot is freed when the handler returns (`ended`), or after `patience` at the latest.
    */
   keepSlot(id: string, ended: Promise<unknown>): void {
     if (this.#isClosed) return

@@ -19,7 +19,7 @@ export type HandlerModule = URL | (() => Worker)
 
 /**
  * Milliseconds that a handler has to end after its signal has aborted. Then its Web Worker is
- * terminated. A Web Worker that closes itself has as long to send its result.
+ * terminated. A Web Worker that closes itself has the same time to send its result.
  */
 const ABORT_GRACE = 250
 /** Milliseconds after which a warning is logged if the module is still loading. */
@@ -33,8 +33,9 @@ const SILENT_MAX: number = 30 * 60_000
 type RunDone = Extract<FromPool, { readonly kind: 'done' }>
 
 /**
- * Decodes a value from a Web Worker. Throws UnfitError if a newer version encoded it in an unknown
- * format.
+ * Decodes a value from a Web Worker. If `isText`, the value is serialized, and `files` are the
+ * files that it refers to. Otherwise it is returned as it is. Throws UnfitError if a newer version
+ * encoded it in an unknown format.
  */
 export function decode(value: unknown, isText = false, files: readonly unknown[] = []): unknown {
   if (!isText) return value
@@ -50,9 +51,11 @@ export const failed = (why: string): KeeperError =>
   new KeeperError('WorkerFailed', `a Worker with task handlers ${why}`)
 
 /**
- * The page's handle of one Web Worker in a WorkerPool. It runs at most one task at a time. Errors
- * of the Web Worker itself may become a GivenBackError (requeue the task) or an UnfitError (requeue
- * it for other workers only), which do not count as failures of the task.
+ * The page's handle of one Web Worker in a WorkerPool. It runs at most one task at a time.
+ *
+ * If the Web Worker breaks and the task may not be the cause, the run rejects with one of two
+ * errors that do not count as failures of the task. GivenBackError requeues the task, and
+ * UnfitError requeues it for other workers only.
  */
 export class PoolWorker {
   readonly #worker: Worker
@@ -67,8 +70,8 @@ export class PoolWorker {
   /** Rejects what is pending: `names` while it loads, then the current run. */
   #fail: (error: Error) => void = () => {}
   /**
-   * What the Web Worker's version supports: announcing that it closes itself, and (`#knowsJobs`)
-   * running the items of a *job*, which applies one handler to many inputs.
+   * What the Web Worker's version supports. `#tellsEnd`: it sends a message when it closes itself.
+   * `#knowsJobs`: it can run the items of a *job*, which applies one handler to many inputs.
    */
   #tellsEnd = false
   #knowsJobs = false
@@ -127,7 +130,8 @@ export class PoolWorker {
     worker.addEventListener('error', (event) => {
       event.preventDefault()
       const error = failed(`failed: ${event.message ?? 'its module could not be loaded'}`)
-      // Code left behind by an earlier run may be the cause, so only a first run is blamed.
+      // After the first run, code left behind by an earlier run may be the cause. Then the current
+      // task is requeued instead of failed.
       this.end(this.runs > 1 ? new GivenBackError(error.message) : error)
     })
   }
@@ -154,9 +158,9 @@ export class PoolWorker {
   }
 
   /**
-   * Returns the job data for a `run` message, or undefined if the task is not part of a job. This
-   * side manages the Web Worker's LRU cache: it sends `shared` only on a miss, and names the key to
-   * evict in `forget`.
+   * Returns the job data for a `run` message, or undefined if the task is not part of a job. The
+   * page manages the Web Worker's LRU cache of `shared` values: it sends a value only if the cache
+   * lacks it, and names the key to evict in `forget`.
    */
   #jobOf({ id, index, shared }: TaskContext, items: Items | undefined): PoolJob | undefined {
     if (index === undefined) return undefined
@@ -169,8 +173,8 @@ export class PoolWorker {
   }
 
   /**
-   * Terminates the Web Worker after a wasm trap or load error, because such a module often stays
-   * broken.
+   * Terminates the Web Worker if the failure is a WebAssembly trap or load error, because the
+   * WebAssembly module often stays broken after that.
    */
   #endIfBroken(failure: TaskFailure | undefined): void {
     if (failure !== undefined && breaksWorker(failure)) this.end(failed(`was terminated after ${failure.name}`))

@@ -9,20 +9,23 @@ export interface Items {
   readonly prefix: string
   /** The index of the batch's first item within the job. */
   readonly first: number
-  /** No further item starts after this many milliseconds. */
+  /** The time budget: no further item starts once the batch has run for this many milliseconds. */
   readonly budget: number
 }
 
 export interface ItemsOutcome {
   /** The results of the items that succeeded, from the first on. */
   readonly values: readonly unknown[]
-  /** Set if the next item failed: what it threw, and its latest checkpoint. */
+  /**
+   * Set if the item after the last successful one failed: what it threw, and its latest checkpoint.
+   */
   readonly failed?: { readonly error: unknown; readonly checkpoint: unknown }
 }
 
 /**
  * Runs the items of a batch sequentially, until one fails or the time budget is spent. It is used
- * both in the page and in Web Workers. The `alsoCommit` operations of a failing item are dropped.
+ * both in the page and in Web Workers. A handler can pass znode operations to `alsoCommit`, to be
+ * committed with its result. They are dropped if its item fails.
  */
 export async function runItems(
   handler: Handler<unknown, unknown>,
