@@ -22,13 +22,13 @@ import { Timetable } from './timetable.ts'
  * replicas are the *nodes* of a routing graph, and each floods an *announcement* of its links and
  * streams. A *shared value* is a page's presence state in a channel, such as its cursor.
  *
- * This class has no clock and does no I/O: the host sets `time.now` before each call, calls
+ * This class has no clock and does no I/O. Its caller sets `time.now` before each call, calls
  * `ticked` at `time.dueAt`, and then sends what is queued in `router`.
  *
- * Messages are neither retransmitted nor stored. They have sequence numbers: a duplicate is
- * dropped, and a gap reveals a loss. This page then requests the sender's `state` message (its
- * sequence numbers and shared value), and reports that the sender has left and rejoined. Routes may
- * therefore change at any time.
+ * Messages are neither retransmitted nor stored, and a change of routes may lose or duplicate them.
+ * Sequence numbers make that harmless: a duplicate is dropped, and a gap reveals a loss. After a
+ * loss, this page requests the sender's `state` message (its sequence numbers and shared value),
+ * and reports that the sender has left and rejoined.
  */
 export class Endpoint {
   readonly router: Router
@@ -44,9 +44,9 @@ export class Endpoint {
   #isHidden = false
 
   /**
-   * `life` numbers the connection, and must exceed the number of this session's previous
-   * connection. `goneAfter` is how long to wait for the last messages of a departed page, in
-   * milliseconds.
+   * `life` is the number of this connection to a replica. It must be higher than that of the
+   * session's previous connection. `goneAfter` is how long to wait for the last messages of a
+   * departed page, in milliseconds.
    */
   constructor(session: SessionId, life: number, replica: NodeId, goneAfter: number = GONE_AFTER) {
     this.#replica = replica
@@ -59,8 +59,8 @@ export class Endpoint {
   }
 
   /**
-   * Opens a channel. `shared` is the page's initial shared value, or empty. Call `list` as soon as
-   * the listener knows the stream.
+   * Opens a channel. `shared` is the page's initial shared value, or empty. The caller must then
+   * pass the returned stream to `list`, once the listener is ready to be notified.
    */
   open(channel: string, listener: StreamListener, shared: Uint8Array): LocalStream {
     const own = new LocalStream(this.#nextId++, channel, listener, this.time.now + FIRST_LIST_MAX)
@@ -81,7 +81,7 @@ export class Endpoint {
     this.#sender.share(own, content)
   }
 
-  /** Announces whether this page is hidden: if so, it gets shared values less often. */
+  /** Announces whether this page is hidden. A hidden page receives shared values less often. */
   view(isHidden: boolean): void {
     this.#isHidden = isHidden
     this.#announce()
@@ -89,7 +89,7 @@ export class Endpoint {
 
   /**
    * Queues a message for the page `to`, or for all pages if that is null. Returns false if the page
-   * has left.
+   * `to` is not in the channel.
    */
   post(own: LocalStream, to: SessionId | null, content: Uint8Array): boolean {
     const other = to === null ? null : this.#find(own, to)
@@ -178,8 +178,8 @@ export class Endpoint {
   }
 
   /**
-   * Notifies the listener, once, when the list of other pages is complete or its deadline has
-   * passed.
+   * Calls the listener's `listed` if the initial list of other pages is complete, or if its
+   * deadline (`listedAt`) has passed. That happens only once for each stream.
    */
   list(own: LocalStream): void {
     if (own.listedAt === null) return

@@ -10,11 +10,14 @@ const HEAD_BYTES: number = 16 * 1024
 export const TO_ALL_BYTES_MAX: number = 1024 * 1024 + HEAD_BYTES
 export const TO_ONE_BYTES_MAX: number = 8 * 1024 * 1024 + HEAD_BYTES
 export const SHARED_BYTES_MAX: number = 16 * 1024
-/** The maximum of bytes in flight on one link, which bounds the delay for heartbeats and writes. */
+/**
+ * The most bytes in flight on one link. This bounds how long channel traffic can delay the
+ * replicas' heartbeats and writes, which use the same connection.
+ */
 export const LINK_BYTES: number = 64 * 1024
 /**
- * The maximum that one sender may have in the queue of one link. Further messages are dropped, and
- * the pages behind that link detect the loss.
+ * The most bytes that one sender may have in the queue of one link. Further messages are dropped,
+ * and the pages that should have received them detect the loss.
  */
 export const QUEUE_BYTES_MAX: number = 1024 * 1024
 /** Backpressure: a sender pauses while every link that it uses has this much of its data queued. */
@@ -23,7 +26,7 @@ export const QUEUE_BYTES_HIGH: number = 256 * 1024
 export const WINDOW_BYTES: number = 256 * 1024
 /** A page acknowledges direct messages each time it has received this many bytes. */
 export const REPORT_BYTES: number = 64 * 1024
-/** The maximum that a page may have queued for sending. */
+/** The most bytes that a page may have queued for sending. */
 export const UNSENT_BYTES_MAX: number = 8 * 1024 * 1024
 /** The maximum number of nodes: 1000 pages, each with its replica. Further nodes are ignored. */
 export const NODES_MAX = 2000
@@ -35,8 +38,8 @@ export const STREAMS_MAX = 1000
  */
 export const ENDED_MAX = 100
 /**
- * The maximum number of replicas that forward one message. Only a route that is changing can be
- * this long.
+ * The maximum number of replicas that forward one message. A message gets this far only while
+ * routes are changing.
  */
 export const HOPS_MAX = 16
 /** The rate limits of a page without a replica: messages and bytes per second. */
@@ -46,9 +49,10 @@ export const CLIENT_BYTES: number = 256 * 1024
 /** The minimum interval between two shared values of one page. */
 export const SHARE_EVERY = 33
 /**
- * If a page sends its shared values late, its machine is busy, and cursor updates would delay
- * writes. So each millisecond of average lateness beyond LATE_USUAL lengthens the interval between
- * two values by SLOWER_BY, up to SHARE_EVERY_BUSY.
+ * A page that sends its shared values later than scheduled is on a busy machine, where frequent
+ * cursor updates would delay writes. So it sends less often: for each millisecond by which its
+ * average lateness exceeds LATE_USUAL, the interval grows by SLOWER_BY milliseconds, up to
+ * SHARE_EVERY_BUSY.
  */
 export const LATE_USUAL = 2
 export const SLOWER_BY = 12
@@ -56,12 +60,12 @@ export const SHARE_EVERY_BUSY = 100
 /** The cap on one sample of lateness, so that a single long task does not slow sharing down. */
 export const LATE_MAX = 16
 /**
- * The interval at which replicas forward shared values. They are batched, so a page that sees many
- * cursors wakes up no more often than for one. It is slightly below SHARE_EVERY, so that the values
- * of a single page never wait.
+ * The interval at which replicas forward shared values. They are batched, so a page wakes up once
+ * per interval, however many cursors it sees. It is slightly below SHARE_EVERY, so that nothing is
+ * delayed if only one page is sending.
  */
 export const SHOW_EVERY = 30
-/** The same interval for a link behind which all subscribed pages are hidden. */
+/** Replaces SHOW_EVERY on a link if all subscribed pages that it leads to are hidden. */
 export const SHOW_HIDDEN_EVERY = 1000
 /**
  * How long to wait for the last messages of a page that is gone, before reporting that it has left.
@@ -69,7 +73,10 @@ export const SHOW_HIDDEN_EVERY = 1000
 export const GONE_AFTER = 250
 /** How long a page that opens a channel waits for the first complete list of other pages. */
 export const FIRST_LIST_MAX = 1000
-/** How long to wait for another page's `state` message before requesting it. */
+/**
+ * How long to wait for another page's `state` message (its sequence numbers and shared value)
+ * before requesting it.
+ */
 export const ASK_AFTER = 250
 /**
  * The first delay before that request is repeated. It doubles up to ASK_AGAIN_MAX, because on a
@@ -92,8 +99,8 @@ export const IN_FLIGHT_MS = 10_000
  */
 export const SILENCE = 4000
 /**
- * Each time such a neighbour turns out to be alive, its silence timeout doubles, up to this
- * maximum.
+ * Each time a neighbour that exceeded SILENCE turns out to be alive, its timeout doubles, up to
+ * this maximum.
  */
 export const SILENCE_MAX = 30_000
 /** How long an unreachable node stays in the routing database. */

@@ -19,13 +19,13 @@ const LOST_MAX = 2000
  * losses from gaps in sequence numbers, and tracks which pages are present.
  *
  * A *stream* is one channel that one page has open. In all methods, `own` is this page's stream,
- * and `other` is another page's in the same channel. Pages *greet* each other with a `state`
+ * and `other` is another page's stream in the same channel. Pages *greet* each other with a `state`
  * message, which has their last sequence numbers and their *shared value* (presence state, such as
  * a cursor).
  *
- * `other.state` is `awaited` until that message arrives, and then `here`. It is `lost` after a gap,
- * and `ended` once the page has closed the channel. A page that is `here` or `lost` is *listed*:
- * the listener has been told that it joined.
+ * The field `other.state` is `awaited` until that greeting arrives, and then `here`. It is `lost`
+ * after a gap, and `ended` once the page has closed the channel. A page that is `here` or `lost` is
+ * *listed*: the listener has been told that it joined.
  */
 export class Receiver {
   readonly #router: Router
@@ -91,7 +91,8 @@ export class Receiver {
 
   /**
    * Handles a message from another page. `to` is 0 for a broadcast. `number` is a sequence number,
-   * except in `share` (the shared value's version) and in `taken` (an acknowledged byte count).
+   * with two exceptions. In a `share` message it is the version of the shared value. In a `taken`
+   * message, the acknowledgement for flow control, it is the number of bytes received.
    */
   received(own: LocalStream, { kind, from, to, stream, number, part, content }: Routed): void {
     const other = own.others.get(keyOf(from, stream))
@@ -108,8 +109,8 @@ export class Receiver {
     // Broadcasts and direct messages have separate sequences.
     const incoming = to === 0 ? other.toAll : other.toThis
     // A `check` repeats the sender's last sequence number, to reveal a lost final message. A
-    // broadcast `check` also has the version of the shared value, which is requested if it is
-    // newer.
+    // broadcast `check` also has the version of the sender's shared value. If this page has an
+    // older version, it requests the sender's state.
     if (kind === 'check') {
       if (incoming.lacks(number)) this.#lose(own, other)
       // Acknowledge again, because the last acknowledgement may have been lost.
@@ -127,8 +128,8 @@ export class Receiver {
   }
 
   /**
-   * Delivers an `end` or a `post` that arrived in order. `content` is null while parts of the
-   * message are missing.
+   * Delivers a message that arrived in order: a `post` from the application, or the `end` of the
+   * stream. `content` is null until all parts of the message have arrived.
    */
   #take(own: LocalStream, other: RemoteStream, incoming: Incoming, kind: string, content: Uint8Array | null): void {
     if (kind === 'end') {
@@ -162,8 +163,8 @@ export class Receiver {
   }
 
   /**
-   * Reports that a page has left. Its record stays while its stream is still announced as open,
-   * because a route to it may return.
+   * Reports that a page has left. `other` stays in `own.others` as long as its stream is announced
+   * as open, because the page may become reachable again.
    */
   #gone(own: LocalStream, other: RemoteStream): void {
     if (other.isListed) own.listener.left(other.session)
@@ -175,10 +176,11 @@ export class Receiver {
   }
 
   /**
-   * Handles a page's `state` message. `last` numbers its last broadcast, and `number` its last
-   * direct message to this page. If the page is present and nothing is missing, only its shared
-   * value is updated. Otherwise both sequences restart, and the page joins, after leaving if it was
-   * listed.
+   * Handles a page's `state` message. `last` is the sequence number of its last broadcast, and
+   * `number` that of its last direct message to this page. If the page is `here` and no message is
+   * missing, only its shared value is updated. Otherwise both sequences restart at these numbers,
+   * and the listener is told that the page has joined. If it was listed, the listener is first told
+   * that it has left.
    */
   #stateArrived(own: LocalStream, other: RemoteStream, last: number, content: Uint8Array): void {
     const { shared, number, bytes } = decodeState(content)
@@ -189,8 +191,8 @@ export class Receiver {
     other.toAll.restart(last)
     other.toThis.restart(number, bytes)
     this.#report(own, other, true)
-    // Remove older streams of the same page, which may have been connected to another replica until
-    // now.
+    // Remove older streams of the same session. They remain if the page was connected to another
+    // replica before.
     for (const [key, one] of own.others) {
       if (one === other || one.session !== other.session) continue
       if (one.isListed) own.listener.left(one.session)
@@ -203,7 +205,11 @@ export class Receiver {
     own.listener.joined(other.session, other.shared.content)
   }
 
-  /** Handles a gap in a page's messages: the page leaves, and joins again when its state arrives. */
+  /**
+   * Handles a gap in a page's messages by requesting its state. When that arrives, the page is
+   * reported as having left and joined again. If it takes longer than LOST_MAX, the page counts as
+   * gone.
+   */
   #lose(own: LocalStream, other: RemoteStream): void {
     other.state = 'lost'
     other.askAt = this.#time.now

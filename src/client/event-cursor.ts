@@ -6,9 +6,9 @@ import type { WatcherEvent } from '../jute/headers.ts'
  * resume them without gaps or duplicates.
  *
  * A reply proves that all events up to its zxid have arrived, because the server sends them first.
- * An event proves less: its transaction may have more events, and the connection may break between
- * them. So the next connection replays all events of that transaction, if its server supports that,
- * and `isNew` filters out the duplicates.
+ * An event does not prove that for its own zxid: its transaction may have more events, and the
+ * connection may break between them. So the next connection replays all events of that transaction,
+ * if its server supports that, and `isNew` filters out the duplicates.
  */
 export class EventCursor {
   /** The zxid of the last reply: all events up to here have arrived. */
@@ -51,8 +51,8 @@ export class EventCursor {
 
   /** Records an event. Returns false if it is a duplicate that the client has already received. */
   isNew({ type, path }: WatcherEvent, zxid: number): boolean {
-    // An event without a zxid cannot be compared, so it counts as new. Such events come from
-    // ZooKeeper before 3.9, or from a replica that no longer has all changes.
+    // An event without a zxid has 0 or less here. It cannot be compared, so it counts as new. Such
+    // events come from ZooKeeper before 3.9, or from a replica that no longer has all changes.
     if (zxid <= this.#complete) return true
     if (zxid !== this.#partial) this.#begin(zxid as Zxid)
     const event = `${type} ${path}`

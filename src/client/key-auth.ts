@@ -32,8 +32,9 @@ export async function keyId(publicKey: CryptoKey): Promise<string> {
 }
 
 /**
- * Returns the content of an `auth` packet with the scheme `key`: the public key, followed by the
- * signature of the session's challenge.
+ * Returns the content of an `auth` packet with the scheme `key`: the public key, followed by a
+ * signature. The signed bytes are derived from the session's id and password, so the proof is valid
+ * for this session only.
  */
 export async function proveKey(pair: KeyPair, session: SessionId, password: Uint8Array): Promise<Uint8Array> {
   const signature = await subtle().sign(

@@ -15,8 +15,9 @@ const COPIED_MAX: number = 16 * 1024
 /**
  * Creates a pipe over a MessagePort. Each frame is one ArrayBuffer, and the message null means that
  * the sender has closed. Frames that arrive before `onframe` is set wait in the port. A port does
- * not report the death of the worker at its other end, so the page must then close its own end.
- * Sending may detach the frame's buffer, if the frame fills that buffer.
+ * not report that the worker at its other end has died, so in that case the page must close the
+ * pipe itself. Do not use a frame after sending it: if it spans its whole buffer, that buffer may
+ * be detached.
  */
 export function portPipe(port: PipePort): FramePipe {
   let onframe: ((frame: Uint8Array) => void) | null = null

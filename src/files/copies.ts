@@ -17,8 +17,9 @@ import { noRoom } from './store.ts'
  */
 export const COPIES = 2
 /**
- * The timeout in milliseconds while a page is waiting for the copy: first for the other browser to
- * connect, and then for it to start copying. A browser that is running answers sooner.
+ * The timeout in milliseconds if a page is waiting for the copy. It applies twice: to connecting to
+ * the other browser, and to that browser's start of the copy. A browser that is running needs less
+ * time than this.
  */
 const SOON = 1200
 
@@ -37,8 +38,9 @@ export interface CopyParts {
 }
 
 /**
- * Returns the browsers that could store a copy, other than those in `has`. Browsers that have
- * recently stopped answering are left out, even if their holder node still exists.
+ * Returns the browsers that could store a copy, except for those in `has`, which already have the
+ * file. Browsers that have recently stopped answering are left out, even if their holder node still
+ * exists.
  */
 export async function otherHolders(
   { client, links, signal }: Pick<CopyParts, 'client' | 'links' | 'signal'>,
@@ -65,8 +67,8 @@ const ROOM_SHARE = 0.1
  */
 function chooseHolder(holders: readonly Holder[], size: number, { links, prefer }: CopyParts): Holder | undefined {
   const linked = new Set(links.all().map(({ peer }) => peer.browser))
-  // One number per criterion, compared in order; higher is better. `turns` has the sequence number
-  // of the last copy for which each browser was chosen.
+  // One number per criterion, compared in order; higher is better. `turns` numbers the choices made
+  // so far, so the last criterion prefers the browser that was chosen longest ago.
   const ranks = ({ browser, lasting, room }: Holder): readonly number[] =>
     [lasting, Math.min(room * ROOM_SHARE, size), prefer?.includes(browser) === true, linked.has(browser)]
       .map(Number)

@@ -14,7 +14,10 @@ export class NoticesView implements View {
   readonly #list = h('ol', { class: 'notices', 'aria-label': 'Notices' })
   readonly #none = h('p', { class: 'lead' }, 'No notices so far.')
   readonly #unseen: (count: number) => void
-  /** The lines of notices that no `Over` notice has ended yet. */
+  /**
+   * The notices whose problem persists, by their line in the log. A notice with the code `Over`
+   * removes them.
+   */
   readonly #lasting = new Map<HTMLElement, KeeperEvents['notice']>()
   readonly #unseenLines = new Set<HTMLElement>()
   #isOn = false
@@ -55,8 +58,8 @@ export class NoticesView implements View {
 
   /** Adds a notice to the log. `at` is when it arrived, in milliseconds since 1970. */
   #notice(notice: KeeperEvents['notice'], at = Date.now()): void {
-    // An `Over` notice reports that the problem with the code `ends` is resolved, for one peer or
-    // all.
+    // An `Over` notice reports that an earlier problem is resolved. `ends` is the code of that
+    // problem. Without `peer`, it is resolved for all peers.
     if (notice.code === 'Over') {
       for (const [line, { code, peer }] of this.#lasting) {
         if (code !== notice.ends || (notice.peer !== undefined && notice.peer !== peer)) continue

@@ -30,7 +30,7 @@ export class QueuesView implements View {
   /** The line that shows the error of the last read. */
   readonly #complaint = new Complaint()
   readonly #rows: Rows<Entry>
-  /** The polling loop. `turn` switches it on or off, and `refresh` makes it read now. */
+  /** The polling loop. Its `turn` switches it on or off, and its `hurry` makes it read now. */
   readonly #repeat = new Repeat(() => this.#complaint.during(() => this.#read()))
   #shown = PAGE
   #panel: QueuePanel | null = null
@@ -47,6 +47,7 @@ export class QueuesView implements View {
     this.element = h('div', { class: 'view queues-view' }, this.#complaint.element, this.#lead, side, this.#place)
   }
 
+  /** Called when the tab becomes visible or hidden. Only a visible tab polls. */
   turn(on: boolean): void {
     this.#isOn = on
     this.#repeat.turn(on)
@@ -70,8 +71,8 @@ export class QueuesView implements View {
     this.#rows.show(entries)
     this.#more.hidden = names.length <= this.#shown
     setText(this.#more, `Show more (${names.length - this.#shown} left)`)
-    // If no existing queue is selected, select the one with the most failed tasks, or else open
-    // tasks.
+    // If no existing queue is selected, select the one with the most failed tasks. The number of
+    // open tasks breaks a tie.
     const [first] = [...entries].sort((a, b) => b.failed - a.failed || b.open - a.open)
     if (first !== undefined && (this.#panel === null || !names.includes(this.#panel.name))) this.#select(first.name)
   }

@@ -1,7 +1,7 @@
 /**
- * Whole packets of ZooKeeper's client protocol, without their 4-byte length (see packets.ts). All
- * decoders throw DecodeError and nothing else; buffers in what they return are views into the
- * packet.
+ * Encodes and decodes the packets of ZooKeeper's client protocol, without their 4-byte length
+ * prefix (see packets.ts). The decoders throw only DecodeError. The buffers that they return are
+ * views into the packet.
  */
 import {
   type ConnectRequest,
@@ -31,7 +31,10 @@ export type Request =
   | SimpleRequest
   | { readonly kind: 'multi'; readonly ops: readonly MultiOp[] }
   | { readonly kind: 'multiRead'; readonly ops: readonly MultiReadOp[] }
-  /** An opcode that is not ZooKeeper's, or not for clients: to be answered with Unimplemented. */
+  /**
+   * A request whose opcode ZooKeeper does not have, or does not accept from clients. It is answered
+   * with Unimplemented.
+   */
   | { readonly kind: 'unknown'; readonly type: number; readonly body: Uint8Array }
 
 export const encodeConnectRequest = (request: ConnectRequest): Uint8Array<ArrayBuffer> =>
@@ -82,16 +85,19 @@ export function encodeReply<K extends ResponseKind>(
   return packet((writer) => writeResponse(writeReplyHeader(writer, header), kind, response))
 }
 
-/** A reply that is a header only: an error. */
+/** Encodes an error reply, which consists of the header only. */
 export const encodeError = (header: ReplyHeader): Uint8Array<ArrayBuffer> =>
   packet((writer) => writeReplyHeader(writer, header))
 
-/** Encodes a watch event. `zxid` is that of the change, or 0 for unordered missed changes. */
+/**
+ * Encodes a watch event. `zxid` is that of the change. It is 0 for changes that a client missed
+ * while it was disconnected, if the replica cannot replay them in order.
+ */
 export const encodeEvent = (event: WatcherEvent, zxid: number): Uint8Array<ArrayBuffer> =>
   packet((writer) => writeWatcherEvent(writeReplyHeader(writer, { xid: XIDS.watchEvent, zxid, err: 0 }), event))
 
 /**
- * Splits a packet of a server into its header and the bytes after it, for `decodeResponse` or
+ * Splits a packet from a server into its header and its body. Pass the body to `decodeResponse` or
  * `decodeEvent`.
  */
 export function decodeReply(bytes: Uint8Array): { readonly header: ReplyHeader; readonly body: Uint8Array } {

@@ -6,8 +6,8 @@ export class DecodeError extends Error {
 }
 
 /**
- * The last 64-bit number that was read as a BigInt. The same session id often comes many times in a
- * row, and BigInt arithmetic is slow.
+ * The last 64-bit number that was read as a BigInt, and its two halves. It is cached because the
+ * same session id often comes many times in a row, and BigInt arithmetic is slow.
  */
 let lastBig = 0n
 let lastHigh = 0
@@ -23,10 +23,10 @@ export const int32 = (bytes: Uint8Array, at: number): number =>
 /** The maximum length of a cached string, in bytes. */
 const SHORT = 128
 /**
- * A cache of up to 1024 recently decoded short ASCII strings, indexed by a hash of their bytes. One
- * write decodes the same path several times, and the next write often does too. A cache hit takes a
- * tenth of the time of the browser's decoder and allocates nothing, and a Map that has seen the
- * same string before need not hash it again.
+ * A cache of up to 1024 recently decoded short ASCII strings, indexed by a hash of their bytes.
+ * Handling one write decodes its path several times, and the next write often has the same path. A
+ * cache hit takes a tenth of the time of the browser's decoder, and allocates nothing. It also
+ * returns the same string object, whose hash a Map lookup need not compute again.
  */
 const remembered: string[] = []
 

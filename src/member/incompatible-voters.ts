@@ -2,19 +2,20 @@ import type { ReplicaId } from '../base/ids.ts'
 
 /**
  * How long a replica must be without a leader before a refused voter is reported as the cause, in
- * milliseconds. This is longer than an election, and shorter than the delay of the general notices.
+ * milliseconds. This is longer than an election takes, but shorter than the delay of the general
+ * `NoQuorum` notice.
  */
 const REPORT_AFTER_MS = 2000
 
 /**
- * Tracks the members that the handshake has refused because they run an incompatible release. If
- * one of them votes and this replica finds no leader, the remedy is to reload that member, and this
- * class words the notice (an event for the application). The general `NoQuorum` notice would call
- * the member absent, and advise `recover`, which needlessly starts a new ensemble from a copy of
- * the data.
+ * Tracks the members that the link handshake has refused because they run an incompatible release.
+ * If one of them is a voter and this replica finds no leader, this class produces a notice (an
+ * event for the application) that advises reloading that member. The general `NoQuorum` notice
+ * would mislead: it calls the member absent and advises `recover`, which would needlessly start a
+ * new ensemble from a copy of the data.
  */
 export class IncompatibleVoters {
-  /** Returns whether a member votes according to its announcements, or null if it is gone. */
+  /** Returns whether a member has announced itself as a voter, or null if it is unknown or gone. */
   readonly #votes: (peer: ReplicaId) => boolean | null
   readonly #refused = new Set<ReplicaId>()
   /** When the replica lost its leader, or null while it has one. */
@@ -26,7 +27,10 @@ export class IncompatibleVoters {
     this.#lookingSince = now
   }
 
-  /** Records a refusal. Returns false if it only repeats one, because members keep dialing. */
+  /**
+   * Records a refusal. Returns false if this member was already refused, which is common because
+   * refused members keep trying to connect.
+   */
   refused(peer: ReplicaId): boolean {
     const isNew = !this.#refused.has(peer)
     this.#refused.add(peer)
@@ -52,7 +56,10 @@ export class IncompatibleVoters {
     return null
   }
 
-  /** Returns the `NoQuorum` notice if it is due: once for each voter, until there is a leader. */
+  /**
+   * Returns the `NoQuorum` notice if it is due, or else null. It is not returned twice in a row for
+   * the same voter, unless there was a leader in between.
+   */
   ticked(now: number): { readonly peer: ReplicaId; readonly message: string } | null {
     const peer = this.voter
     if (peer === null || peer === this.#reported) return null

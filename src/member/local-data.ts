@@ -48,7 +48,10 @@ async function removeFolder(ensemble: EnsembleId): Promise<void> {
   }
 }
 
-/** Removes the records of this browser's sessions that keeper/tab/session-marks.ts writes. */
+/**
+ * Removes the localStorage entries in which pages note their open sessions, so that a later page
+ * can end them after a crash (see keeper/tab/session-marks.ts).
+ */
 function forgetSessionsOf(ensemble: EnsembleId): void {
   try {
     for (const key of Object.keys(localStorage))

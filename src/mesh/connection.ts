@@ -22,7 +22,10 @@ export interface MemberLink {
   readonly connection: Connection
   /** Null for a link over MessagePorts within one browser, which has no WebRTC connection. */
   readonly fingerprints: Fingerprints | null
-  /** False if the browser cannot transfer channels: then the page relays them to the worker. */
+  /**
+   * True if the data channels were transferred to the replica's worker. False if the browser cannot
+   * do that, so that the page relays their traffic.
+   */
   transferred: boolean
   /** True once the worker has completed the handshake over this connection. */
   opened: boolean
@@ -30,15 +33,16 @@ export interface MemberLink {
 
 export interface ConnectionEvents<C = Channels> {
   /**
-   * Called in the task that creates the channels, because browsers allow their transfer only there.
-   * That may be after `OpenConnection` has returned. If WebRTC refuses the connection, only
-   * `onclose` is called.
+   * Called with the data channels, in the same event loop task that creates them, because browsers
+   * allow their transfer to a worker only then. That may be after `OpenConnection` has returned. If
+   * WebRTC refuses the connection, only `onclose` is called.
    */
   readonly onchannels: (channels: C) => void
   readonly onsignal: (data: Negotiation) => void
   /**
    * Called once when the connection ends, but not after `close`. `again` is true if the failure
-   * needs no notice, as when the next attempt takes another route.
+   * should not be reported to the application, for example because the next attempt takes another
+   * route.
    */
   readonly onclose: (reason: string, again?: boolean) => void
 }
@@ -50,8 +54,8 @@ export type OpenConnection = (
 ) => Connection
 
 /**
- * Opens a connection to a member. Its ends may also be MessagePorts, whose traffic this thread
- * relays to the other side.
+ * Opens a connection to a member. Unlike `OpenConnection`, it may pass MessagePorts to `onchannels`
+ * instead of data channels. This thread then relays their traffic to the other member.
  */
 export type OpenMemberConnection = (
   initiator: boolean,

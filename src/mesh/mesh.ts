@@ -25,15 +25,15 @@ type Waiting = { readonly attempt: number; readonly steps: Negotiation[] }
 
 /**
  * Connects this member to the others, over WebRTC or, within one browser, over MessagePorts, which
- * a SharedWorker (the `exchange`) passes between pages. Dialing decides which links to open; this
- * class executes its commands ("orders") and hands the channels to the replica, without reading
- * them.
+ * a SharedWorker (the `exchange`) passes between pages. The state machine `Dialing` decides which
+ * links to open, and numbers each *attempt* to open one. This class executes its commands
+ * ("orders"). It hands the resulting channels to the replica, which in a page runs in a Web Worker.
  *
  * Members find each other and negotiate by signals: small messages on a publish/subscribe topic.
- * Each names its sender's incarnation, a number that grows with each restart of the replica.
+ * Each signal names its sender's incarnation, a number that grows with each restart of the replica.
  *
- * It has no timers, because browsers throttle those of hidden pages: the ticks of the page's
- * worker, or of the gateway (a member in Node), drive it.
+ * This class has no timers, because browsers throttle those of hidden pages. Instead, the page's
+ * worker or the gateway (a member in Node) calls `ticked` periodically.
  */
 export class Mesh {
   readonly #options: MeshOptions
@@ -94,7 +94,7 @@ export class Mesh {
     this.ticked()
   }
 
-  /** Returns whether a member votes according to its announcements, or null if it is gone. */
+  /** Returns whether a member has announced itself as a voter, or null if it is unknown or gone. */
   votes(peer: ReplicaId): boolean | null {
     return this.#dialing.votes(peer)
   }
@@ -105,7 +105,7 @@ export class Mesh {
     this.ticked()
   }
 
-  /** The replica has finished the handshake over the link of this attempt. */
+  /** Reports that the replica has finished the handshake over the link of this attempt. */
   linkOpened(peer: ReplicaId, attempt: number): void {
     this.#dialing.opened(peer, attempt, this.#options.now())
     const link = this.#links.get(peer)
@@ -125,14 +125,15 @@ export class Mesh {
   }
 
   /**
-   * Reports that this incarnation has ended: it has announced its shutdown, or the Web Lock that it
-   * held while alive is free.
+   * Reports that this incarnation of a peer has ended: it has announced its shutdown, or the Web
+   * Lock that it held while alive is free.
    */
   gone(peer: ReplicaId, incarnation: number, reason: string): void {
     const link = this.#links.get(peer)
     const orders = this.#dialing.gone(peer, incarnation, reason)
     if (link?.opened === true && orders.length > 0) {
-      // Remove the link, so that the order to close it has no effect. It closes after LINGER_MS.
+      // Remove the link, so that the order to close it has no effect. It stays open for LINGER_MS,
+      // so that the peer's last messages can arrive.
       this.#links.delete(peer)
       this.#lingering.push({ connection: link.connection, until: this.#options.now() + LINGER_MS })
     }
@@ -150,9 +151,9 @@ export class Mesh {
   }
 
   /**
-   * `connecting` lists the members to which a link is needed or being opened. `transferred` shows
-   * for each connection, open or not, whether the worker owns its channels, or the page relays
-   * them.
+   * `connecting` lists the members to which a link is needed or being opened. `transferred` has an
+   * entry for each connection, open or not: true if the worker owns its channels, and false if the
+   * page relays their traffic to the worker.
    */
   status(): { readonly connecting: readonly ReplicaId[]; readonly transferred: ReadonlyMap<ReplicaId, boolean> } {
     const transferred = new Map([...this.#links].map(([peer, link]) => [peer, link.transferred] as const))
@@ -211,8 +212,8 @@ export class Mesh {
           this.#dialing.announced(
             signal.from,
             signal.incarnation,
-            // Whether to answer. A routine keepalive needs no answer if this member announces
-            // itself often enough anyway.
+            // Whether to answer. A periodic (`routine`) announcement needs no answer if this member
+            // announces itself so often that the sender will not forget it.
             signal.kind === 'announce' && !(signal.routine === true && this.#dialing.staysKnown),
             now,
             signal.relays === true ? 'relays' : (signal.stands ?? null),
@@ -314,15 +315,17 @@ export class Mesh {
     const connection: Connection = { signal: () => undefined, close: () => this.#listener.dropLink?.(peer, attempt) }
     this.#links.set(peer, { attempt, connection, fingerprints: null, transferred: true, opened: false })
     this.#listener.addLink(peer, attempt, ends).catch(() => undefined)
-    // The handshake binds its proof of the secret to a name for each end. Without WebRTC
-    // fingerprints, the link's random token provides them.
+    // In the handshake, both sides prove that they know the ensemble's secret. The proof covers a
+    // name for each end, so that it is valid on this link only. WebRTC links use their certificate
+    // fingerprints as names. This link has none, so it uses its random token.
     const [mine, theirs] = dialed ? ['dialer', 'other'] : ['other', 'dialer']
     this.#listener.bindLink(peer, attempt, { dialed, mine: `${token} ${mine}`, theirs: `${token} ${theirs}` })
   }
 
   #connectByNetwork(peer: ReplicaId, attempt: number, initiator: boolean): void {
     const { openConnection, iceServers } = this.#options
-    // The next attempt uses the exchange again: the other page may just have been loading.
+    // Without a network, this attempt fails. The next one uses the exchange again, because the
+    // other page may only have been loading.
     if (openConnection === null)
       return queueMicrotask(() => this.#dialing.closed(peer, attempt, false, this.#options.now()))
     const servers = iceServers()
@@ -352,15 +355,16 @@ export class Mesh {
       /** True if an open link has ended on purpose, or broke when it was no longer needed. */
       const letGo = this.#links.get(peer)?.opened === true && (!broke || !this.#dialing.needs(peer, now))
       this.#dialing.closed(peer, attempt, false, now)
-      // Only the reason FAILED can mean that there is no path. It is not a failure if the other
-      // side closes an open link, because its page was closed or no longer needs this member.
-      // Neither is a refused handshake, whose reason the replica reports.
+      // Emit the notice LinkFailed, unless the end is expected (`letGo`, `again`), the other side
+      // has closed the connection, or NoPath describes the failure. The other side also closes it
+      // after a refused handshake, whose reason the replica reports.
       if (!letGo && !again && reason !== CLOSED_BY_PEER && !(broke && this.#noPath(peer, attempt)))
         this.#listener.notice('LinkFailed', `The connection to replica ${peer} ended: ${reason}`, peer)
       this.#closeConnection(peer, attempt)
     }
     let transferred = true
-    // The handshake binds its proof of the secret to the certificate fingerprints of both ends.
+    // The handshake's proof of the secret covers the certificate fingerprints of both ends, so that
+    // it is valid on this connection only.
     const fingerprints = new Fingerprints((mine, theirs) =>
       this.#listener.bindLink(peer, attempt, { dialed: initiator, mine, theirs }),
     )
@@ -396,7 +400,8 @@ export class Mesh {
 
   /**
    * Returns true if this attempt exchanged both session descriptions, but never connected. In that
-   * case it emits the notice `NoPath`, once until a link to that member opens.
+   * case it also emits the notice `NoPath`. The notice is not repeated for this member until a link
+   * to it has opened.
    */
   #noPath(peer: ReplicaId, attempt: number): boolean {
     const link = this.#links.get(peer)

@@ -30,15 +30,16 @@ export const OPENING: KeeperStatus = Object.freeze({
 })
 
 /**
- * Returns the status of a keeper that the application has opened itself, so that hooks have that
- * keeper from the first render.
+ * Returns the initial status for a keeper that the application has opened itself. With it, hooks
+ * can use that keeper in the first render.
  */
 export const givenStatus = (keeper: Keeper): KeeperStatus =>
   Object.freeze({ keeper, state: keeper.state, notice: null, isPending: false, error: null })
 
 /**
- * Opens a keeper, and passes all its notices to `onNotice`, also after it is open. `isGiven` means
- * that the application has opened the keeper and closes it itself; `onNotice` is then not called.
+ * `open` opens a keeper, and passes its notices to `onNotice`, both while it opens and afterwards.
+ * If `isGiven` is true, the application has already opened the keeper and will close it itself.
+ * `open` then does not call `onNotice`.
  */
 export interface Opener {
   readonly isGiven: boolean
@@ -64,7 +65,8 @@ export class OpenKeeper extends Source<KeeperStatus> {
       this.#resolve = resolve
       this.#reject = reject
     })
-    // If no hook waits for this promise, only the state reports the error.
+    // Prevent an unhandled rejection if no hook awaits this promise. The state reports the error
+    // too.
     this.opened.catch(() => undefined)
   }
 

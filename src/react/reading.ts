@@ -9,8 +9,8 @@ export const hasCode = (error: unknown, ...codes: readonly ErrorCode[]): error i
 
 /**
  * Runs a step, and retries it after a lost connection or session once the keeper is connected
- * again. With `once`, a write that may have been applied is not retried. Without it, the step must
- * be idempotent, or create only nodes that end with their session.
+ * again. With `once`, it is retried only if the error shows that its write was not applied. Without
+ * `once`, the step must be idempotent, or create only nodes that end with their session.
  */
 export async function acrossSessions<T>(
   keeper: Keeper,
@@ -39,7 +39,8 @@ function untilConnected(keeper: Keeper, signal: AbortSignal): Promise<boolean> {
       const { state } = keeper
       if (state === 'connected') resolve(true)
       else if (state === 'closed' || signal.aborted) resolve(false)
-      // `lost` is final unless the keeper opens a new session, which changes the state immediately.
+      // A keeper that opens a new session leaves the state `lost` immediately. So if it is still
+      // `lost` after a timer, it has ended permanently.
       else if (state === 'lost') setTimeout(() => keeper.state === 'lost' && resolve(false))
     }
     keeper.addEventListener('state', look, { signal: over.signal })
@@ -60,14 +61,14 @@ export async function followNode(
   { ignore, signal }: { readonly ignore: WatchEventType; readonly signal: AbortSignal },
 ): Promise<void> {
   const readAgain = (): Promise<number> => acrossSessions(keeper, signal, read)
-  // Read before setting the watch: without a connection, this page's replica can be read but not
-  // watched.
+  // Read once before setting the watch. Without a connection, the watch has to wait, but this
+  // page's replica can still answer the read.
   await readAgain()
   const notices = await acrossSessions(keeper, signal, () => keeper.watch(path, { signal }))
   let newest = await readAgain()
   for await (const { type, zxid } of notices) {
-    // `lost` only reports a broken connection. Another notice follows when it is back, and causes a
-    // read. A zxid of 0 means that the server sent none.
+    // `lost` only reports a broken connection. Another notice follows when the connection is back,
+    // and causes a read. A zxid of 0 means that the server sent none.
     if (type === 'lost' || type === ignore) continue
     const isKnown = type.startsWith('Node') && zxid !== 0 && zxid <= newest
     if (!isKnown) newest = await readAgain()

@@ -18,8 +18,11 @@ const idle = new WeakMap<ZnodeClient, Mark[]>()
 /**
  * Applies each write exactly once, even if its reply is lost. Each write is a `multi` that also
  * stores a serial number in a *mark*, an ephemeral node of this session. After a lost reply, the
- * mark shows whether the write was applied. (Simply retrying a compare-and-set mistakes its own
- * first success for another client's change: Curator's DistributedAtomicLong may add twice.)
+ * mark shows whether the write was applied.
+ *
+ * Simply retrying a compare-and-set is not enough. If the first attempt succeeded, the retry fails
+ * as if another client had changed the node, and the caller then applies its change a second time.
+ * Curator's DistributedAtomicLong has this problem.
  */
 export class ExactlyOnceWriter {
   readonly #context: RecipeContext
@@ -31,9 +34,9 @@ export class ExactlyOnceWriter {
 
   /**
    * Applies all operations once, or none, and resolves with the transaction's zxid. Rejects like
-   * `multi`, but never with ConnectionLoss; the first of the error's `results` belongs to the mark.
-   * If the session ends (SessionExpired, Closed) or the signal aborts, the outcome is unknown.
-   * Calls run one at a time.
+   * `multi`, but never with ConnectionLoss. The error's `results` has an extra first entry, for the
+   * write of the mark. If the session ends (SessionExpired, Closed) or the signal aborts, the
+   * outcome is unknown. Calls run one at a time.
    */
   commit(ops: readonly Op[], signal?: AbortSignal): Promise<Zxid> {
     return this.#mutex.run(async () => {

@@ -8,9 +8,9 @@ import { type WaitOptions, waitSignal } from './deadline.ts'
 export const LATCHES_ROOT = '/tk/latches'
 
 /**
- * The stored state of a latch. `left` is the remaining count, or null for the full count. `past` is
- * how often the latch was reset while open, so that a waiter notices an opening that it has missed.
- * A plain number is `left`, with a `past` of 0.
+ * The stored state of a latch. `left` is the remaining count, or null for the full count. `past`
+ * counts how often the latch was opened and then reset. A waiter compares it to notice an opening
+ * that was reset before the waiter saw it. A plain number stands for `left`, with a `past` of 0.
  */
 type Stored = number | { readonly left: number | null; readonly past: number }
 

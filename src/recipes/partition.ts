@@ -20,8 +20,8 @@ import { sessionIsOver } from './retry.ts'
 
 const PARTITIONS_ROOT = '/tk/partitions'
 /**
- * The locks of the items, by partition. They are not below LOCKS_ROOT, because the application's
- * locks may have any name there.
+ * The parent of the items' locks, with one child for each partition. They are kept apart from
+ * LOCKS_ROOT, where their names could collide with the application's own locks.
  */
 const SHARES_ROOT = '/tk/shares'
 
@@ -140,7 +140,8 @@ export class Partition extends Opaque {
       const giveAway = new AbortController()
       const ended = (): void => {
         shares.delete(item)
-        // The item may belong to this page again, or only its lock was lost.
+        // Restart the work if this page still owns the item. That happens if the item has moved
+        // away and back, or if the work ended only because the lock was lost.
         review()
       }
       const failed = (error: unknown): void => {
@@ -190,7 +191,8 @@ export class Partition extends Opaque {
       }
     } catch (error) {
       if (sessionIsOver(error)) throw error
-      // Another client has deleted the waiting lock request. `review` starts over.
+      // Another client has deleted this page's lock request while it was waiting. After this
+      // returns, `review` requests the lock again.
       if (signal === giveAway && hasCode(error, 'NoNode')) return
       // `work` may reject with its signal's abort error, which is not a failure.
       const isAbort =

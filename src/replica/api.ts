@@ -11,8 +11,8 @@ import type { HowGone, Role } from '../zab/facts.ts'
 import type { SnapshotProgress } from './snapshot-progress.ts'
 
 /**
- * The clock, random bytes and scheduling of a replica. Its composition root provides them; the
- * simulator has virtual ones.
+ * The clock, random bytes and scheduling of a replica. The host provides them, and the simulator's
+ * are virtual.
  */
 export interface Platform {
   /** Monotonic milliseconds. */
@@ -43,11 +43,14 @@ export interface ReplicaState {
   readonly role: Role | 'stopped'
   readonly leader: ReplicaId | null
   /**
-   * The replica that this one follows: the leader or, for an observer, perhaps a follower of the
-   * leader.
+   * The replica from which this one receives its log. That is the leader, except that an observer
+   * may get the log through another replica, which relays it.
    */
   readonly parent: ReplicaId | null
-  /** The leader, if it wants this observer to follow it directly and there is no link to it yet. */
+  /**
+   * The leader's id, if the leader wants this observer to follow it directly and there is no link
+   * to it yet. Otherwise null.
+   */
   readonly wantedBy: ReplicaId | null
   /** True if this replica follows another one, and has capacity for one more observer. */
   readonly relays?: boolean
@@ -60,8 +63,8 @@ export interface ReplicaState {
   readonly joint: boolean
   /**
    * True if the log on disk was older than the one that this replica once had, so that it may have
-   * forgotten its promises. It follows, but neither votes nor counts in a quorum until a leader
-   * restores that right.
+   * forgotten its promises. It follows a leader, but neither votes nor counts in a quorum until a
+   * leader allows that again.
    */
   readonly demoted: boolean
   /**
@@ -86,9 +89,15 @@ export interface ReplicaState {
 /** The part of the state that a replica reports when it changes. */
 export interface StateChange
   extends Pick<ReplicaState, 'role' | 'leader' | 'parent' | 'wantedBy' | 'relays' | 'serving' | 'epoch' | 'joint'> {
-  /** The replica in another browser that gets the only vote when this page is closed, or null. */
+  /**
+   * A replica in another browser that needs this one's last messages when this page closes, or
+   * null. If this replica is the only voter, that is the one which inherits the vote.
+   */
   readonly heirElsewhere: ReplicaId | null
-  /** The replicas that vote as long as this leader leads. */
+  /**
+   * The replicas that vote now. A sole voter may have prepared the transfer of its vote to another
+   * replica. That replica is not listed here until the transfer takes effect.
+   */
   readonly voters: readonly ReplicaId[]
   /**
    * All replicas that may be needed to elect a leader: during a reconfiguration, both the old and
@@ -149,8 +158,8 @@ export interface RunningReplica {
    */
   clientConnected(pipe: FramePipe, info: ConnectionInfo): boolean
   /**
-   * Answers a plain read without a session from what this replica has applied, even if it is not
-   * serving: see ReplicaServer.
+   * Answers a read that sets no watch, without a session, from this replica's applied tree. This
+   * works even while the replica is not serving. Returns null if the request needs a session.
    */
   answerOffline(packet: Uint8Array): Uint8Array | null
   /**
@@ -160,14 +169,16 @@ export interface RunningReplica {
   endSession(session: SessionId): void
   /**
    * While this replica leads, `listener` receives the changes below this path as they are prepared,
-   * that is, validated and turned into transactions, but not yet proposed or committed. It replaces
-   * an earlier listener, which receives null. If this replica does not lead, `listener` receives
-   * null immediately.
+   * that is, validated and turned into transactions, but not yet proposed or committed. A listener
+   * is called with null when its feed ends. That happens immediately if this replica does not lead,
+   * and also when a later call replaces the listener.
    */
   followPrepared(below: string, listener: PreparedListener): void
   /** Returns a node of the applied tree, for reading only, or null if it does not exist. */
   nodeAt(path: string): AppliedNode | null
-  /** If this replica leads, it hands over to another one. If none can take over, it continues. */
+  /**
+   * If this replica leads, it hands over to another one. If none can take over, it keeps leading.
+   */
   stepDown(reason: string): void
   /** Reports that the replica's page was hidden, or is visible again. */
   pageHidden(hidden: boolean): void

@@ -15,7 +15,8 @@ export function isNeeded(peer: Readonly<Peer>): boolean {
   // `broadcast` is Zab's phase of normal operation, after election and synchronization.
   if (role.kind === 'looking' || role.phase !== 'broadcast') return false
   if (role.kind === 'leading') return true
-  // The leader removes an adopted replica (a dead tab's, run by another tab) anyway.
+  // An adopted replica (one that this tab runs on behalf of a dead tab) need not wait, because the
+  // leader removes its vote anyway.
   return amVoter(peer) && options.adopted !== true
 }
 
@@ -32,9 +33,9 @@ export function untilNotNeeded(platform: Platform, peer: Readonly<Peer>, ended: 
     /** True during a reconfiguration, which gets a longer timeout. */
     const voteMoves = configZxid(history) > committed || config?.oldVoters != null
     if (platform.now() > began + (voteMoves ? SHUTDOWN_DURING_CHANGE_MS : SHUTDOWN_MS)) return false
-    // The replica may have become the only voter while closing, because the leader closed too and
-    // left it the vote. It also counts as the only voter while its vote is moving to another
-    // replica.
+    // The only voter is always needed, whatever its role. This replica may have become the only
+    // voter while closing, if the leader closed too and passed it the vote. During a
+    // reconfiguration the old voters count, so it is needed until the vote has finished moving.
     const voters = config?.oldVoters ?? config?.voters
     if (voters?.length === 1 && voters[0] === options.id) return true
     // If its role has changed, it has stepped down. It is needed again only if it leads now.

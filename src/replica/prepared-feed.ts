@@ -17,7 +17,10 @@ export class PreparedFeed {
     this.#server = server
   }
 
-  /** Starts feeding the changes under the path `below`. The listener receives null at the end. */
+  /**
+   * Starts feeding the changes under the path `below`. The listener is called with null when the
+   * feed ends.
+   */
   follow(below: string, listener: PreparedListener): void {
     this.end()
     this.#server.followPrepared?.(below)
@@ -25,10 +28,10 @@ export class PreparedFeed {
   }
 
   /**
-   * Passes the changes prepared in this turn to the listener. Returns true if the listener has
-   * responded with requests, which arrive within microtasks. The replica should then defer the end
-   * of this turn to the next one, so that everything is proposed together. It never returns true
-   * twice in a row.
+   * Passes the changes prepared in this turn to the listener, which may react by sending requests.
+   * Those reach the replica a few microtasks later. Returns true if the replica should wait for
+   * them, by postponing the rest of this turn until the next turn, so that everything is proposed
+   * together. It never returns true twice in a row.
    */
   deliver(): boolean {
     if (this.#listener === null) return false

@@ -61,9 +61,10 @@ export type Confirmation =
   | { readonly type: 'refused'; readonly ensemble: string | null }
 
 /**
- * The stored record of a topic, as JSON: its ensemble with the time of the last report, or a
- * pending grant. Times are in milliseconds since 1970. A retired topic has `next`, the id of the
- * succeeding log, and a placeholder `ensemble` that no page can have.
+ * The stored record of a topic, as JSON. It is either the topic's ensemble, with the time when a
+ * member last reported it (`heard`), or a grant that is not confirmed yet. Times are in
+ * milliseconds since 1970. The record of a retired topic has `next`, the id of the log that
+ * replaces the topic's log. Its `ensemble` is a placeholder that matches no real ensemble.
  */
 type Mark =
   | { readonly ensemble: string; readonly heard: number; readonly next?: string }
@@ -78,7 +79,10 @@ export const WHOLE = 'whole'
 const RETRY_AFTER = 5000
 const RETIRED_FOR = 366 * 24 * 3_600_000
 const SWEEP_EVERY = 3_600_000
-/** To save writes, a report renews its record only after this fraction of its time to live. */
+/**
+ * To save writes, a member's report rewrites the record only if the record is older than this
+ * fraction of `keep`.
+ */
 const RENEW_AFTER = 1 / 7
 /** Also the answer when the store fails, because the protocol has no separate reason for that. */
 const FULL: Verdict = { type: 'deny', reason: 'full', retryAfter: RETRY_AFTER }
@@ -92,10 +96,10 @@ const keyOf = (topic: string): string => PREFIX + topic.replace(/[\0\p{Surrogate
  * create two. A topic is the signaling address that an ensemble's pages share. It is retired
  * (closed) when their secret changes.
  *
- * A page asks with `found` and gets a grant, then confirms with `founded`; its `claim` identifies
- * the attempt. The first confirmation wins, by compare-and-swap, and a page writes nothing before
- * it is confirmed. The grant's lease only saves other pages from trying in vain, so clock skew does
- * no harm.
+ * To *found* an ensemble means to create it. A page asks with `found` and gets a grant, then
+ * confirms with `founded`; its `claim` identifies the attempt. The first confirmation wins, by
+ * compare-and-swap, and a page writes nothing before it is confirmed. Safety does not depend on the
+ * grant's lease, which only saves other pages from trying in vain. So clock skew does no harm.
  *
  * Members report their ensemble periodically, and a record without reports expires. A server that
  * starts without records grants nothing during a startup pause, while these reports arrive.
@@ -110,15 +114,18 @@ export class Bootstrap {
   /** True if the key WHOLE is stored, or is not needed. A restart then needs no startup pause. */
   #hasWhole = false
   /**
-   * The server's downtime before this start, estimated as the time since `newest`, the latest
-   * report in the store. Members could not report meanwhile, so it does not count towards the age
-   * of records up to `newest`.
+   * How long the server was down before this start. It is estimated as the time since `newest`, the
+   * latest report in the store. Members could not report meanwhile, so `duration` is subtracted
+   * from the age of all records that were last written before the start.
    */
   #downtime = { newest: 0, duration: 0 }
   /** Members' reports that could not be stored yet: the ensemble of each topic. */
   readonly #unrecorded = new Map<string, string>()
   #sweptAt = performance.now()
-  /** The number of records. In a shared store, each sweep corrects it. */
+  /**
+   * The number of records. If other processes share the store, it can be off until the next
+   * `sweep`.
+   */
   size = 0
 
   /** With `isComplete`, the store knows every existing ensemble, so there is no startup pause. */
@@ -130,8 +137,8 @@ export class Bootstrap {
   }
 
   /**
-   * Loads the store. Nothing is granted before this resolves. With `alwaysOn`, the host has no
-   * downtime.
+   * Loads the store. Nothing is granted before this resolves. `alwaysOn` means that the service is
+   * never down, so there is no downtime to allow for and no startup pause.
    */
   async open(store: Store, alwaysOn = false): Promise<void> {
     let [newest, size] = [0, 0]
@@ -169,9 +176,9 @@ export class Bootstrap {
   }
 
   /**
-   * Records that the topic has an ensemble. Its creator passes a `claim`, and is confirmed only
-   * once the record is durable. A member of an existing ensemble passes null. That report overrides
-   * a grant, and is stored later if the store fails now.
+   * Records that the topic has an ensemble. The page that creates it passes its `claim`, and is
+   * confirmed only once the record is durable. A member of an existing ensemble passes null. A
+   * member's report overrides another page's grant, and is stored later if the store fails now.
    */
   async founded(topic: string, ensemble: string, claim: string | null): Promise<Confirmation> {
     // The answer is REFUSED if there is no room for the record, and null if the store fails.
@@ -191,9 +198,9 @@ export class Bootstrap {
   }
 
   /**
-   * Retires a topic in favour of the log `next`. The first call wins, and every call resolves with
-   * the winner's `next` once that is durable. Resolves with null if the store is full or has
-   * failed.
+   * Retires a topic, and records the id of the log that replaces its log (`next`). The first call
+   * wins, and every call resolves with the winner's `next` once that is durable. Resolves with null
+   * if the store is full or has failed.
    */
   retire(topic: string, next: string): Promise<string | null> {
     return this.#decide<string | null>(topic, null, null, (mark, now) =>
@@ -292,7 +299,8 @@ export class Bootstrap {
     if ('claim' in mark) return mark.until > now && mark.until < now + 2 * lease ? mark : null
     if (mark.next !== undefined) return now - mark.heard < RETIRED_FOR ? mark : null
     const { newest, duration } = this.#downtime
-    // `heard` may be older than the last report by RENEW_AFTER, so allow that much more time.
+    // Not every report rewrites the record, so `heard` may lag behind the last report by `keep *
+    // RENEW_AFTER`. Allow that much more time.
     return now - mark.heard - (mark.heard <= newest ? duration : 0) < keep * (1 + RENEW_AFTER) ? mark : null
   }
 }

@@ -35,13 +35,15 @@ export interface ServerOptions extends Partial<PrepareOptions> {
    */
   readonly changesKept?: number
   /**
-   * Builds cleanup requests to send on a session's behalf before it ends. Used if its page shut
-   * down gracefully, or a non-TCP client closes it. Default: none.
+   * Builds cleanup requests, such as returning its tasks, that are sent on a session's behalf just
+   * before it ends. It is called if the session's page has shut down gracefully, or if a client
+   * that is not connected over TCP closes its session. Default: none.
    */
   readonly lastRequests?: LastRequests
   /**
-   * Given the path of a new znode, returns the path of the znode that a watching client will read
-   * next, such as the task of a lease. The watch event then includes that znode. Default: none.
+   * Given the path of a newly created znode, returns the path of another znode that a watching
+   * client will want to read next, or null. For example, a worker that sees a new assignment needs
+   * its task. The watch event then includes that other znode, which saves a read. Default: none.
    */
   readonly nodeToBringWith?: (path: string) => string | null
 }
@@ -129,7 +131,7 @@ export class Server implements ReplicaServer {
     return this.#out.take()
   }
 
-  /** Answers a read for a client without a session. Returns null if the read needs one. */
+  /** Answers a read for a client without a session. Returns null if the read needs a session. */
   answerOffline(packet: Uint8Array): Uint8Array | null {
     return answerOffline(this.#state, packet)
   }
@@ -183,8 +185,9 @@ export class Server implements ReplicaServer {
   }
 
   /**
-   * Applies a committed txn, and returns its watch events and replies. With `continues`, another
-   * entry follows immediately, and they are returned together with those of that entry.
+   * Applies a committed txn, and returns the orders that send its watch events and replies. Pass
+   * `continues` if another txn will be applied immediately. Nothing is returned then, and the
+   * orders are included in the result of that next call.
    */
   apply(zxid: Zxid, bytes: Uint8Array, continues = false): readonly ServerOrder[] {
     const txn = txnOf(bytes)

@@ -4,12 +4,16 @@ import type { Envelope } from './signal.ts'
 import type { Signaling } from './signaling.ts'
 
 /**
- * A signaling transport over links that are already open: members forward signals for each other.
- * The replica's Introducer does the forwarding.
+ * A signaling transport that needs no signaling server: members forward signals (the messages that
+ * set up new links) for each other, over links that are already open. The replica's Introducer does
+ * the forwarding.
  */
 export class Introductions implements Signaling {
   onreach: (() => void) | null = null
-  /** Sends a text over the links, to one member or, if `to` is null, to all. Member sets this. */
+  /**
+   * Sends a text over the links, to one member or, if `to` is null, to all. The class `Member`
+   * assigns this function.
+   */
   say: (to: ReplicaId | null, text: string) => void = () => {}
   #receive: ((signal: Envelope) => void) | null = null
 

@@ -22,7 +22,10 @@ const countOf = (batch: Batch): number => batch.last - batch.first + 1
 /** One database operation. All steps of a write are carried out in order, in one transaction. */
 export type Step =
   | { readonly kind: 'put'; readonly entries: readonly Entry[] }
-  /** Delete all records after `zxid`, and shorten the one that starts at `split`. */
+  /**
+   * Delete all entries after `zxid`. If a record has entries on both sides of `zxid`, `split` is
+   * its key, and that record is shortened.
+   */
   | { readonly kind: 'cut'; readonly zxid: Zxid; readonly split: Zxid | null }
   /** Delete the records that start at or before `zxid`. */
   | { readonly kind: 'forget'; readonly zxid: Zxid }
@@ -93,7 +96,8 @@ export class Layout {
 
   /**
    * Raises the committed zxid. This does not mark the state record as changed, because each log
-   * record also carries that zxid. A caller that writes no log record must write the state record.
+   * record also stores the committed zxid. If the caller writes no log record, it must write the
+   * state record to make the new value durable.
    */
   noteCommitted(committed: Zxid): void {
     if (committed > this.#state.committed) this.#state = { ...this.#state, committed }
@@ -227,8 +231,9 @@ export class Layout {
 
   /**
    * Activates a snapshot whose chunks are all written, and drops the log records that end at or
-   * before `dropUpTo`. Deletes the new snapshot instead if the log was truncated or replaced since
-   * it was started, or already has this snapshot or a later one.
+   * before `dropUpTo`. But the new snapshot is deleted instead if it is outdated: if the log was
+   * truncated or replaced since the snapshot was started, or if the current snapshot is at least as
+   * recent.
    */
   planSnapshot(zxid: Zxid, config: Entry | null, written: UnfinishedSnapshot, chunks: number, dropUpTo: Zxid): Step[] {
     assert(dropUpTo <= zxid, 'a snapshot replaces the log up to its own zxid at most')

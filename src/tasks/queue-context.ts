@@ -16,8 +16,9 @@ export interface PageLifecycle {
 /** The environment that a queue needs from the page or Node process in which it runs. */
 export interface QueueContext extends RecipeContext {
   /**
-   * This device's wall clock, in milliseconds since 1970, like the times in a Stat (which come from
-   * the leader's clock). `clock` cannot be compared with those times, because it is monotonic.
+   * This device's wall clock, in milliseconds since 1970. Use it for comparisons with the times in
+   * a Stat, which come from the leader's wall clock. The inherited `clock` is monotonic, and cannot
+   * be compared with them.
    */
   readonly wallTime: () => number
   /**
@@ -32,7 +33,10 @@ export interface QueueContext extends RecipeContext {
   readonly guestNetwork?: () => Promise<GuestNetwork>
   /** The name that the application has given this device. */
   readonly device?: string | undefined
-  /** True if the client may be connected to ZooKeeper servers, which do not resend a lost reply. */
+  /**
+   * True if the client may be connected to ZooKeeper servers. Unlike a Tabkeeper replica, they do
+   * not recognize a write that is resent after its reply was lost.
+   */
   readonly isOnZooKeeper?: boolean
   /** Missing outside a page. */
   readonly page?: PageLifecycle
@@ -49,8 +53,8 @@ export interface AppliedNode extends NodeData {
 }
 
 /**
- * Callbacks for when `followPrepared` fails to report every change. In the leader's process, it
- * never misses one.
+ * The callbacks by which `followPrepared` reports that its watch has missed changes or failed.
+ * Neither happens in the leader's process, where it needs no watch.
  */
 export interface WatchHandlers {
   readonly signal: AbortSignal

@@ -129,8 +129,8 @@ function joined(pieces: readonly Piece[], length: number): Uint8Array<ArrayBuffe
 
 /**
  * Reassembles messages from incoming frames. It holds at most one unfinished message, in a buffer
- * at most twice as large as what has arrived. With `reuses`, the buffer has `messageBytesMax` bytes
- * from the start.
+ * at most twice as large as what has arrived. But with the constructor's `reuses`, it alternates
+ * between two buffers of `messageBytesMax` bytes each.
  */
 export class Assembler {
   /** The buffer of the unfinished message, of which `#length` bytes have arrived. */

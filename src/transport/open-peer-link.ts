@@ -90,8 +90,8 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
     let expectedProof: Uint8Array | null = null
     let hasEnded = false
     /**
-     * Frames on the other channels that arrived before the peer's `accept`. There is no ordering
-     * between channels.
+     * Frames on the other channels that arrived before the peer's `accept`. They can overtake it,
+     * because there is no ordering between channels.
      */
     const early: { readonly channel: ByteChannel; readonly frame: Uint8Array }[] = []
     let earlyBytes = 0
@@ -133,8 +133,8 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
     const prove = (): void => {
       if (secret === undefined || binding === null || peerNonce === null || hasEnded) return
       const terms = [binding, { mine: secret.nonce, theirs: peerNonce }] as const
-      // A correct peer sends its hello only after receiving our proof, so both proofs are computed
-      // by then.
+      // Compute our proof and the one that we expect from the peer. The peer's hello cannot arrive
+      // in the meantime, because a correct peer sends it only after receiving our proof.
       Promise.all([linkProof(secret.key, 'us', ...terms), linkProof(secret.key, 'them', ...terms)]).then(
         ([mac, theirs]) => {
           if (hasEnded) return
@@ -225,7 +225,8 @@ export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLin
       fail(new KeeperError('ConnectionLoss', `closed before the handshake ended: ${reason}`))
     for (const channel of others) {
       channel.onclose = control.onclose
-      // The peer may use these channels once it has our `accept`, which we send after its hello.
+      // The peer may send on these channels once it has our `accept`, which we send when its hello
+      // arrives. So frames after its hello are buffered, and a frame before it is an error.
       channel.onframe = (frame) => {
         earlyBytes += frame.length
         if (peer !== null && earlyBytes <= LIMITS.linkBufferedBytesMax) return void early.push({ channel, frame })

@@ -16,9 +16,9 @@ interface Pulled {
 
 /**
  * Sends to a set of peers with backpressure: a message is pulled from the source only when its link
- * has space. So little data is in flight, and the source can still reorder pending messages.
- * Messages that are sent together share frames, the size-limited units of a link. Used to relay the
- * messages that applications send between pages.
+ * has space. This keeps the data in flight small, and lets the source reorder the messages that are
+ * still pending. Messages that are sent together share frames, the size-limited units of a link.
+ * Used to relay the messages that applications send between pages.
  */
 export class PulledLinks<P> {
   readonly #bytesMax: number

@@ -77,8 +77,8 @@ export class Preparer {
     const refused = (code: number): Txn => ({ session, cxid, origin, time, repliesRead: null, body: refusal(code) })
     if (packet === null) return refused(ERROR_CODES.MarshallingError)
     const known = this.#overlay.session(session)
-    // Neither error is stored as the reply to this request (`repliesRead` is null), because the
-    // client may resend it over the right connection.
+    // The next two errors are not stored as the reply to this request (`refused` sets `repliesRead`
+    // to null), because the client may resend it over the session's current connection.
     if (known === undefined) return refused(ERROR_CODES.SessionExpired)
     if (known.origin !== origin) return refused(ERROR_CODES.SessionMoved)
     const repliesRead = known.numberingId === 0 ? null : request.repliesRead
@@ -103,15 +103,17 @@ export class Preparer {
   }
 
   /**
-   * Detects a resent request by its number. Returns `again` if its reply is stored or pending.
-   * Returns `forgotten` if it may have been executed but its reply was evicted, so that it must not
-   * be executed now.
+   * Detects a resent request by its number. Returns `no` for a new request, and `again` if its
+   * reply is stored or its txn is not applied yet. Returns `forgotten` if it may have been executed
+   * but its reply was evicted, so that it must not be executed now.
    */
   #askedBefore({ id, numberingId }: Session, number: number): 'no' | 'again' | 'forgotten' {
     const { pendingNumbers } = this.#overlay
     if (pendingNumbers.has(id, number)) return 'again'
     const replies = this.#state.sessions.replies(id)
-    // Comparing the numbering's id is not enough, because a client may return to an earlier id.
+    // Replies of an earlier numbering do not count. `isRenumbered` covers a client that has
+    // switched to another numbering and back, in txns that are not applied yet: the ids are then
+    // equal.
     if (replies?.numberingId !== numberingId || pendingNumbers.isRenumbered(id)) return 'no'
     if (replies.get(number) !== undefined) return 'again'
     return isAfter(number, replies.forgotten) ? 'no' : 'forgotten'
@@ -197,7 +199,10 @@ export class Preparer {
     }
   }
 
-  /** Prepares the end of a session. Its later requests are rejected, so they can create nothing. */
+  /**
+   * Prepares the end of a session. The session leaves the overlay now, so that its later requests
+   * are rejected and cannot create more ephemeral nodes.
+   */
   #closeSession(zxid: Zxid, session: SessionId): TxnBody {
     const paths = this.#overlay.ephemeralsOf(session)
     for (const path of paths) noteRemoval(this.#overlay, zxid, path)

@@ -22,13 +22,16 @@ export interface Session {
 }
 
 /**
- * The replicated sessions. ZooKeeper: sessionsWithTimeouts; here a password is random, not derived
- * from the id.
+ * The replicated sessions, like ZooKeeper's sessionsWithTimeouts. Unlike there, passwords are
+ * stored too, because they are random and not derived from the session id.
  */
 export class SessionTable {
   readonly #sessions = new Map<SessionId, Session>()
   readonly #replies = new Map<SessionId, Replies>()
-  /** The hash of the whole replicated state. Each session is added to it, and subtracted again. */
+  /**
+   * The hash of the whole replicated state, which is a sum of hashes. A session's hash is added
+   * when the session enters the table, and subtracted when it leaves.
+   */
   readonly #digest: Digest
 
   constructor(digest: Digest) {

@@ -52,9 +52,10 @@ export class Children {
 }
 
 /**
- * One version of a node; the tree is copy-on-write while a snapshot reads it (see FrozenTree). Only
- * ZnodeTree changes a version, and only if no snapshot shares it. (But RecentData may replace
- * `data` by an equal copy at any time.)
+ * One version of a node. The tree is copy-on-write while a snapshot is being read from it (see
+ * FrozenTree), so a node can have an old version for the snapshot and a current one. Only ZnodeTree
+ * changes a version, and only if no snapshot shares it. The one exception is RecentData, which may
+ * replace `data` by a copy with the same bytes at any time.
  */
 export class Znode implements ZnodeFields {
   readonly path: string
@@ -69,7 +70,10 @@ export class Znode implements ZnodeFields {
   version: number
   creates: number
   aversion: number
-  /** Shared by all versions of the node; it describes the newest one. */
+  /**
+   * Null if the node has no `Children` object yet. All versions of the node share that object, so
+   * it always lists the current children, even in an old version.
+   */
   children: Children | null = null
   /** The `children` of the node's parent, which include this node. Null for the root. */
   siblings: Children | null = null
@@ -101,7 +105,10 @@ export class Znode implements ZnodeFields {
     this.era = era
   }
 
-  /** A copy that may be changed in this era. */
+  /**
+   * Returns a new version of the node, which no snapshot shares, so it may be changed. `era` is the
+   * tree's current era.
+   */
   copyForEra(era: number): Znode {
     const next = new Znode(this, this.serial, era)
     next.children = this.children
@@ -113,7 +120,10 @@ export class Znode implements ZnodeFields {
     return next
   }
 
-  /** Recomputes both cached hashes: of the fields that rarely change, and of the data. */
+  /**
+   * Recomputes both cached hashes. "Root" means the first of them, which covers the fields that
+   * rarely change, and not the root of the tree.
+   */
   hashRoot(): void {
     hash.begin().text(this.path)
     for (const entry of this.acl) hash.text(entry.scheme).text(entry.id).int(entry.perms)

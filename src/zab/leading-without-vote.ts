@@ -1,11 +1,14 @@
 /**
- * How a page gives up the lead while the only voter is the *witness*: a replica whose log is at a
- * signaling server, and which the leading page runs. There is no voter to hand over to. So the
- * leader waits until the witness has the whole log, and steps down. Its host then stops the
- * witness. Another page starts it, and fetches from it any entries that it lacks.
+ * How a page gives up leadership while the *witness* is the only voter. The witness is a replica
+ * whose log is stored at a signaling server, and whose code runs in the leading page. The page's
+ * own replica then leads without having a vote.
  *
- * The *host* is the code that does all I/O, and carries out `orders`. `votesAtServer` is true if
- * the witness is the only voter.
+ * Normally a leader hands over to another voter, but the witness cannot lead. So the leader waits
+ * until the witness has the whole log, and steps down. Its page then stops running the witness.
+ * Another page starts the witness again, and fetches from it the entries that its own log lacks.
+ *
+ * `orders` collects commands for the code that does the I/O, and `mark` only counts an event for
+ * diagnostics. `votesAtServer` is true if the witness is the only voter.
  */
 import { HAND_OVER_MS } from '../base/closing-timeouts.ts'
 import type { ReplicaId } from '../base/ids.ts'
@@ -21,8 +24,8 @@ const PAUSE = 60_000
 
 /**
  * Handles a request to step down. Returns false, and does nothing, unless this replica leads with
- * the witness as the only voter. It steps down only if another page could take over, or if `closes`
- * is set because it is shutting down.
+ * the witness as the only voter. Otherwise it returns true, even if the replica keeps leading. The
+ * replica steps down only if another page could take over, or if it is shutting down (`closes`).
  */
 export function leaveWitness(peer: Peer, closes: boolean, orders: Order[]): boolean {
   const { role } = peer
@@ -52,8 +55,9 @@ export function giveWay(peer: Peer, role: Leading, orders: Order[]): void {
 }
 
 /**
- * True if a page that `fits` follows this leader and could lead next. It must be synchronized and
- * not closing, and not be `adopted`: the replica of a dead tab, which another tab runs.
+ * True if another page could lead next. Its replica must follow this leader, be synchronized, not
+ * be closing, and pass the test `fits`. An `adopted` replica, which one tab runs on behalf of a
+ * dead tab, does not count.
  */
 const hasOtherPage = (peer: Peer, role: Leading, fits: (id: ReplicaId) => boolean): boolean =>
   [...role.learners.values()].some(

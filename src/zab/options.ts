@@ -29,8 +29,9 @@ export interface PeerOptions extends Pick<PeerAbout, 'browser' | 'format' | 'ado
    */
   readonly incarnation?: number
   /**
-   * When a page with the only vote closes, the vote stays in this browser or goes to a server. By
-   * default a page of another browser may inherit it.
+   * If true, the only vote stays in this browser when its page closes, or goes to a gateway (a
+   * replica in Node). It never goes to a witness. By default, a page of another browser may inherit
+   * it.
    */
   readonly keepVote?: boolean
   /**
@@ -38,15 +39,21 @@ export interface PeerOptions extends Pick<PeerAbout, 'browser' | 'format' | 'ado
    * leads, and no replica follows it.
    */
   readonly witness?: boolean
-  /** How many voters the leader aims at when it chooses them: 1, 3 or 5. */
+  /** The number of voters that the leader tries to have: 1, 3 or 5. */
   readonly voters: number
   readonly timing: Timing
   readonly proposalsInFlightMax: number
   readonly batchBytesMax: number
   readonly historyEntriesMax: number
-  /** How many observers may follow this replica; base/limits.ts names the exceptions. */
+  /**
+   * How many observers may follow this replica directly while it leads. It accepts more in some
+   * cases, for example if no other replica has capacity (see base/sizes.ts).
+   */
   readonly observersMax: number
-  /** The limit on observers while this replica is itself a learner. Defaults to `observersMax`. */
+  /**
+   * How many observers may follow this replica while it does not lead, and relays the leader's
+   * writes to them. Defaults to `observersMax`.
+   */
   readonly relayedMax?: number
   /** Seeds the state machine's random number generator, its only source of randomness. */
   readonly seed: number
@@ -58,11 +65,17 @@ export interface PeerOptions extends Pick<PeerAbout, 'browser' | 'format' | 'ado
 export interface PeerStart {
   readonly acceptedEpoch: number
   readonly currentEpoch: number
-  /** The zxid of the snapshot. `baseConfig` is the configuration there, and `entries` follow it. */
+  /**
+   * The zxid of the snapshot. `baseConfig` is the configuration of voters at that zxid, and
+   * `entries` are the log entries after it.
+   */
   readonly base: Zxid
   readonly baseConfig: Entry | null
   readonly entries: readonly Entry[]
-  /** The stored record of what other voters have promised and acknowledged. */
+  /**
+   * What other voters have promised and acknowledged. It is stored so that this replica can detect
+   * that one of them has lost data.
+   */
   readonly memory: readonly PeerProgress[]
   /** True if this replica has lost durable state, so that it must not vote yet. */
   readonly demoted: boolean

@@ -26,8 +26,8 @@ interface PartHead {
 
 /**
  * Encodes a value. Returns a promise if the value contains Blobs, whose content must be read first;
- * other bytes are copied synchronously. Throws TooLarge, or BadArguments with a message that names
- * what cannot be sent.
+ * other bytes are copied synchronously. Throws TooLarge above `limit` bytes, or BadArguments if a
+ * part of the value cannot be sent. `argument` is the value's name in those errors.
  */
 export function encodeValue(argument: string, value: unknown, limit: number): Uint8Array | Promise<Uint8Array> {
   const parts: Binary[] = []
@@ -60,8 +60,9 @@ export function decodeValue(content: Uint8Array): unknown {
 }
 
 /**
- * ASCII texts up to this length, which most messages are, are converted by hand. In a thread that
- * has just woken up, the browser's own encoder takes ten times as long for them.
+ * ASCII texts up to this length are converted to and from bytes by a simple loop. Most messages are
+ * that short, and in a thread that has just woken up, the browser's own encoder takes ten times as
+ * long for them.
  */
 const SHORT = 256
 

@@ -12,13 +12,15 @@ const ANSWER_MAX = 5000
 const NO_ANSWER = 'The page that serves this one could not load its code for files: reload that page.'
 
 /**
- * The file store of a thin client (a page without a replica). It stores nothing itself: it forwards
- * each call to the member that serves the page, and retries at the next member after a disconnect.
+ * The file store of a thin client (a page without a replica). It stores nothing itself, but
+ * forwards each call to the member that serves the page. After a disconnect, it retries the call
+ * when the page has connected to a member again.
  */
 export class ThinClientFiles implements FileKeeper {
   readonly #clock: Clock
   /**
-   * Resolves with the file store of the connected member or, while there is none, of the next one.
+   * Resolves with the file store of the connected member. While no member is connected, it stays
+   * pending until one is.
    */
   #present: Promise<FileKeeper>
   /** Resolves the pending `#present`. */
@@ -42,7 +44,8 @@ export class ThinClientFiles implements FileKeeper {
     try {
       return await this.#ask((files) => files.copy(ref, options), options.signal)
     } catch (error) {
-      // The client has failed over to a member of the previous release, which lacks the file.
+      // StorageFailed here means that the page has reconnected to a member of the previous release,
+      // which lacks the file. Report the file as missing.
       throw hasCode(error, 'StorageFailed') ? new KeeperError('NoNode', error.message) : error
     }
   }
@@ -52,7 +55,7 @@ export class ThinClientFiles implements FileKeeper {
   }
 
   has(ref: FileRef): Promise<boolean> {
-    // A member of the previous release does not know this call.
+    // A member of the previous release rejects this call as unknown. Any error counts as false.
     return this.#ask((files) => files.has(ref), undefined).catch(() => false)
   }
 
@@ -104,7 +107,8 @@ export class ThinClientFiles implements FileKeeper {
           cancelTimeout()
           resolve(files)
         },
-        // The transfer between this page and the member counts as half of the total progress.
+        // The file first travels to the member, and then from there to this page. This second
+        // transfer counts as the second half of the progress.
         arriving: ({ tag }, done, total) =>
           receive({ kind: 'progress', tag, progress: { done: total + done, total: 2 * total } }),
         lost: ({ tag }) => receive(unreadable(tag)),

@@ -50,7 +50,8 @@ const NO_PATH: Notice = {
 
 /**
  * Implements `workFor`: starts a guest, which runs tasks for an ensemble without being a member.
- * Resolves when a member has accepted it.
+ * `link` is the invitation URL, and `given` the handlers or their module. Resolves when a member
+ * has accepted the guest.
  */
 export async function startGuest(link: string | URL, given: unknown, options: WorkForOptions = {}): Promise<Guest> {
   const { slots = 1, onNotice = ({ message }: Notice) => warn(message), ...own } = checkOptions(options, WORK_FOR)
@@ -91,7 +92,8 @@ export async function startGuest(link: string | URL, given: unknown, options: Wo
     const handlers = pool === null ? handlersOf(given) : new Map(pool.names.map((name) => [name, pool.handler(name)]))
     const guest = new GuestPage(connector, { handlers, pool, slots, device }, { until, signal, tell, told })
     void guest.ended.then(media.end)
-    // The result is undefined if a member accepts the guest before it ends.
+    // `reason` is undefined if a member has accepted the guest. Otherwise it is the reason why the
+    // guest ended first.
     const reason = await Promise.race([guest.ended, guest.served])
     if (reason === 'closed') throw abortedBySignal(signal)
     if (reason !== undefined) throw new KeeperError('NoAuth', `This link is ${reason}: ask for a new one.`)
@@ -113,8 +115,8 @@ interface GuestTerms {
 }
 
 /**
- * A running guest. It connects to a member that serves its link, runs the tasks from there, and
- * reconnects with backoff.
+ * A running guest. It connects to a member that accepts its invitation link, runs the tasks that
+ * this member sends, and reconnects with backoff.
  */
 class GuestPage implements Guest {
   done = 0

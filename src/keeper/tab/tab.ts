@@ -62,8 +62,8 @@ export class Tab implements Backend {
    */
   onrestart: ((why: KeeperError) => void) | null = null
   /**
-   * Set when the page is left or the replica must restart. It resolves when another worker may take
-   * over the replica.
+   * Null until the user navigates away from the page, or the replica must restart. Then it is a
+   * promise that resolves when another worker may take over the replica.
    */
   left: Promise<void> | null = null
   readonly #host: WorkerHost
@@ -74,8 +74,10 @@ export class Tab implements Backend {
   readonly #listener: TabListener
   readonly #member: Member
   /**
-   * Uses the vote of a signaling server that stores the log, and explains waits for it. Its
-   * `expectOthers` records that other devices are expected, so that this server may get the vote.
+   * A signaling server that stores the log can count as a voter. This object tracks the page's
+   * attempts to use that vote, and emits notices while the page waits for it. Calling
+   * `vote.expectOthers` records that other devices are expected, which allows the vote to move from
+   * this browser to the server.
    */
   readonly #vote: PageVote | undefined
   /** Aborts when the tab has ended. */
@@ -153,8 +155,8 @@ export class Tab implements Backend {
   }
 
   /**
-   * The notice for a long wait. A replica that is not `looking` has found a leader, and is catching
-   * up.
+   * The notice that explains why the page still has no session after a long wait. If the replica is
+   * not `looking`, it has found a leader and is catching up.
    */
   get lateNotice(): Backend['lateNotice'] {
     const yet = `No session with the ensemble "${this.#options.ensemble}" yet: `
@@ -237,8 +239,8 @@ export class Tab implements Backend {
     // Encrypt the `sessionEnded` signal in advance, because `pagehide` must send it synchronously.
     await Promise.all([session.held, this.#member.mesh.prepare({ kind: 'sessionEnded', session: id })])
     if (this.#why !== null) return session.release()
-    // Record the session in localStorage, so that the next page can end it after a crash, and
-    // delete the records of the sessions that this replica has ended in that way.
+    // Record the session in localStorage, so that a later page can end it if this one crashes. Also
+    // delete such records of earlier pages, whose sessions this replica has ended at its start.
     session.note()
     forgetSessions(this.started.endedSessions)
     this.#member.mesh.tell({ kind: 'sessionOpened', session: id })
@@ -289,7 +291,10 @@ export class Tab implements Backend {
     this.#end(new KeeperError('Closed', 'The keeper was closed.'))
   }
 
-  /** Releases the session's lock, which a tab keeps holding after `onrestart`. Idempotent. */
+  /**
+   * Releases the session's lock. This is needed after `onrestart`, because the tab then ends
+   * without releasing it. Idempotent.
+   */
   releaseSession(): void {
     this.#session?.release()
   }
@@ -336,12 +341,14 @@ export class Tab implements Backend {
       // This document and its worker are about to be destroyed. Suppress the close events, which
       // could only cause errors that nobody can handle any more.
       for (const pipe of this.#pipes) pipe.onclose = null
-      // Busy-wait while the worker sends its vote. The browser kills the worker and its connections
-      // soon after this handler returns, and an unloading page cannot wait in any other way.
+      // Busy-wait while the worker sends its goodbye. The browser kills the worker and its
+      // connections soon after this handler returns, and an unloading page cannot wait in any other
+      // way.
       if (this.#givesVoteAway()) while (performance.now() - began < PAGEHIDE_HOLD_MS);
       return
     }
-    // Browsers do not cache a page that has connections. `freeze` is the last chance to close them.
+    // Browsers do not put a page with open connections into the back/forward cache. So close them
+    // once the goodbye is sent, or at the latest on `freeze`.
     void sent.then(() => this.#member.close())
     document.addEventListener('freeze', () => this.#member.close(), { once: true })
     if (returns) this.onleave?.(this.#hasSibling)
@@ -349,9 +356,9 @@ export class Tab implements Backend {
   }
 
   /**
-   * True if the worker is about to send this replica's vote to a member in another browser (the
-   * *heir*). That needs a link that was transferred to the worker: if the page relays the link, the
-   * worker cannot send anything now.
+   * True if a member in another browser needs this replica's goodbye, for example to inherit its
+   * vote, and the worker can send it during `pagehide`. For that, the worker must own the link's
+   * channels. If the page relays the link's traffic, nothing is sent while the page is busy.
    */
   #givesVoteAway(): boolean {
     const heir = this.#state.now?.heirElsewhere ?? null
@@ -431,8 +438,8 @@ export class Tab implements Backend {
   }
 
   /**
-   * Loads the code for thin clients, and starts serving them. They keep asking until a member
-   * answers, so the delay does no harm.
+   * Loads the code for thin clients, and starts serving them. The time for loading does no harm,
+   * because thin clients keep asking until a member answers.
    */
   async #serveThinClients(): Promise<void> {
     if (this.#thinClients !== null || this.#loadsThinClients) return

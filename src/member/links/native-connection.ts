@@ -28,7 +28,10 @@ interface NativeConnection {
   onStateChange(listener: (state: string) => void): void
 }
 
-/** The final states. A `disconnected` connection may recover in a browser, but never does here. */
+/**
+ * The states in which a connection has ended. In a browser, a `disconnected` connection may
+ * recover, but with node-datachannel it never does.
+ */
 const OVER: ReadonlySet<string> = new Set(['disconnected', 'failed', 'closed'])
 
 /**
@@ -52,7 +55,8 @@ export const nativeConnectionsBy =
     }
     /**
      * The data channels that the other side's simple-peer creates for itself. They are unused, but
-     * an unreferenced channel is closed, and simple-peer then considers the connection lost.
+     * must stay referenced: a garbage-collected channel is closed, and simple-peer then considers
+     * the connection lost.
      */
     const held: object[] = []
     /**

@@ -33,7 +33,7 @@ export interface ConnectionReport {
 const ANSWER_BYTES_MAX = 4 * 1024 * 1024
 /**
  * The bytes of postponed requests above which the gateway stops reading from the socket. This is
- * enough for an hour of pings.
+ * enough for an hour of pings, so a client that only pings meanwhile keeps its session.
  */
 const POSTPONED_BYTES_MAX = 64 * 1024
 
@@ -166,7 +166,9 @@ export class CountedPipe implements ClientPipe {
     this.#flow()
   }
 
-  /** Pauses or resumes the socket, according to the outstanding and the postponed requests. */
+  /**
+   * Pauses the socket if too many requests are outstanding or postponed, and resumes it otherwise.
+   */
   #flow(): void {
     if (this.#paused || this.#postponedBytes > POSTPONED_BYTES_MAX) this.#tcp.pause()
     else this.#tcp.resume()

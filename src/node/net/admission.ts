@@ -79,8 +79,9 @@ export function admission(terms: {
   const origins = terms.origins === undefined ? null : new Set(terms.origins.map((one) => one.replace(/\/$/, '')))
   const wanted = terms.token === undefined ? null : digest(terms.token)
   return ({ headers, url }) => {
-    // A browser always sends the origin, and scripts cannot change it. Requests without an origin
-    // pass, because other programs could send an allowed origin anyway.
+    // The origin check only restricts web pages: a browser always sends the origin, and scripts
+    // cannot change it. A request without an origin passes, because it comes from another kind of
+    // program, which could just as well forge an allowed origin.
     if (origins !== null && headers.origin !== undefined && !origins.has(headers.origin)) return '403 Forbidden'
     if (wanted === null) return null
     const given = tokens(url ?? '/', headers['sec-websocket-protocol'])
@@ -91,6 +92,10 @@ export function admission(terms: {
 
 const isTexts = (given: unknown): boolean => Array.isArray(given) && given.every((one) => typeof one === 'string')
 
+/**
+ * Returns the tokens in a request's query string and WebSocket subprotocols, or null if its URL is
+ * malformed.
+ */
 function tokens(url: string, protocols: string | undefined): string[] | null {
   if (!URL.canParse(url, 'http://proxy')) return null
   const inUrl = new URL(url, 'http://proxy').searchParams.getAll('token')

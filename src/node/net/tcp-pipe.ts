@@ -41,7 +41,10 @@ export interface ConnectOptions {
   readonly timeout?: number
 }
 
-/** The known options, each with the wrong names for which a warning suggests it. */
+/**
+ * The valid options. Each lists names that callers may use by mistake, for a "did you mean"
+ * warning.
+ */
 const CONNECT: WrongNames<ConnectOptions> = { timeout: 'connectTimeout ms' }
 
 /** Settings of a TCP pipe. */
@@ -82,7 +85,10 @@ export class TcpPipe implements FramePipe {
   /** The received part of an incomplete packet. */
   #rest: Buffer[] = []
   #restBytes = 0
-  /** `#rest` can hold a whole packet only once it has this many bytes. */
+  /**
+   * How many bytes `#rest` must have before it is parsed again: the 4 of a length prefix, or the
+   * size of the whole packet once that is known.
+   */
   #needed = 4
   #closed = false
 

@@ -48,7 +48,7 @@ const watching = (context: ShellContext, flags: Flags) =>
 const show = (context: ShellContext, lines: readonly string[]): void =>
   lines.forEach((line) => void context.print(line))
 
-/** Warns that -s has no effect together with -R, as is the case in zkCli. */
+/** Warns if -s is combined with -R. As in zkCli, -s then has no effect. */
 function warnOfStats({ notice }: ShellContext, flags: Flags): void {
   if (flags['s'] === true) notice?.('-s shows nothing with -R')
 }

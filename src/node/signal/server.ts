@@ -25,8 +25,9 @@ export interface AttachedSignal {
    */
   readonly ready: Promise<void>
   /**
-   * The milliseconds left until pages may create ensembles, or 0 if they may now. After a start
-   * without stored records, the server first waits for members to report the ensembles that exist.
+   * The milliseconds left until pages may create ensembles, or 0 if they may now. A server that
+   * starts without a stored list of ensembles first waits for members to report the ones that
+   * exist, so that none is created twice.
    */
   readonly pause: number
   /**
@@ -188,8 +189,9 @@ export class SignalServer {
   async close(): Promise<void> {
     const closed = new Promise((resolve) => this.#http.close(resolve))
     this.#attached.close()
-    // Without listeners, Node treats upgrades as ordinary requests. A socket that it handed to an
-    // upgrade listener would keep `closed` waiting.
+    // Remove the upgrade listeners, so that Node treats late upgrades as ordinary requests.
+    // `closeAllConnections` does not close a socket that was handed to an upgrade listener, so such
+    // a socket would keep `closed` waiting.
     this.#http.removeAllListeners('upgrade')
     const cut = setTimeout(() => this.#http.closeAllConnections(), 500)
     await Promise.all([closed, this.#attached.closed])

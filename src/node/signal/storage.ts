@@ -69,8 +69,8 @@ export class SignalStorage {
       throw error instanceof KeeperError ? error : storageFailed(`the store cannot be read: ${reasonOf(error)}`, error)
     }
     this.#stores = stores
-    // Members report their ensembles, so that none is created twice. Write the reports that arrived
-    // before the store was open. The periodic check retries on failure.
+    // Members report which ensembles exist, so that no ensemble is created twice. Write the reports
+    // that arrived before the store was open. If that fails, the loop in `#run` retries.
     await this.#hub.bootstrap.flush().catch(() => undefined)
     if (firstStart && stores.logs !== null && !stores.isNew)
       this.#notice(
@@ -106,8 +106,8 @@ export class SignalStorage {
     const hub = this.#hub
     const stores = this.#stores as ServerStores
     const isFolder = keep !== undefined && !isPostgresUrl(keep)
-    // Only this process can open the folder, so it serves the commands `list`, `delete` and
-    // `backup` on a local port.
+    // A folder can be open in only one process. So the commands `list`, `delete` and `backup`
+    // cannot open it now, and this process serves them on a local port.
     const stopAdmin = isFolder ? await serveAdmin(keep, localAdmin(hub, stores), this.#notice) : null
     // Errors are ignored here: a store reports its own failure, and the work is repeated.
     const repeat = async (work: () => Promise<unknown>): Promise<void> => {

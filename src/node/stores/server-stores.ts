@@ -37,8 +37,8 @@ const PLACE = 'place'
 const FILL_BYTES = 4 * 1024 * 1024
 
 /**
- * True for a key of the `marks` store: a record of an ensemble, or WHOLE, the flag that these
- * records are complete.
+ * True if the key belongs in the `marks` store. It is then either the record that an ensemble
+ * exists, or WHOLE, the flag that all existing ensembles have such a record.
  */
 const isMark = (key: string): boolean => key === WHOLE || (key >= MARKS.gte && key < MARKS.lt)
 
@@ -56,8 +56,9 @@ export function isTransient(error: unknown): boolean {
  * Opens and owns the two stores of a signaling server. `logs` holds the encrypted logs of the
  * ensembles. `marks` records which ensembles exist, so that none is created twice.
  *
- * A `keep` folder has a LevelDB database for each: `logs`, and `founded` for the marks unless
- * `data` names another location. PostgreSQL has both in one table.
+ * If `keep` is a folder, each store is a LevelDB database in a subfolder: `logs` and `founded`. The
+ * option `data` puts the marks in another folder. If `keep` is a PostgreSQL URL, both stores share
+ * one table.
  */
 export class ServerStores implements HubStores {
   marks: Store = new MemoryStore()
@@ -117,18 +118,20 @@ export class ServerStores implements HubStores {
 
   /**
    * Writes a backup into empty stores. The log store is marked as initialized last, so a server
-   * refuses to start from an interrupted backup.
+   * refuses to start if this was interrupted.
    */
   async fill(entries: AsyncIterable<StoreEntry>): Promise<void> {
     const logs = this.logs as NodeStore
     const write = async (store: Store, changes: Map<string, Uint8Array>): Promise<void> => {
-      // This swap leaves MADE absent. It is only a way to write `changes` in one transaction.
+      // This compare-and-swap does not change the key MADE. It only serves to write `changes` in
+      // one transaction.
       await store.swap({ key: MADE, expected: null, value: null, changes })
       changes.clear()
     }
     const [ofLogs, ofMarks] = [new Map<string, Uint8Array>(), new Map<string, Uint8Array>()]
     let bytes = 0
-    // This value matches no folder, so a server that starts from the backup reports it as a copy.
+    // Store a PLACE that matches no folder, so that a server which starts from the backup detects
+    // that it runs on a copy.
     if (logs instanceof FolderStore) ofLogs.set(PLACE, new Uint8Array(1))
     for await (const [key, value] of entries) {
       ;(isMark(key) ? ofMarks : ofLogs).set(key, value)

@@ -80,8 +80,8 @@ export class Service implements ReplicaService {
     return this.#run(options, claim, ended)
   }
 
-  // No `await` may precede `add`: it must set the handlers in this task, because frames may arrive
-  // before the next one.
+  // No `await` may precede `add`. It must set the channels' handlers in the current event loop
+  // task, or frames that arrive before then would be lost.
   async addLink(peer: ReplicaId, attempt: number, ends: LinkChannels): Promise<void> {
     this.#running.linkAcceptor.add(peer, attempt, ends)
   }
@@ -213,9 +213,10 @@ export class Service implements ReplicaService {
     siblings.stop()
     relay.close()
     const id = session === null ? null : sessionFromHex(session)
-    // A page that may be restored from the back/forward cache should keep its session. But another
-    // page of this browser would see the session's lock free, and close it as after a crash. In
-    // that case it is better to close it gracefully, so that its tasks do not count as crashed.
+    // End the session if the page will not return. A page that may be restored from the
+    // back/forward cache keeps its session, unless another page of this browser (a *sibling*) is
+    // open. The sibling would see the session's lock free, and end the session as after a crash.
+    // Ending it gracefully here is better, because its tasks then do not count as crashed.
     if (id !== null && (hasSibling(replica, browser) || !returns)) deadSessions.add(id, 'said goodbye')
     replica.leave()
     if (!returns) return
@@ -246,15 +247,16 @@ export class Service implements ReplicaService {
   }
 
   /**
-   * Creates the replica and its helpers, and starts them. `former` lists the sessions of this
-   * browser's earlier pages that are gone.
+   * Creates the replica and its helpers, and starts them. `former` lists the sessions of earlier
+   * pages of this browser. Those pages are gone, so this replica ends their sessions.
    */
   #run(
     options: StartOptions,
     claim: Awaited<ReturnType<Parts['claim']>>,
     former: Awaited<ReturnType<typeof abandonedSessions>>,
   ): Started {
-    // No closure may capture `claim` itself, because it references the whole recovered log.
+    // No closure may capture `claim` itself, because that would keep the whole recovered log in
+    // memory.
     const { recovered, browser, lock, closed, release, discard } = claim
     const { ensemble, replica: self, incarnation } = recovered
     const platform = this.#parts.platform()
@@ -292,8 +294,8 @@ export class Service implements ReplicaService {
           return
         }
         replica.peerGone(holder.replica, 'died')
-        // The event names the incarnation (the run of that replica). A page that receives it late,
-        // as after being frozen, may already be linked to the next incarnation, which is alive.
+        // Report which incarnation (which run of that replica) has died. If the page was frozen, it
+        // gets this event late, and may by then be linked to a newer incarnation that is alive.
         const incarnation = linkAcceptor.incarnationOf(holder.replica)
         if (incarnation !== undefined) this.#post({ kind: 'lockFreed', peer: holder.replica, incarnation })
       },
@@ -437,7 +439,8 @@ export class Service implements ReplicaService {
   }
 
   /**
-   * Errors are ignored: if the browser refuses to list its locks, other failure detectors remain.
+   * Checks now which Web Locks the other tabs of this browser hold. Errors are ignored: if the
+   * browser refuses to list its locks, dead tabs are still detected in other ways.
    */
   #watchSiblings(siblings: SiblingWatcher): void {
     siblings.look().catch(() => undefined)

@@ -40,8 +40,9 @@ export interface OpenedLog {
   /** A fingerprint of the page's browser, by which pages learn that other browsers use the log. */
   readonly browser: string | null
   /**
-   * The id of the succeeding log. A page must know it to read the log of a retired topic, whose
-   * secret was changed.
+   * The id of the log that has replaced this one. When an ensemble's secret is changed, it moves to
+   * a new topic and log, and the old topic is *retired*. Only a page that knows this id may then
+   * read the old log.
    */
   readonly next?: string
 }
@@ -49,9 +50,15 @@ export interface OpenedLog {
 export interface LogConnectionParts {
   readonly bytesPerSecond: number
   readonly access: Access
-  /** True if an earlier process has already sent the first message, `kept`, on this connection. */
+  /**
+   * True if this process has taken over the open connection from an earlier process, which has
+   * already sent the first message, `kept`.
+   */
   readonly isResumed: boolean
-  /** Resolves with false if the log's topic is retired for this page. */
+  /**
+   * Resolves with false if the page must be refused, because the topic is retired and the page does
+   * not know its `next`.
+   */
   readonly admits?: () => Promise<boolean>
 }
 
@@ -60,10 +67,11 @@ export interface LogConnectionParts {
  * encrypted blocks. Each block starts with the tag (the last 16 bytes) of the previous one. This
  * class parses the page's binary requests, and passes them to the LogStore.
  *
- * It first sends a summary of the log (`kept`). Then it replies with `stored` to an append, `holds`
- * to a request for the exclusive write lease, `read` after the blocks of a read, and `upload` to
- * each step of a snapshot upload. Replies of one type keep the order of the requests. After
- * `refused` it closes the connection.
+ * Its own messages are JSON, except for the blocks of a read. The first one, `kept`, is a summary
+ * of the log. After that, `stored` answers an append, `holds` answers a request for the exclusive
+ * write lease, `read` follows the blocks of a read, and `upload` answers each step of a snapshot
+ * upload. Replies of one type keep the order of the requests. After `refused`, it closes the
+ * connection.
  */
 export class LogConnection implements BinaryReceiver, LogUser {
   readonly #logs: LogStore
@@ -159,8 +167,8 @@ export class LogConnection implements BinaryReceiver, LogUser {
     const id = ensemble === null ? await logs.newest(topic) : `${topic}/${ensemble}`
     if (id !== null) await logs.use(id, this)
     this.#id = id
-    // After a resume it is unknown which state of the log the page has seen, so it must reconnect
-    // to read.
+    // If the connection was taken over from an earlier process, it is unknown which state of the
+    // log the page has seen. So the page must reconnect before it can read.
     this.isStale = isResumed
     const store = logs.id ?? undefined
     if (!isResumed) this.#say({ type: 'kept', ensemble: this.#ensemble, ...logs.summary(id, this), store })
@@ -186,8 +194,8 @@ export class LogConnection implements BinaryReceiver, LogUser {
   }
 
   /**
-   * Sends upload replies in request order, although a refusal is known before earlier blocks are
-   * durable.
+   * Sends the replies to upload requests in the order of the requests. Otherwise a refusal, which
+   * is known immediately, would overtake the replies that wait for the disk.
    */
   #answerUpload(id: string, progress: Promise<UploadProgress>): void {
     this.#uploadAnswered = this.#uploadAnswered.then(async () => {

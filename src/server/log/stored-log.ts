@@ -4,8 +4,9 @@
  * atomic batch.
  *
  * A log is a chain of numbered blocks: a snapshot, followed by records of one or more blocks. Each
- * block starts with the tag (the last 16 bytes) of the previous one. A new snapshot is either
- * appended like a record, or uploaded beside the log while appends continue.
+ * block starts with the tag (the last 16 bytes) of the previous one. A page writes a new snapshot
+ * in one of two ways. It *appends* it like a record, or it *uploads* it under separate keys while
+ * records are still being appended.
  */
 import { toHex } from '../../base/bytes.ts'
 import { TAG_BYTES } from '../../base/server-log-protocol.ts'
@@ -29,11 +30,14 @@ export interface StoredLog {
   /** When the last block arrived, in milliseconds since 1970. */
   heard: number
   /**
-   * The fingerprints of browsers that have written or read the log. Two are enough to tell any
-   * browser that it is not the only one.
+   * The fingerprints of up to two browsers that have written or read the log. They only serve to
+   * tell a browser whether another one uses the log, and two are enough for that.
    */
   browsers?: readonly string[]
-  /** The day of server uptime (see UptimeDays) on which a page last used the log, if any. */
+  /**
+   * The day on which a page last used the log, if any. It counts only the days on which the server
+   * was running (see UptimeDays).
+   */
   day?: number
   /** The blocks before this number are an uploaded snapshot, stored under `snapshotKey`. */
   boundary?: number | undefined
@@ -44,8 +48,9 @@ export interface StoredLog {
   /** A snapshot upload in progress. It becomes part of the log with its last block. */
   upload?: Upload | undefined
   /**
-   * The size of the log just before it exceeded its quota. A page for which this log casts a vote
-   * in the quorum may write a limited amount beyond that, to move the vote elsewhere.
+   * The size of the log just before it exceeded its quota. This server's copy of the log can count
+   * as a voter of the ensemble. The page that runs this voter may write a fixed reserve beyond the
+   * quota, so that it can still commit the change that moves the vote elsewhere.
    */
   overdrawnAt?: number | undefined
   /** The highest block that is known to be damaged. */
@@ -166,8 +171,9 @@ export function beginUpload(edit: LogEdit, id: string): void {
 }
 
 /**
- * True if this is the next block of the upload. The log must also have a complete record after the
- * snapshot's position, because pages take the tag to append to from the log's last block.
+ * True if this is the next block of the upload. It is also required that a complete record has been
+ * appended since the upload began. A page continues the chain from the tag of the log's last block,
+ * so that block must not be one that the upload replaces.
  */
 export function continuesUpload({ upload, next, begun }: StoredLog, number: number, bytes: Uint8Array): boolean {
   if (upload === undefined || number >= upload.at || (begun?.at ?? next) <= upload.at) return false
@@ -215,7 +221,10 @@ export function dropLog(edit: LogEdit): void {
   Object.assign(edit.log, emptyLog())
 }
 
-/** Records damage. Retained blocks need no repair, so those are deleted instead. */
+/**
+ * Records that a block is damaged. If it is a retained block, which the log does not need, all
+ * retained blocks are deleted instead.
+ */
 export function markDamaged(edit: LogEdit, number: number): void {
   const { log } = edit
   if (log.retained !== undefined && number >= log.retained.from && number < (log.boundary ?? 0)) dropRetained(edit)

@@ -14,8 +14,8 @@ export class ScheduleIndex {
   readonly #heap = new Heap<Entry>((a, b) => a.next < b.next)
 
   /**
-   * Sets a schedule's next time, in milliseconds on the leader's clock; 0 if it has no further
-   * time.
+   * Sets a schedule's next time, in milliseconds on the leader's clock. Pass 0 if the schedule will
+   * not fire again.
    */
   put(sid: string, next: number): void {
     const entry = { sid, next }
@@ -27,6 +27,10 @@ export class ScheduleIndex {
     this.#known.delete(sid)
   }
 
+  /**
+   * Returns the earliest entry, or null. `put` and `remove` leave outdated entries in the heap, and
+   * this discards them.
+   */
   #top(): Entry | null {
     for (let first = this.#heap.peek(); first !== undefined; first = this.#heap.peek()) {
       if (this.#known.get(first.sid) === first) return first

@@ -45,14 +45,15 @@ export class Term {
   readonly #rates: StoredRates
   readonly #failed: (error: unknown) => void
   /**
-   * Its `commit` resolves with null on success, or with the index of the refused operation.
-   * `commitOptional` resolves with true on success, and tolerates quota and permission errors.
+   * Reads and writes znodes for this term. Its `commit` resolves with null on success, or with the
+   * index of the refused operation. `commitOptional` resolves with true on success, and tolerates
+   * quota and permission errors.
    */
   readonly #termClient: TermClient
   readonly schedules: ScheduleRunner
   /**
-   * The offset of the leader's clock from the monotonic clock in milliseconds: the largest one seen
-   * in any transaction.
+   * The estimated offset of the leader's wall clock from the local monotonic clock, in
+   * milliseconds. It is the largest offset that the timestamp of any transaction has shown.
    */
   #leaderAhead = Number.NEGATIVE_INFINITY
   /** Translates znode changes into calls of the state. */
@@ -60,7 +61,7 @@ export class Term {
   /** The zxid and time of this term's election. Set by `load`. */
   start: TermStart = { zxid: ZXID_NONE, at: 0 }
 
-  /** `failed` is called with an error that ends the term, where no caller waits for it. */
+  /** `failed` is called when a background read fails. That error ends the term. */
   constructor(
     context: DispatcherContext,
     paths: QueuePaths,
@@ -87,7 +88,8 @@ export class Term {
     const others: PreparedChange[] = []
     for (const change of this.#facts.learn(changes)) {
       const place = this.#paths.parse(change.path)
-      // A record's change is returned only if it cannot be applied without reading the record.
+      // `#facts` has applied what it could. If it passes on the change of a record, that record
+      // must be read.
       if (place.kind === 'record') this.readTask(place.id).catch(this.#failed)
       else others.push(change)
     }
@@ -110,9 +112,10 @@ export class Term {
 
   /**
    * Reads the whole queue: leases first, then workers, then records. No assignment from an earlier
-   * term can still commit, because the election has incremented the version of `ctl`. In the
-   * leader's process, all earlier changes must have been applied, as they are after the election or
-   * `untilApplied`. All later changes must be passed to `learn`.
+   * term can still commit, because the election has incremented the version of `ctl`.
+   *
+   * In the leader's process, call this only when all changes prepared so far are applied, that is,
+   * right after the election or after `untilApplied`. Pass all later changes to `learn`.
    */
   async load(): Promise<void> {
     const { client, nodeAt } = this.#context
@@ -141,7 +144,7 @@ export class Term {
     }
     for (const [at, id] of ids.entries()) {
       this.#takeTask(id, nodeAt(this.#paths.record(id)))
-      // This read only yields to the leader's other work.
+      // The result is unused. Awaiting a read lets the replica do its other work in between.
       if ((at + 1) % LOAD_BATCH_SIZE === 0) await readNode(client, this.#paths.ctl)
     }
   }
@@ -216,7 +219,8 @@ export class Term {
     if (node === null) return this.state.noRecord(id)
     const record = readRecord(node.data)
     if (record === null) return this.state.noRecord(id)
-    // Cap the times from before this term, which another leader's clock may have put in the future.
+    // Cap timestamps from before this term at the term's start. An earlier leader's clock may have
+    // been ahead, so they could lie in the future.
     const stat = inTerm(this.start, node.stat)
     this.#sawTime(stat.mtime)
     this.state.record(factsOf(id, record, stat))
@@ -235,7 +239,8 @@ export class Term {
     // `at` is the assignment whose operation was refused.
     const { at, isLeaseRefused } = transitions.refusedAssign(assigns, refused)
     if (this.#rates.isOpen || isLeaseRefused) await this.#termClient.untilApplied()
-    // The transaction may also have been meant to create znodes for rate counters.
+    // The refused transaction may have included new znodes for rate counters, so check which of
+    // those exist.
     await this.#rates.readShards()
     // A worker without a mailbox cannot get tasks.
     if (at !== undefined && isLeaseRefused && (await this.#termClient.get(this.#paths.mailbox(at.wid))) === null)
@@ -244,7 +249,7 @@ export class Term {
   }
 
   /**
-   * Deletes the lease of a dead worker. Its task waits again, or fails if it has exceeded
+   * Deletes the lease of a dead worker. Its task returns to the queue, or fails if it has exceeded
    * `maxCrashes`. A *prefetched* lease (assigned before a slot was free) that has not started does
    * not count as a crash.
    */
@@ -263,8 +268,8 @@ export class Term {
   }
 
   /**
-   * Takes back a prefetched lease. If that fails and the lease has still not started, the state
-   * orders it again.
+   * Takes back a prefetched lease. If that fails and its task has still not started, the state
+   * orders another recall.
    */
   async recall(lease: TaskLease): Promise<void> {
     const node = await this.#termClient.get(this.#paths.record(lease.id))
@@ -335,9 +340,9 @@ export class Term {
     if (ending.kind === 'Replaced' && replacedBy(record) === null) return this.readTask(id)
     const ended = endedBy(ending, record, randomFraction(this.#context.random))
     const ops = transitions.end(this.#paths, this.#number, id, lease, node.stat.version, ended)
-    // Mark the worker before the commit, which makes the task assignable: it must not go back to
-    // this worker. After the reply would also be too late, because the worker may have rewritten
-    // its znode by then.
+    // Mark the worker as unresponsive, so that the task is not assigned to it again. This must
+    // happen before the commit, which makes the task assignable. Also, the worker clears the mark
+    // by writing its znode, and may do so before the reply to the commit arrives.
     if (lease !== null) this.state.workerUnresponsive(lease.wid)
     if ((await this.#termClient.commit(ops)) === null) return
     if (lease !== null) this.state.workerResponsive(lease.wid)
@@ -349,8 +354,8 @@ export class Term {
    * they answer.
    */
   async publish(upTo: number): Promise<void> {
-    // Include the newest task's czxid, because the counts may be unchanged although many tasks have
-    // passed through.
+    // Include the newest task's czxid, so that the data changes whenever tasks were added. The
+    // counts alone may be the same as before, although many tasks have passed through.
     const data = utf8(JSON.stringify({ ...this.state.stats(), upTo, newest: this.state.newest }))
     const published = await this.#termClient.get(this.#paths.stat)
     if (published?.data != null && fromUtf8(published.data) === fromUtf8(data)) return

@@ -26,7 +26,10 @@ import { noJob, taskIds } from './job-tracker.ts'
 
 /** The parts of a TaskQueue that its jobs use. */
 export interface WriterParts {
-  /** `context` is pinned to the session that adds the inputs. `lasting` follows later sessions. */
+  /**
+   * `context` is bound to the session that adds the inputs, so its calls fail when that session
+   * ends. `lasting` continues in later sessions.
+   */
   readonly context: QueueContext
   readonly lasting: QueueContext
   readonly paths: QueuePaths
@@ -43,9 +46,9 @@ export type Inputs = Iterable<unknown> | AsyncIterable<unknown>
 const BATCH_ITEMS = 500
 const BATCH_BYTES: number = 24 * 1024
 /**
- * A job's first items are single tasks: at least SINGLES_MIN, and two for each worker slot. After
- * those, the size of a batch is BATCH_SHARE of the number of items before it. So a job with few
- * long items is spread over all workers immediately.
+ * Each of a job's first items gets a task of its own. That holds for SINGLES_MIN items, or for two
+ * per worker slot if that is more. After those, the size of a batch is BATCH_SHARE of the number of
+ * items before it. So a job with few long items is spread over all workers immediately.
  */
 const SINGLES_MIN = 16
 const BATCH_SHARE = 1 / 8
@@ -89,9 +92,9 @@ export async function write(
     )
     return
   }
-  // Only workers that can fetch files may run the task. An item may start before its files are
-  // copied to a second browser. For the head, check first that it does not exist, to save an
-  // upload.
+  // Only workers that can fetch files may run the task. `mayStartEarly` lets an item start before
+  // its files are copied to a second browser. `hasConditions` checks whether the head already
+  // exists before its files are uploaded.
   const withLabel = { ...task, record: { ...record, requires: requireFilesLabel(record.requires) } }
   await fileSubmitter.submit(withLabel, value, { signal, hasConditions: !isItem, mayStartEarly: isItem })
 }
@@ -127,8 +130,8 @@ export class JobWriter {
     this.#parts = parts
     this.#job = job
     this.#single = single
-    // A batch's results may exceed the size limit, so batches need large values to spill into
-    // files.
+    // The combined results of a batch may exceed the size limit of a record. So batches are used
+    // only if large values can be stored as files (`spills`).
     this.#batches = batches && parts.valueLimit.spills
     this.#signal = signal === undefined ? this.#stop.signal : AbortSignal.any([signal, this.#stop.signal])
   }
@@ -153,7 +156,8 @@ export class JobWriter {
     const failure = this.#failure
     this.#stop.abort()
     const { cancelled } = await job.rewriteHead((head) => (failure === null ? { ...head, total } : head))
-    // The page that cancelled the job has missed the tasks that were in flight, so cancel again.
+    // If another page has cancelled the job, it has missed the tasks that were still being written.
+    // So cancel again.
     if (cancelled !== undefined) await job.cancel(cancelled)
     if (failure !== null) throw cancelled === undefined ? failure.error : new TaskCancelledError(job.id, cancelled)
   }
@@ -182,7 +186,8 @@ export class JobWriter {
     const { name, group } = this.#single
     const [workers, stored] = await Promise.all([new QueueFacts(context, paths).workers(), this.#storedItems()])
     const singles = Math.max(SINGLES_MIN, 2 * workers.reduce((sum, { slots }) => sum + slots, 0))
-    // The queue's limits count tasks, but are meant for items, so batches would bypass them.
+    // Concurrency and rate limits count tasks, but the application means them to count items.
+    // Batches would bypass them, so use none if the queue has such limits.
     if (limitsStarts({ ...capacity.config, paused: false })) this.#batches = false
     if (limitsOf(capacity.config, group).ordered === true) this.#writesMax = 1
     const isAsync = Symbol.asyncIterator in inputs
@@ -258,7 +263,9 @@ export class JobWriter {
   }
 
   /**
-   * Starts the write of one task. For a single item, `value` is used instead of `texts`, if set.
+   * Starts the write of one task, for the items from the index `first` on. `texts` are their
+   * serialized inputs. For an item that is not batched, `value` is its input, and `texts` has only
+   * a placeholder.
    */
   #start(first: number, texts: readonly ItemText[], value: OutgoingValue | null): void {
     const id = idOfRange({ prefix: this.#job.key.prefix, first, count: texts.length })

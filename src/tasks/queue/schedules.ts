@@ -24,7 +24,10 @@ import { dispatcherTime } from './dispatcher-time.ts'
 /** The longest schedule id, in characters. It leaves room for the `@<time>` in its tasks' ids. */
 const ID_MAX = 100
 
-/** The fields of `times`, each with wrong names that callers may try, for a warning. */
+/**
+ * The valid fields of `times`. Each lists names that callers may use by mistake, for a "did you
+ * mean" warning.
+ */
 const TIMES: WrongNames<AllTimes> = {
   cron: 'pattern expression rule',
   tz: 'zone',
@@ -47,9 +50,9 @@ export interface ScheduleInfo {
 }
 
 /**
- * Creates or replaces a schedule. `template` is the record of the tasks that it adds. `missed`
- * decides what happens to times that have passed without a task, and `overlap` what happens while
- * the previous task has not ended.
+ * Creates or replaces a schedule. `template` is the stored form of the tasks that it adds. `missed`
+ * decides what happens if a scheduled time has passed without a task being added. `overlap` decides
+ * what happens if a time comes while the previous task has not ended.
  */
 export async function putSchedule(
   context: QueueContext,
@@ -66,7 +69,7 @@ export async function putSchedule(
   }
   const { every, tz, timezone } = checkOptions<AllTimes>(checkObject(times, 'times'), TIMES)
   // This call only validates, so that invalid arguments fail before anything is written. It uses
-  // the local clock, because reading the dispatcher's time takes a write.
+  // the local clock, because `dispatcherTime` has to write a znode to learn the leader's time.
   newSchedule(times, missed, template, context.wallTime(), overlap)
   if (every !== undefined && (tz ?? timezone) !== undefined) warn('the option tz has no effect together with every')
   await ensureQueue(client, paths)
@@ -108,7 +111,8 @@ export async function dropSchedule({ client }: QueueContext, paths: QueuePaths, 
     })
     return true
   } catch (error) {
-    // If the reply to the first attempt was lost, that attempt has probably deleted the schedule.
+    // NoNode on a retry probably means that the first attempt deleted the schedule, and its reply
+    // was lost.
     if (hasCode(error, 'NoNode')) return existed && attempts > 1
     throw error
   }

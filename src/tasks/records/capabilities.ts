@@ -3,6 +3,9 @@
  * cannot express, or fetching files. They are stored as labels with the prefix `tabkeeper:`:
  * workers offer them, tasks require them, and dispatchers match them like any other label. The
  * previous release reads these labels too.
+ *
+ * They count towards LABELS_MAX, the limit on the labels of one worker or task. Functions that add
+ * another label keep one place free for VALUES_LABEL.
  */
 import { KeeperError } from '../../base/errors.ts'
 import { LABELS_MAX, type Labels } from '../names.ts'
@@ -54,8 +57,8 @@ export function requireFilesLabel(requires: Labels): Labels {
 }
 
 /**
- * Returns a worker's labels with VALUES_LABEL and REVISION_LABEL, as far as its own labels leave
- * space. Without the first it only gets tasks whose values are JSON or bytes.
+ * Returns a worker's labels with VALUES_LABEL and then REVISION_LABEL added, as far as LABELS_MAX
+ * allows. A worker without VALUES_LABEL only gets tasks whose values are JSON or bytes.
  */
 export function offerValuesLabel(labels: Labels): Labels {
   const offered = [VALUES_LABEL, REVISION_LABEL].slice(0, Math.max(0, LABELS_MAX - Object.keys(labels).length))
@@ -84,7 +87,8 @@ export function ownLabels(labels: Labels): Labels {
 }
 
 /**
- * Appends the `+` with which the nonce of every new task ends. Workers of the previous release
- * write results and checkpoints as plain JSON if it is missing.
+ * Appends `+` to the nonce (a random field) of a new task. The `+` signals that the page which adds
+ * the task can read values other than plain JSON. Without it, workers of the previous release would
+ * write the task's result and checkpoints as plain JSON.
  */
 export const markNonce = (nonce: string): string => `${nonce}+`

@@ -1,8 +1,8 @@
 /*
  * Computes the occurrences of a cron expression in a time zone. The Croner library parses the
- * expression and finds matching calendar dates. Its `Cron` class is not used, because every worker
- * would load its timers and options, and because it skips a day's run if a clock change jumps from
- * that run's time past midnight.
+ * expression and finds matching calendar dates. Its `Cron` class is not used, for two reasons. It
+ * would add code for timers and options to every worker. And it skips a day's run if the clocks
+ * jump forward over that run's time and into the next day.
  */
 import { CronDate, CronPattern } from 'croner'
 import { refuse } from '../../client/arguments.ts'
@@ -37,10 +37,13 @@ function changeBetween(from: number, to: number, tz: string): number {
 }
 
 /**
- * A parsed cron expression that handles daylight saving time. An expression that matches all 24
- * hours follows elapsed time: it fires whenever local time matches. Any other expression fires when
- * local time first reaches or passes one of its times, so each occurrence fires exactly once, even
- * on days when the clocks change.
+ * A parsed cron expression that handles daylight saving time. There are two cases:
+ *
+ * An *hourly* expression, which matches all 24 hours, fires whenever the local time matches. So it
+ * fires in both passes of a repeated hour, and not in a skipped hour.
+ *
+ * Any other (*fixed-time*) expression fires when the local time first reaches or passes one of its
+ * times. So a repeated time fires only once, and a skipped time fires when the clocks change.
  */
 class CronLine {
   readonly #tz: string
@@ -77,7 +80,8 @@ class CronLine {
       // The next matching local time, again as if it were UTC.
       const found = new CronDate(new Date(shown), 0).increment(this.#pattern, {}, false)?.getTime()
       if (found === undefined) return Number.POSITIVE_INFINITY
-      // The offset may change several times before `found`. Only its last day matters.
+      // If `found` is far away, the offset may change several times before it. Only a change in the
+      // day before `found` matters, so continue from there.
       if (found - offset - from > 2 * DAY) {
         from = found - offset - DAY
         offset = offsetAt(from, tz)
@@ -102,8 +106,9 @@ class CronLine {
     const offset = offsetAt(before, this.#tz)
     const shown = new CronDate(new Date(before + offset), 0).decrement(this.#pattern, {})?.getTime()
     if (shown === undefined) return Number.NEGATIVE_INFINITY
-    // Croner's answer is right unless the offset has changed since. Search backwards from it until
-    // some occurrence lies before `before`.
+    // Croner's answer is wrong if the offset changed between it and `before`, so use it only as a
+    // starting point. Step back from it, doubling the distance, until an occurrence before `before`
+    // is found.
     let from = shown - offset - SECOND
     let found = this.after(from)
     for (; found >= before; found = this.after(from)) {

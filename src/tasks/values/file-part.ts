@@ -13,8 +13,8 @@ export interface FilePart extends FileRef {
 }
 
 /**
- * The `as` of a file that holds the serialized value itself, because that was too large for the
- * record. It is always the value's last file.
+ * The `as` of a file that holds a whole input or result in serialized form, because that was too
+ * large for the task's record. It always comes last in the list of that value's files.
  */
 export const TEXT_FILE = 'Text'
 
@@ -53,7 +53,8 @@ export async function restoreFile(
 }
 
 /**
- * True for a File or Blob. False for data that is a file only because it is too large to inline.
+ * True if the sender passed a File or Blob. False for bytes or text that are stored as a file only
+ * because they are too large for the task's record.
  */
 export const isFileKind = (as: string): boolean => as === 'File' || as === 'Blob'
 

@@ -58,8 +58,8 @@ export class SharedValues {
 /** Milliseconds after which a batch starts no further item. */
 const BATCH_MS = 300
 /**
- * A batch splits its remaining items into about this many tasks at most, because one slow item can
- * distort the estimate.
+ * A batch passes its remaining items on to at most about this many tasks. Without the limit, one
+ * slow item could distort the estimated time per item, and cause many tiny tasks.
  */
 const PARTS_MAX = 32
 
@@ -70,9 +70,10 @@ const PARTS_MAX = 32
 export const budgetOf = ({ timeout }: TaskRecord): number => (timeout > 0 ? Math.min(BATCH_MS, timeout / 4) : BATCH_MS)
 
 /**
- * Returns the operations that add new tasks for the items of a batch that have no result. `by`
- * identifies the run. `took` is its duration in milliseconds, or null if the batch failed or
- * crashed as a whole. In that case each item gets its own task.
+ * Returns the operations that add new tasks for the items of a batch that have no result. `values`
+ * are the results of its first items, and `failed` is set if the item after those has thrown. `by`
+ * identifies the run. `took` is the run's duration in milliseconds. It is null if the batch failed
+ * or crashed as a whole, and then each item gets its own task.
  */
 export function passOnRest(
   { queue: { client, random }, paths }: Pick<FileRun, 'queue' | 'paths'>,
@@ -105,15 +106,16 @@ export function passOnRest(
   const rest = range.count - at
   // How many items fit into one time budget, at the speed of this run.
   const fitting = took === null ? 1 : Math.max(rest / PARTS_MAX, (budgetOf(record) * at) / Math.max(took, 1))
-  // After a failure, split into at least two parts, so that many failures need only a few rounds.
+  // After a failure, split the rest into at least two tasks. A batch stops at its first failure, so
+  // many failing items would otherwise be found one run after another.
   const size = Math.max(1, Math.floor(Math.min(fitting, failed === undefined ? rest : Math.ceil(rest / 2))))
   while (at < range.count) add(size)
   return ops
 }
 
 /**
- * Resolves with the results of the tasks and jobs in `after`. One that did not succeed yields its
- * error.
+ * Resolves with the results of the tasks and jobs in `after`, in the same order. For a task or job
+ * that did not succeed, the array has its error instead.
  */
 export function resultsOfAfter(
   queue: QueueContext,
@@ -133,15 +135,16 @@ export function resultsOfAfter(
 }
 
 /**
- * This many of a job's last tasks are read first, because they are the most likely to be
+ * How many tasks at the end of a job `checkJobs` reads first. They are the most likely to be
  * unfinished.
  */
 const LAST_TASKS = 8
 
 /**
- * Checks whether the jobs in `after` have ended. The dispatcher cannot know that, because batches
- * add tasks as they run. Returns null if the task can start. Otherwise returns the reason: named
- * JOB_OPEN if the task must wait, or DependencyFailed if it must fail.
+ * Checks whether the jobs in a task's `after` have ended. The worker must do this, because batches
+ * add tasks as they run, so the dispatcher cannot tell when a job ends. Returns null if the task
+ * can start. Otherwise returns a failure, whose name is JOB_OPEN if the task must wait, or
+ * DependencyFailed if it must fail.
  */
 export async function checkJobs(
   queue: QueueContext,

@@ -21,7 +21,10 @@ export class RunEnding {
   readonly #patience: () => number
   /** Created lazily, because most handlers never use their signal. */
   #abort: AbortController | null = null
-  /** The reason for the abort, even if the signal was never created. Null until then. */
+  /**
+   * Why the handler's signal was aborted, or null if it was not. This is set even if the signal was
+   * never created.
+   */
   aborted: RunEnd | null = null
   /** Why the run stopped waiting for its handler. Null if it was not interrupted. */
   ended: RunEnd | null = null
@@ -54,8 +57,9 @@ export class RunEnding {
   }
 
   /**
-   * Aborts the handler's signal and stops waiting for the handler. After a cancellation only, the
-   * run keeps waiting, and so keeps its slot, until the handler returns or `patience` runs out.
+   * Aborts the handler's signal, and normally stops waiting for the handler. The exception is
+   * `Cancelled`: the run then keeps waiting, and so keeps its slot, until the handler returns or
+   * `patience` runs out.
    */
   end(code: RunEnd): void {
     if (this.aborted === null) {

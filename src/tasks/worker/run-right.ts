@@ -21,18 +21,21 @@ interface Moment {
 }
 
 /**
- * A worker's time-limited permission (its *right*) to start prefetched runs, which were assigned
- * before a slot was free, and speculative runs, which duplicate another worker's late run. The
- * dispatcher does not control when those start, so it cannot enforce a pause or a limit on them. A
- * worker can get the right only while the queue is not paused and has no start limits. Pages of the
- * previous release use the same znode to run their own short tasks.
+ * A worker's time-limited permission (its *right*) to start two kinds of runs: prefetched runs,
+ * which were assigned before a slot was free, and speculative runs, which duplicate another
+ * worker's late run. The dispatcher does not control when those start, so it cannot enforce a pause
+ * or a limit on them. Therefore a worker can get the right only while the queue is not paused and
+ * has no concurrency, rate or group limits. (Pages of the previous release take the same right
+ * before they run their own short tasks.)
  *
- * Three rules ensure that no such handler starts after `queue.pause()` has resolved:
+ * Three rules ensure that no such run starts after `queue.pause()` has resolved:
  *
- * 1. The page watches the queue's configuration. The watch event for a change arrives before the
- *    reply to any later write, and ends the right.
- * 2. The right expires PROVEN_FOR after the page sent its last acknowledged write (the *proof*). So
- *    it also ends in a page that is asleep or disconnected.
+ * 1. The page watches the queue's configuration, and any change ends the right. The watch event
+ *    arrives before the reply to any later write, so such a write cannot renew the right.
+ *
+ * 2. The right expires PROVEN_FOR milliseconds after the page sent its last acknowledged write (the
+ *    *proof*). So it also ends in a page that is asleep or disconnected.
+ *
  * 3. While a page has the right, the znode `a/<worker id>/own` exists. `pause()` waits until all
  *    pages have deleted theirs, or until their rights have expired by rule 2.
  */
@@ -90,7 +93,8 @@ export class RunRight {
   async #renew(): Promise<void> {
     const { client, clock } = this.#context
     if (client.state !== 'connected' || this.#unsubscribe.signal.aborted) return
-    // Wait for pending deletions, because a retried one would delete the znode of the next right.
+    // Do not ask while the znode is being deleted, because a retry of that deletion could delete
+    // the new znode. Do not ask right after a failure either.
     if (this.#deletions > 0 || clock.now() - this.#refusedAt < ASK_AGAIN_AFTER) return
     this.#asking ??= this.#ask().finally(() => {
       this.#asking = null
@@ -100,8 +104,8 @@ export class RunRight {
   }
 
   /**
-   * Performs any write and returns its result. Success renews the right, unless it was lost
-   * meanwhile.
+   * Performs any write and returns its result. If the worker has the right, a successful write
+   * renews it, unless the right was lost during the write.
    */
   async prove<T>(write: () => Promise<T>): Promise<T> {
     const sent = this.#now

@@ -42,7 +42,10 @@ interface LeavingPage {
   watchLeaving?(signal: AbortSignal): () => Promise<void> | null
 }
 
-/** While the page is hidden: take tasks, take no new ones, or also return the running ones. */
+/**
+ * What the worker does while the page is hidden. `keep`: it continues to take tasks. `pause`: it
+ * takes no new ones. `return`: it also returns its running tasks to the queue.
+ */
 type WhenHidden = 'keep' | 'pause' | 'return'
 
 /** The worker's handlers and settings, which stay the same across sessions. */
@@ -75,19 +78,22 @@ export class SessionWorker implements AsyncDisposable {
   readonly #plan: WorkerPlan
   #offeredSlots: number
   /**
-   * The published value of a counter. Raising it lets the dispatcher assign tasks again that this
-   * worker temporarily could not run.
+   * The *edition* in the published offer. The dispatcher does not reassign a task to a worker that
+   * was unable to run it, for example because its code did not load. The worker increments its
+   * edition to get such tasks again.
    */
   #offeredEdition: number
   #writingOffer: Promise<void> = Promise.resolve()
   readonly #runPlan: RunPlan
   /**
-   * Measures the *pace* (handler duration and write latency), by which the dispatcher prefetches.
+   * Measures the *pace*: the duration of handlers and the latency of writes. The dispatcher uses it
+   * to decide how many tasks to prefetch.
    */
   readonly #meter: PaceMeter
   /**
-   * The zxid of the latest write to the mailbox znode. Watch events carry no lease data, so the
-   * dispatcher marks the leases of a transaction as prefetched by also writing the mailbox.
+   * The zxid of the latest write to the mailbox znode. A lease that was created with this zxid is
+   * prefetched. Watch events do not include the lease's data, so the dispatcher signals prefetching
+   * by also writing the mailbox in the same transaction.
    */
   #prefetchZxid = ZXID_NONE
   /** Set while the worker takes a share of the machine's cores. */
@@ -228,8 +234,8 @@ export class SessionWorker implements AsyncDisposable {
   }
 
   /**
-   * Measures a successful run. If the pace has changed enough, publishes it and, if prefetched or
-   * speculative runs are likely, renews the right.
+   * Records the duration of a successful run. If the pace has changed enough, it is published. The
+   * RunRight is then renewed too, if prefetched or speculative runs are likely.
    */
   #onResult(duration: number, transfers: number): void {
     const meter = this.#meter
@@ -322,7 +328,8 @@ export class SessionWorker implements AsyncDisposable {
         if (notice.type === 'resync') {
           await this.#compareWithMailbox()
           // While events were missed, a lease may have been assigned and revoked without a response
-          // from this worker. The dispatcher then assigns it no tasks until it writes its znode.
+          // from this worker. The dispatcher would then consider the worker unresponsive, and
+          // assign it no tasks until it writes its offer again.
           if (!this.#stop.signal.aborted) void this.#writeOffer()
         } else if (notice.type !== 'lost' && notice.type !== 'resumed') this.#onNotice(notice)
       }
@@ -371,8 +378,8 @@ export class SessionWorker implements AsyncDisposable {
     const finished = run.run().then(
       () => {
         this.#runs.delete(path)
-        // The dispatcher assigns no tasks to a worker whose run it has ended, until the worker
-        // writes its node.
+        // If the dispatcher has taken the lease away, it considers this worker unresponsive, and
+        // assigns it no tasks until it writes its offer again.
         if (run.wasLeaseTaken && !this.#stop.signal.aborted) void this.#writeOffer()
       },
       (error: unknown) => {
@@ -417,8 +424,9 @@ async function registerWorker(context: QueueContext, paths: QueuePaths, record: 
 }
 
 /**
- * Creates the worker's znode and mailbox. Resolves with the write's latency in milliseconds, or
- * with null if a znode already existed and this session does not own the worker's.
+ * Creates the worker's znode and mailbox. Resolves with the write's latency in milliseconds.
+ * Resolves with null if the id `wid` is taken: one of the two znodes exists, but the worker's znode
+ * does not belong to this session.
  */
 async function register(
   context: QueueContext,

@@ -61,9 +61,9 @@ export class Slots {
   }
 
   /**
-   * Takes a slot for a regular run, for which the dispatcher counted a free slot. If a speculative
-   * run occupies it, that run is preempted, and the returned promise resolves when it has left.
-   * Otherwise returns null.
+   * Takes a slot for a regular run, which the dispatcher has assigned because it saw a free slot.
+   * Returns null if the run can start now. But a speculative run may occupy that slot. It is then
+   * preempted, and the returned promise resolves when it has released the slot.
    */
   take(): Promise<void> | null {
     const [preempt] = this.#busy++ < this.#size ? [] : this.preemptible
@@ -113,7 +113,10 @@ export class Slots {
     else this.#refuse(() => true)
   }
 
-  /** Refuses the runs that have waited for too long, and sets the timer for the next one. */
+  /**
+   * Refuses the runs that have waited for too long, and sets the timer for the oldest remaining
+   * run.
+   */
   readonly #expire = (): void => {
     const deadline = this.#clock.now() - PREFETCH_WAIT_MAX
     this.#refuse(({ since }) => since <= deadline)
