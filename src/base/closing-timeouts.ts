@@ -1,30 +1,33 @@
 /**
- * The timeouts of closing a page, in milliseconds. A page ends in one of two ways. The browser may
- * unload it, and then its worker has only moments to send a *goodbye*, which ends its session and
- * gives up its vote. Or `keeper.close()` shuts it down gracefully, and then the page waits for its
- * worker.
+ * The timeouts of closing a page, in milliseconds. A page's replica runs in its Web Worker.
  *
- * If the page had the only vote, the replica that gets it is the *heir*. See docs/protocol.md, "The
- * only vote".
+ * A page ends in one of two ways. The browser may unload it, and then its worker has only moments
+ * to send a *goodbye*, which ends its session and gives up its vote. Or `keeper.close()` shuts it
+ * down gracefully, and then the page waits for its worker.
+ *
+ * If the page's replica was the only voter, it passes its vote to another replica, the *heir*. See
+ * docs/protocol.md, "The only vote".
  */
 import { TIMES } from './limits.ts'
 
 // The browser unloads the page.
 
 /**
- * How long a page blocks in `pagehide` if a member in another browser needs its vote. The browser
- * ends the worker soon after that handler returns.
+ * How long a page blocks in `pagehide` if a replica in another browser needs its vote. This gives
+ * the worker time for its goodbye, because the browser ends the worker soon after that handler
+ * returns.
  */
 export const PAGEHIDE_HOLD_MS = 100
 /**
- * How long a page blocks before it terminates its worker, where the browser would suspend the
- * worker with its locks. The worker only has to send, and waits for no answer.
+ * WebKit suspends the worker of a page in the back/forward cache, and the worker keeps its Web
+ * Locks. So there the page terminates its worker, after blocking this long to let it send its
+ * goodbye. The time is short because the worker waits for no answer.
  */
 export const SUSPEND_HOLD_MS: number = PAGEHIDE_HOLD_MS / 2
 /**
- * How long other tabs wait for a page's goodbye after its session's Web Lock becomes free. The
- * goodbye also returns the page's tasks to their queues. After that, another tab ends the session
- * as after a crash.
+ * How long other tabs wait for a page's goodbye, once the release of its session's Web Lock shows
+ * that the page is gone. A goodbye returns the page's tasks to their queues. If none arrives in
+ * this time, another tab ends the session as after a crash.
  */
 export const SESSION_GOODBYE_WAIT_MS: number = PAGEHIDE_HOLD_MS
 /** How long Zab keeps the link to a voter in another browser whose page is unloading. */
@@ -34,16 +37,16 @@ export const LINGER_MS: number = 5 * PAGEHIDE_HOLD_MS
 /** How long Zab waits for the goodbye of the only voter: as long as its connection stays open. */
 export const VOTE_GOODBYE_WAIT_MS: number = LINGER_MS
 /**
- * How long an heir waits for a leader that has given its vote away, before it takes over. A leader
- * that is still alive is heard within a heartbeat and a few ticks.
+ * How long an heir that has received the only vote lets the old leader be silent, before it takes
+ * over. A leader that is still alive is heard within a heartbeat and a few ticks.
  */
 export const TAKE_OVER_AFTER_MS: number = TIMES.heartbeat + 3 * TIMES.tick
 
 // The page shuts down gracefully.
 
 /**
- * How long a leader waits until its successor has the whole log, before it steps down anyway. If
- * the successor gets the log in time, voters prefer it for as long afterwards.
+ * How long a leader waits for its successor to have the whole log, before it steps down anyway. If
+ * the successor gets the log in time, voters prefer it in elections for another HAND_OVER_MS.
  */
 export const HAND_OVER_MS = 1000
 /**

@@ -132,7 +132,7 @@ export class Client implements ZnodeClient {
   get overSince(): number {
     return this.#session.overSince
   }
-  /** True if the session has ever requested an ephemeral node. */
+  /** True if this session has ever sent a request that creates an ephemeral node. */
   get mayOwnNodes(): boolean {
     return this.#requests.mayOwnNodes
   }
@@ -390,8 +390,8 @@ export class Client implements ZnodeClient {
    */
   #changed(change: StateChange): void {
     if (change.state === 'suspended') this.#watches.interrupted('lost', this.lastZxid)
-    // If the server can resume watches, the streams are notified later, by the `resumed` callback,
-    // after the changes that they missed.
+    // If the server can replay missed changes, the `resumed` callback in the constructor notifies
+    // the streams, after those changes have arrived.
     if (change.state === 'connected' && !this.#session.resumes) this.#watches.interrupted('resync', this.lastZxid)
     if (change.state === 'closed' || change.state === 'lost') {
       const end = new KeeperError(this.endCode, change.reason)

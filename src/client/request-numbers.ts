@@ -2,8 +2,8 @@ import { ADDITIONS_VERSION, type Offer } from '../jute/headers.ts'
 import { nextNumber } from '../jute/numbers.ts'
 
 /**
- * Reads get negative xids, counting down from READ_FIRST to READ_LAST. Higher xids belong to writes
- * or are reserved (XIDS).
+ * Reads get negative xids, counting down from READ_FIRST to READ_LAST. Positive xids belong to
+ * writes, and those just below 0 are reserved for pings and the like (XIDS).
  */
 const READ_FIRST = -1000
 const READ_LAST = -0x7fffffff
@@ -15,8 +15,8 @@ const READ_LAST = -0x7fffffff
  */
 export class RequestNumbers {
   /**
-   * A random id of this numbering. It lets the ensemble distinguish these numbers from those of
-   * another client that has used the session in between.
+   * A random id of this sequence of numbers. Another client may take over the session and number
+   * its own writes, and the id lets the ensemble tell the two sequences apart.
    */
   readonly numberingId: number
   /**
@@ -49,8 +49,8 @@ export class RequestNumbers {
   }
 
   /**
-   * Returns the next xid for a read. Reads do not consume write numbers: those wrap around after
-   * 2^31, so after too many reads the ensemble would mistake the next write for an old one.
+   * Returns the next xid for a read. Reads have their own range, because write numbers wrap around
+   * after 2^31. If reads used them up, the ensemble could mistake the next write for an old one.
    */
   takeForRead(): number {
     this.#lastRead = this.#lastRead === READ_LAST ? READ_FIRST : this.#lastRead - 1

@@ -22,7 +22,10 @@ export class StateListeners {
     signal?.addEventListener('abort', () => this.#listeners.delete(entry), { once: true })
   }
 
-  /** Resolves when the state is `connected`. Rejects with the error of `end`, or with Aborted. */
+  /**
+   * Resolves when the client is connected; `state` is its current state. Rejects with the error
+   * that was passed to `end`, or with Aborted.
+   */
   connected(state: ClientState, signal?: AbortSignal): Promise<void> {
     if (state === 'connected') return Promise.resolve()
     if (this.#end !== null) return Promise.reject(this.#end)

@@ -66,7 +66,7 @@ export class Watches {
   readonly #registry = new WatchRegistry<WatchListener | WatchStream>()
   /** The streams that are open. */
   readonly #streams = new Set<WatchStream>()
-  /** The watches that the server holds for streams, and the requests that share them. */
+  /** Tracks which watches the server holds for streams, and which pending requests rely on them. */
   readonly #onServer: ServerWatches
 
   /** `coexist` returns true if the server can keep several watches per client and path. */
@@ -85,9 +85,9 @@ export class Watches {
   }
 
   /**
-   * Prepares a read that sets a one-shot watch, unless `listener` is undefined. The caller puts the
-   * flag `watch` into the request, calls `register` on the reply, because the watch is active only
-   * from then on, and calls `settled` when the read has settled.
+   * Prepares a read that sets a one-shot watch, unless `listener` is undefined. The caller must put
+   * the returned flag `watch` into the request. It must call `register` when the reply arrives,
+   * because the watch is active only from then on, and `settled` when the read has settled.
    */
   arm(path: string, listener: WatchListener | undefined) {
     if (listener === undefined) return { watch: false, register: () => undefined, settled: () => undefined }
@@ -119,9 +119,9 @@ export class Watches {
       signal?.removeEventListener('abort', stop)
       this.#removeStream(stream)
     })
-    // The signal ends the caller's wait, but not this request, because watches that are set
-    // meanwhile may share its watch. If the signal has aborted by then, the stream ends as soon as
-    // it is open.
+    // The signal ends the caller's wait, but does not abort the request, because other watches of
+    // this path may already rely on the server's watch. If the signal aborts before the reply, the
+    // stream ends as soon as it is open.
     const opened = this.#addPersistent(path, stream, stream.mode).then(() => {
       if (signal?.aborted) stop()
       else signal?.addEventListener('abort', stop)
@@ -142,8 +142,8 @@ export class Watches {
     // recursive.
     const modeOnServer = this.#onServer.isRecursive(at) ? 'persistentRecursive' : mode
     const isShared = modeOnServer !== mode
-    // On such a server, later watches share a stream's watch. They replace a callback's watch, as
-    // in ZooKeeper's own clients.
+    // On such a server, a stream's watch is protected: later watches share it. A callback's watch
+    // is not, so a later watch replaces it, as in ZooKeeper's own clients.
     const isForStreams = isShared || listener instanceof WatchStream
     const ended = this.#expect(at, isShared)
     const requestEnded = isForStreams ? this.#onServer.request(at, modeOnServer) : null
@@ -201,7 +201,8 @@ export class Watches {
       }
       return kinds
     }
-    // Remove locally only, because the server would also remove a part of the persistent watch.
+    // The path also has a persistent watch. Removing its data or child watches at the server would
+    // disable that half of the persistent watch too, so remove them only from this client.
     if (type !== 'any' && (this.#onServer.has(at) || this.#registry.hasPersistent(at))) return forget()
     try {
       // The signal does not abort this request: watches that the server removes must be removed
@@ -232,8 +233,8 @@ export class Watches {
     if (type === undefined) return
     const change = Math.max(zxid, 0) as Zxid
     this.#notify(type, event.path, change, event.node)
-    // A recursive watch sends no NodeChildrenChanged, so synthesize it for listeners that share the
-    // watch.
+    // A recursive watch sends no NodeChildrenChanged. Synthesize that event for the listeners that
+    // share the parent's recursive watch.
     if ((type !== 'NodeCreated' && type !== 'NodeDeleted') || event.path === '/') return
     const parent = parentOf(event.path)
     if (this.#onServer.isRecursive(parent)) this.#notify('NodeChildrenChanged', parent, change)
@@ -265,8 +266,8 @@ export class Watches {
    */
   rewatch(since: Zxid, resumes: boolean): readonly Uint8Array[] {
     const streams = [...this.#streams].map(({ path, mode }) => [this.#chroot.absolute(path), mode] as const)
-    // `shared` lists the paths that have no stream any more, but whose resent requests still rely
-    // on a stream's watch.
+    // `shared` lists the paths whose streams have ended, but whose watch is still needed by a
+    // pending request that will be resent.
     const shared = this.#onServer.reconnected(streams)
     const registered = this.#registry.paths()
     const paths = { ...registered, persistent: [...new Set([...registered.persistent, ...shared])] }
@@ -282,8 +283,9 @@ export class Watches {
   }
 
   /**
-   * Ends the watches that do not outlive the session. One-shot watches and `lasting` streams
-   * remain, until `continueWith` carries them over or `endAll` ends them.
+   * Call this when the session has ended. Ends all persistent watches except `lasting` streams.
+   * Those and the one-shot watches remain, until `continueWith` carries them into the next session
+   * or `endAll` ends them.
    */
   end(error: KeeperError): void {
     this.#endStreams((stream) => !stream.isLasting, error)
@@ -296,7 +298,10 @@ export class Watches {
     this.#registry.keepPersistent(() => false)
   }
 
-  /** Ends the matching streams, whose watches the server no longer has. */
+  /**
+   * Ends the matching streams without sending a request, because the server no longer has their
+   * watches.
+   */
   #endStreams(isOver: (stream: WatchStream) => boolean, error: KeeperError | null): void {
     for (const stream of [...this.#streams].filter(isOver)) {
       this.#streams.delete(stream)

@@ -18,9 +18,11 @@ async function storeOf(ensemble: EnsembleId): Promise<FileStore> {
 
 /**
  * Opens the ensemble's store, combined with the stores of its ancestors, because its tasks may
- * still refer to their files. `recover` and `changeSecret` each create a new ensemble, with a new
- * id, from the data of an old one. `former` is the id before `recover`. Ids that differ only by
- * changes of the secret have the same *family*. New files go into the ensemble's own store.
+ * still refer to their files. New files go into the ensemble's own store.
+ *
+ * An ancestor is an ensemble from whose data this one was created, by `recover` or `changeSecret`.
+ * `former` is the id before `recover`. `changeSecret` keeps the first half of the id, the *family*,
+ * so the ancestors from such changes are found by their family.
  */
 async function withAncestors(ensemble: EnsembleId, former = ensemble): Promise<FileStore> {
   const families = [ensemble, former].map(familyOf)
@@ -40,9 +42,9 @@ async function withAncestors(ensemble: EnsembleId, former = ensemble): Promise<F
 }
 
 /**
- * The platform-specific parts of a `FileHost` in a browser's worker: its store, a lock that all
- * workers of the browser share, and `lasting`, which is true only for an always-on replica in Node.
- * `former` is the ensemble from which `recover` made this one, if any.
+ * Returns the parts of a `FileHost` that are specific to a browser's worker. `exclusive` takes a
+ * lock that all workers of the browser share. `lasting` is false, because a page, unlike a replica
+ * in Node, is not always on. `former` is the ensemble from which `recover` made this one, if any.
  */
 export const browserFiles = (
   ensemble: EnsembleId,

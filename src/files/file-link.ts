@@ -34,11 +34,13 @@ export interface LinkParts {
   readonly uplink: Uplink
   /**
    * Answers a request from the peer. Rejects if the file is not here, or cannot be stored. For a
-   * `keep`, it calls `onProgress` with the number of bytes stored so far.
+   * `keep` (a request to store a copy), it calls `onProgress` with the number of bytes stored so
+   * far.
    */
   answer(ask: Request, from: FileLink, onProgress: (bytes: number) => void): Promise<Bytes>
   /**
-   * Resolves when `answer` can run without waiting. This browser may still be fetching the file.
+   * Returns a promise if `answer` must wait because this browser is still fetching the file.
+   * Returns undefined if `answer` can be called immediately.
    */
   ready(ask: Request): Promise<void> | undefined
   /** Called when the peer has violated the protocol. */
@@ -56,9 +58,10 @@ interface PendingRequest {
   /** When the request was sent, or its latest progress message arrived. */
   progressAt: number
   /**
-   * True for a `keep`, which reports its progress at least once a second. Those reports may be
-   * queued behind pieces, so anything from the peer resets its timeout. Other requests are answered
-   * in sequence, so for them any answer resets the timeout.
+   * True for a `keep`, whose progress the peer reports at least once a second. Those reports may be
+   * queued behind file data, so anything that arrives from the peer resets the timeout of a `keep`.
+   * Other requests wait for their turn at the peer, so the answer to any request resets their
+   * timeout.
    */
   readonly reports: boolean
   /** The request's timeout: milliseconds without progress. */
@@ -190,15 +193,16 @@ export class FileLink {
 
   /** Handles an incoming frame. */
   #take(frame: Uint8Array): void {
-    // The channel has connected, so the sender may now free frames after sending them.
+    // A channel that is still connecting buffers frames without copying them. This frame shows that
+    // it has connected, so `#out` may now free the frames that it sends.
     this.#out.isConnected = true
     this.#heardAt = this.#now()
     this.#parts.heard()
     try {
       const messages = this.#in.take(frame).map(decodeMessage)
-      // Only answers count here, because requests and progress messages keep arriving even if an
-      // answer never does. A frame that completes no message is part of an answer, because only
-      // answers are longer than a frame.
+      // Update `#answeredAt` only for answers, because the peer's requests and progress messages
+      // may keep arriving even if it never answers. A frame that completes no message is part of an
+      // answer, because only answers are longer than a frame.
       if (messages.length === 0 || messages.some(({ kind }) => kind === 'answer')) this.#answeredAt = this.#now()
       for (const message of messages) this.#receive(message)
     } catch (error) {
@@ -216,7 +220,7 @@ export class FileLink {
       if (message.kind !== 'progress') this.#late.delete(message.tag)
     } else if (message.kind === 'progress') {
       asked.progressAt = this.#now()
-      // The peer has started, so a shorter initial timeout no longer applies.
+      // The peer has started to work, so the default timeout replaces the one passed to `ask`.
       asked.patience = PATIENCE
       asked.onProgress?.(message.bytes)
     } else if (message.kind === 'answer') asked.settle(message.bytes)

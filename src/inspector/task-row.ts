@@ -117,8 +117,8 @@ export class TaskRow {
   }
 
   /**
-   * Loads the input or result only when the title changes, because the value changes only when the
-   * task is done or runs again.
+   * Shows the task's input or result. `title` is "Result" for a task that is done, and otherwise
+   * "Input". The value is loaded only when the title changes, because it stays the same until then.
    */
   async #showValue(title: string): Promise<void> {
     if (this.#valueTitle.textContent === title) return

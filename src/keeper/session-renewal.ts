@@ -1,5 +1,6 @@
-// A keeper opens a new session by itself when its session is lost. This file holds the page's part
-// of that: session locks, notices, and closing keepers that the application has replaced.
+// A *keeper* is a page's connection to an ensemble. It opens a new session by itself when its
+// session is lost. This file has the related duties of the page: taking each session's Web Lock,
+// reporting slow connections, and closing keepers that the application has replaced.
 import { KeeperError } from '../base/errors.ts'
 import { sessionToHex } from '../base/ids.ts'
 import { type Connector, SessionEndedError } from '../client/frame-pipe.ts'
@@ -16,8 +17,8 @@ const renewed = new Map<string, Set<Sessions>>()
 const keyOf = ({ ensemble, server = '' }: CheckedOptions): string => `${server} ${ensemble}`
 
 /**
- * Closes the sessions of this page's earlier keepers for the same ensemble, if they have lost a
- * session before. Resolves when those sessions have ended.
+ * Closes the sessions of this page's earlier keepers for the same ensemble, but only of keepers
+ * that have lost a session at some time. Resolves when those sessions have ended.
  *
  * Applications open a new keeper when one is `lost`, and often do not close the old one. The old
  * one renews its session by itself, so the page's memberships and task workers would exist twice.
@@ -50,8 +51,8 @@ export function attendSessions(
     else if (state === 'connecting') cancelNotice = backend.clock.after(LATE_MS, () => notice(backend.lateNotice))
     else if (state === 'connected' && sessionId !== sessions.client.sessionId) {
       sessionId = sessions.client.sessionId
-      // Do not wait for the lock, which a frozen tab may be holding. The goodbye message that this
-      // page sends when it closes is enough for others to end the session.
+      // Do not wait for the lock, which a frozen tab may be holding. Even without the lock, the
+      // session ends promptly if this page closes normally, because the page announces that.
       backend.holdSession(sessionToHex(sessionId), sessions.client.sessionTimeout).catch(() => undefined)
     }
   })

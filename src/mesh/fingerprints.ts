@@ -1,9 +1,10 @@
 import type { Negotiation } from '../signaling/signal.ts'
 
 /**
- * Collects the certificate fingerprints of both ends of a connection from their session
- * descriptions, and calls back once, when both are known. The link's handshake binds its proof of
- * the secret to them.
+ * Collects the certificate fingerprints of both ends of a WebRTC connection from their session
+ * descriptions (SDP), and calls back once, when both are known. The two ends then prove to each
+ * other that they know the ensemble's secret. That proof covers the fingerprints, so it is valid
+ * for this connection only.
  */
 export class Fingerprints {
   readonly #known: (mine: string, theirs: string) => void

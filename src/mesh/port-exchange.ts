@@ -4,7 +4,10 @@ import type { LinkEnds } from '../base/link.ts'
 
 export type PortEnds = LinkEnds<MessagePort>
 
-/** Another page's offer of a link, with this page's ends of it. */
+/**
+ * Another page's offer of a *link*, a set of MessageChannels between two pages. `ends` are this
+ * page's ports.
+ */
 export interface PortOffer {
   readonly from: ReplicaId
   readonly incarnation: number
@@ -21,7 +24,7 @@ export interface PortOffer {
  */
 export type Taken = { readonly ends: PortEnds; readonly token: string } | 'unknown' | 'silent'
 
-/** Makes links to other members of the same browser, without a network. */
+/** Makes links to the other members (replicas) in the same browser, without a network. */
 export interface Exchange {
   /** Called for each offer of another page. Returns whether the offer is accepted. */
   onoffer: ((offer: PortOffer) => boolean) | null
@@ -39,13 +42,16 @@ export interface Exchange {
 
 // Times in milliseconds.
 
-/** How long a page that joins its ensemble waits for the exchange to start. */
+/** How long a page waits for the exchange, a SharedWorker, to confirm the page's registration. */
 const ENTER_MS = 500
-/** The timeout of an offer. After it, the other page or the exchange is frozen or gone. */
+/**
+ * How long a page waits for the answer to an offer. It then assumes that the other page or the
+ * exchange is frozen or gone.
+ */
 const ANSWER_MS = 500
 /**
- * How often a page checks that the exchange is still running. The browser may end it together with
- * a page, and no event tells the other pages.
+ * How often a page checks that the exchange is still running. The browser may terminate that worker
+ * when one of its pages closes, and no event tells the other pages.
  */
 const ASK_MS = 10_000
 
@@ -62,9 +68,9 @@ const nameOf = ({ ensemble, replica }: Self): string => `${ensemble}/${replica}`
 
 /**
  * Links a page to the other pages of its browser. A SharedWorker, the exchange
- * (workers/exchange.ts), passes the ends of MessageChannels between them. Offers resolve with
- * `unknown` if that worker cannot start, or does not know the other page because it is in another
- * browser or runs an older version.
+ * (workers/exchange.ts), passes the ends of MessageChannels between them. An offer resolves with
+ * `unknown` if the exchange cannot start or does not know the other page. That is so if the other
+ * page is in another browser or runs an older version.
  */
 export class PortExchange implements Exchange {
   onoffer: ((offer: PortOffer) => boolean) | null = null
@@ -72,7 +78,8 @@ export class PortExchange implements Exchange {
   /** The callbacks of the unanswered offers, by token. `taken` means accepted. */
   readonly #answers = new Map<string, (taken: boolean) => void>()
   /**
-   * The pending timeouts. `ticked` fires them, because a hidden page's timers run once a minute.
+   * The pending timeouts. `ticked` fires them instead of `setTimeout`, because browsers run a
+   * hidden page's timers only once a minute.
    */
   readonly #waits = new Set<{ readonly until: number; readonly end: () => void }>()
   #self: Self | null = null
@@ -110,7 +117,7 @@ export class PortExchange implements Exchange {
     if (taken === true) return { ends, token }
     for (const port of Object.values(ends)) port.close()
     if (taken === false) return 'unknown'
-    // Check the exchange, because it may be gone rather than the other page.
+    // The silence may be the exchange's fault and not the other page's, so check the exchange.
     this.#ask()
     return 'silent'
   }

@@ -1,10 +1,13 @@
 import { LIMITS } from '../base/limits.ts'
 
 /**
- * Relays frames between a data channel that the browser cannot transfer and the worker at the other
- * end of `port`. When either closes, so does the other. On the port (see
- * transport/port-byte-channel.ts), an ArrayBuffer is a frame, a number acknowledges that many more
- * consumed bytes, and a string is a close reason.
+ * Relays frames between a data channel and the worker at the other end of `port`. This is for
+ * browsers that cannot transfer the channel itself to the worker. When either side closes, so does
+ * the other.
+ *
+ * There are three kinds of messages on the port (see transport/port-byte-channel.ts). An
+ * ArrayBuffer is a frame, a number acknowledges that many bytes, and a string is the reason for
+ * closing.
  */
 export function relay(channel: RTCDataChannel, port: MessagePort): void {
   /** The frames from the worker that have not been passed to the channel yet. */
@@ -33,8 +36,8 @@ export function relay(channel: RTCDataChannel, port: MessagePort): void {
     } catch (error) {
       return end(`data channel cannot send: ${String(error)}`)
     }
-    // Bytes that wait here are not acknowledged, so the worker feels the same backpressure as it
-    // would on the channel itself.
+    // Acknowledge only the bytes that the channel has taken. The worker then gets the same
+    // backpressure as if it used the channel directly.
     if (passed > 0 && open) port.postMessage(passed)
   }
 
@@ -46,8 +49,8 @@ export function relay(channel: RTCDataChannel, port: MessagePort): void {
   channel.onerror = () => end('data channel error')
   channel.onmessage = ({ data }: MessageEvent<unknown>) => {
     if (!open) return
-    // Frames must be binary. Null is an invalid message for the worker, so it closes the link and
-    // reports a bad peer.
+    // The remote peer has sent text instead of a binary frame. Post null, which the worker treats
+    // as a protocol violation: it closes the link and blames the peer.
     if (!(data instanceof ArrayBuffer)) return port.postMessage(null)
     const { byteLength } = data
     untaken += byteLength

@@ -14,7 +14,7 @@ import type { MeshOptions } from './mesh-api.ts'
  */
 export interface ConnectorParts extends Pick<MeshOptions, 'topic' | 'self' | 'signaling' | 'iceServers' | 'random'> {
   readonly openConnection: OpenConnection
-  /** The ensemble to connect to. If null, it is that of the first member that answers. */
+  /** The ensemble to connect to. If null, the first member that accepts clients decides. */
   readonly ensemble: EnsembleId | null
   /** Starts a timer, in milliseconds, and returns a function that cancels it. */
   readonly after: (ms: number, then: () => void) => () => void
@@ -37,7 +37,7 @@ const CALL = {
    * all clients.
    */
   gather: 150,
-  /** The same wait, while all members that have answered are full. */
+  /** Replaces `gather` as long as every member that has answered is at its client limit. */
   gatherPlaces: 1000,
   /** How long the connection to the chosen member may take. */
   connectWithin: 5000,
@@ -46,8 +46,9 @@ const CALL = {
 type Step = (attempt: number, step: Negotiation) => void
 
 /**
- * Connects a thin client, a page without a replica, to a randomly chosen member over WebRTC. When
- * that member is gone, the next `connect` fails over to another one.
+ * Connects a thin client, a page without a replica, over WebRTC to a randomly chosen *member*, a
+ * page or process that runs a replica. When that member is gone, the next `connect` fails over to
+ * another one.
  */
 export class ThinClientConnector {
   readonly #parts: ConnectorParts
@@ -58,8 +59,8 @@ export class ThinClientConnector {
   /** The chosen member, with the handlers for its negotiation steps and for its refusal. */
   #partner: { readonly member: ReplicaId; readonly step: Step; readonly full: () => void } | null = null
   /**
-   * The member of the last successful connection, and those tried since. Other members are
-   * preferred.
+   * The members that `connect` avoids if it has a choice: the one of the last successful
+   * connection, and those that were tried since.
    */
   readonly #tried = new Set<ReplicaId>()
   #hangUp: (() => void) | null = null

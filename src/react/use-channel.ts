@@ -56,7 +56,8 @@ class ChannelSource extends Source<ChannelState> {
   }
 
   /**
-   * Runs an action on the channel, or queues it until that is open. An error goes into the state.
+   * Runs an action on the channel, or queues it until the channel exists. If the action throws, the
+   * error is published as the state's `error`.
    */
   act(act: (channel: Channel) => void): void {
     if (this.#channel === null) return void this.#early.push(act)
@@ -67,8 +68,8 @@ class ChannelSource extends Source<ChannelState> {
     } catch (thrown) {
       const error = asError(thrown)
       this.#isRefused = error !== this.#channel.error
-      // Skip a repeated error: it would re-render the component, which may share the same bad value
-      // again.
+      // Do not publish the same error again. That would re-render the component, which may then
+      // share the same bad value again, in an endless loop.
       if (error.message !== this.state.error?.message) this.show({ error })
     }
   }

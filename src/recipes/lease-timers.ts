@@ -1,9 +1,12 @@
 /**
- * A lease is a lock that lasts for a fixed duration, stored in a persistent node. It expires that
- * long after the node's `mtime`, by the wall clock of the ensemble's leader, but that clock can
- * jump. So the page that holds the lease also times it locally, and records in an ephemeral child
- * of the lease's node whether that timer has fired. Other pages use both to decide whether the
- * lease has expired. The parameter `lease` is always the path of the lease's node.
+ * A lease is a lock that lasts for a fixed duration, stored in a persistent node. It expires at the
+ * node's `mtime` plus that duration, by the wall clock of the ensemble's leader.
+ *
+ * That clock can jump, so the page that holds the lease also runs a local timer. It records whether
+ * the timer has fired in the *timer node*, an ephemeral child of the lease's node. Other pages use
+ * both the leader's clock and the timer node to decide whether the lease has expired.
+ *
+ * The parameter `lease` is always the path of the lease's node.
  */
 import type { Op, Stat } from '../client/api.ts'
 import type { RecipeContext } from './context.ts'
@@ -11,7 +14,10 @@ import { fromJson } from './json.ts'
 import type { NodeData } from './nodes.ts'
 import { untilAnswered } from './retry.ts'
 
-/** How late the holder's timer may be, in milliseconds after the expiry by the leader's clock. */
+/**
+ * For this many milliseconds after a lease's end, the leader's clock alone can expire it, because
+ * the holder's timer may just be late. See `isOver`.
+ */
 const TIMER_LATE_MAX = 2000
 /** Browsers fire longer timers immediately, so a longer lease gets no timer. */
 const TIMER_MAX: number = 2 ** 31 - 1
@@ -85,17 +91,18 @@ export class LeaseTimers {
   isOver(lease: string, { mtime, version }: Stat, duration: number, timer: NodeData | null, now: number): boolean {
     const state = fromJson(timer?.data ?? null) as Partial<TimerState> | null | undefined
     const late = now - (mtime + duration)
-    // The holder's timer exists. The lease is over if it has fired, or if the leader's clock says
-    // so by a small margin. A timer that still runs long after the end shows that the leader's
-    // clock was set forward, so the lease is then still valid.
+    // The timer node belongs to this version of the lease. The lease is over if the timer has
+    // fired. It is also over if it has just ended by the leader's clock, because timers can be a
+    // little late. But if it ended long ago by that clock and the timer has not fired, assume that
+    // the clock was set forward, and treat the lease as valid.
     if (state?.version === version) return state.hasFired === true || (late >= 0 && late < TIMER_LATE_MAX)
     // There is no timer for this version, so the leader's clock decides.
     if (now >= mtime) {
       this.#seen.delete(lease)
       return late >= 0
     }
-    // The clock was set back and the holder is gone, so count the duration from when this page
-    // first saw the lease.
+    // The lease seems to begin in the future, so the leader's clock was set back. With no timer
+    // node to rely on, count the duration from when this page first saw the lease.
     const at = this.#context.clock.now()
     const seen = this.#seen.get(lease)
     if (seen?.version === version) return at - seen.at >= duration

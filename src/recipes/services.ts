@@ -110,12 +110,13 @@ export class Services extends Opaque {
   }
 
   /**
-   * Offers an instance of the service until the result is closed or `signal` aborts. Each new
-   * session of the page offers it again. `id` is random by default. If another session offers an
-   * instance with the same id, this waits until that one is gone.
+   * Offers an instance of the service until the returned object is closed or `signal` aborts. Each
+   * new session of the page offers it again. `id` is random by default. If another session offers
+   * an instance with the same id, this waits until that one is gone.
    *
-   * `payload` is stored as JSON, and other pages can call its own functions through `get`. They
-   * cannot call methods of its class or of nested objects; a console warning lists those.
+   * `payload` is stored as JSON. If it has functions as its own properties, other pages can call
+   * them through `get`. They cannot call methods of its class or of nested objects; a console
+   * warning lists those.
    *
    * @throws `KeeperError` with `BadArguments` if JSON cannot represent the payload, or `Aborted`.
    */
@@ -147,12 +148,13 @@ export class Services extends Opaque {
   /**
    * Waits until a page offers the service, and resolves with a proxy of its payload. Functions run
    * in the offering page. Arguments and results are copied like the messages of a channel, even if
-   * this page offers the service itself. An `AbortSignal` among the arguments also aborts in the
-   * offering page.
+   * this page offers the service itself. If an argument is an `AbortSignal`, the function receives
+   * a signal that aborts with it.
    *
-   * A remote call rejects with the error that the function throws, or with `ConnectionLoss` if the
-   * page is gone or its reply may be lost; call `get` again to find another instance. One second
-   * after an abort, a call rejects with the signal's reason. Calls have no other time limit.
+   * A remote call rejects with the error that the function throws. It rejects with `ConnectionLoss`
+   * if the page is gone or its reply may be lost; call `get` again to find another instance. If a
+   * call is still pending one second after its signal has aborted, it rejects with the signal's
+   * reason. Calls have no other time limit.
    *
    * @throws `KeeperError` with `Timeout` or `Aborted` while waiting for an offer.
    */

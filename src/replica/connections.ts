@@ -53,8 +53,8 @@ export class Connections {
 
   /**
    * Executes a command of the state machine: sends a reply, closes a connection, or verifies a
-   * client's signature, by which it proves that it owns a key named in ACLs. The last is
-   * asynchronous, so its result returns as the event `keyChecked`.
+   * signature. With the signature, a client proves that it owns a key that ACLs can name. Verifying
+   * is asynchronous, so the result comes back as the event `keyChecked`.
    */
   carryOut(order: Exclude<ServerOrder, { kind: 'requested' | 'sync' | 'olderClientRefused' }>): void {
     const { connection } = order
@@ -69,8 +69,8 @@ export class Connections {
     open.waiting.push(frame)
     open.bytes += frame.length
     this.#withReplies.add(connection)
-    // The state machine limits only the replies to a single frame, and a client may send many
-    // frames in one turn.
+    // The state machine limits the size of the replies to each incoming frame. A client may send
+    // many frames in one turn, so their total needs this second limit.
     if (open.bytes <= open.bytesMax) return
     open.waiting = []
     this.close(connection)

@@ -17,7 +17,8 @@ export function deliverEntries(
   const last = entries.at(-1)
   for (const entry of entries) {
     const { zxid, kind, bytes } = entry
-    // For all but the last entry, the state machine may defer its commands, to batch replies.
+    // The last argument of `apply` is true if more entries follow. The state machine may then hold
+    // its commands back, to send the replies together.
     const more =
       kind === 'txn' ? server.apply(zxid, bytes, entry !== last) : server.applyConfig(zxid, configText(entry))
     if (more.length > 0) for (const order of more) orders.push(order)
@@ -39,8 +40,9 @@ export function deliverRecovered(server: ReplicaServer, { entries, committed }: 
 /**
  * Returns the content of /zookeeper/config: a line per voter, during a reconfiguration a line per
  * old voter, and then the version. ZooKeeper clients see it in their own format (see
- * sessions/config-view.ts). The tree's digest covers this text, so no release may change it. The
- * result is empty for a `format` entry, which leaves the node unchanged.
+ * sessions/config-view.ts). Replicas compare hashes of their trees, so every release must produce
+ * exactly this text. The result is empty for an entry that only sets the log's format, and the node
+ * then stays unchanged.
  */
 function configText(entry: Entry): string {
   if (entry.kind !== 'config') return ''

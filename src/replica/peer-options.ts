@@ -6,10 +6,11 @@ import type { PeerOptions } from '../zab/options.ts'
 import type { Platform, ReplicaListener } from './api.ts'
 
 /**
- * The options of a Replica. Of the inherited ones, `adopted` marks a dead tab's replica that
- * another tab runs, `lasting` an always-on replica in Node, and `witness` a voter without a tree
- * whose log is at a signaling server. `keepVote` keeps the only vote from passing to another
- * browser's page.
+ * The options of a Replica. Four of the inherited ones are flags. `adopted` means that the
+ * replica's own tab has died, and another tab runs it. `lasting` means that it runs in Node, and is
+ * always on. `witness` means that it is a voter without a tree, whose log is stored at a signaling
+ * server. With `keepVote`, a sole voter that closes does not pass its vote to a page in another
+ * browser.
  */
 export interface ReplicaOptions
   extends Pick<PeerOptions, 'browser' | 'adopted' | 'lasting' | 'keepVote' | 'witness'>,
@@ -23,8 +24,8 @@ export interface ReplicaOptions
   /** The number of voters that the ensemble aims at. */
   readonly voters: 1 | 3 | 5
   /**
-   * A snapshot is written, and the log before it dropped, after this number of delivered entries.
-   * Large trees wait for more (see Disk). Default: 20,000.
+   * A snapshot is written, and the log before it dropped, each time this many entries have been
+   * applied. For a large tree the interval is longer (see Disk). Default: 20,000.
    */
   readonly snapshotEvery?: number
 }

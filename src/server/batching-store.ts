@@ -2,8 +2,9 @@ import { utf8 } from '../base/bytes.ts'
 import type { KeyRange, Store, StoreEntry, Swap } from './store.ts'
 
 /**
- * Consecutive swaps of one key, merged into one. Each expects the value that the previous one
- * writes.
+ * Consecutive swaps (compare-and-swap writes) of one key, merged into a single swap. They can be
+ * merged because each expects the value that the one before it writes. They succeed or fail
+ * together.
  */
 interface Chain extends Swap {
   value: string | null
@@ -35,7 +36,8 @@ export abstract class BatchingStore implements Store {
   readonly #queue = new Map<string, Chain[]>()
   #draining: Promise<void> | null = null
   /**
-   * The error of the last failed transaction, or null if the store works. Only a write clears it.
+   * The error of the last failed transaction, or null if the store works. Only a successful write
+   * resets it to null.
    */
   failure: unknown = null
   /** Called with the error when the store starts to fail, and with null when it works again. */
@@ -62,8 +64,8 @@ export abstract class BatchingStore implements Store {
   }
 
   /**
-   * A health check that updates `failure`. After a failure it writes, because a full disk can still
-   * be read.
+   * A health check that updates `failure`. It normally only reads. After a failure it also writes,
+   * because a read would succeed even on a disk that is still full.
    */
   async check(): Promise<void> {
     const changes = new Map(this.failure === null ? [] : [[`${PROBE}/written`, null]])

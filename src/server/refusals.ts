@@ -1,9 +1,9 @@
 import { flagOf, type LimitName } from './limits.ts'
 
 /**
- * The limit that was reached, or another cause. `founding.topicsMax` limits how many ensembles the
- * server remembers. `splitLink` means that the two ends of a relayed connection reached different
- * server processes.
+ * Why the signaling server refused a request: the name of the limit that was reached, or another
+ * cause. `founding.topicsMax` limits how many ensembles the server remembers. `splitLink` means
+ * that the two ends of a relayed connection reached different server processes.
  */
 export type RefusalReason =
   | LimitName
@@ -42,7 +42,7 @@ export class Refusals {
     this.#notice(message)
   }
 
-  /** Counts and reports a refusal at a limit, with the option that raises it. */
+  /** Counts and reports a refusal at a limit. The report names the option that raises the limit. */
   atLimit(option: LimitName | 'founding.topicsMax', what: string): void {
     this.count(option)
     this.report(option, `${what} (${option}, --${flagOf(option)}).`)

@@ -58,15 +58,16 @@ const NO_SUCH_SESSION = encodeConnectResponse({
 const TOO_MANY_SESSIONS = encodeError({ xid: 0, zxid: 0, err: ERROR_CODES.ThrottledOp })
 
 /**
- * A watch event may carry a znode's content, to save the client a read. It does not if the znode,
- * or the output already queued for that connection, exceeds this many bytes.
+ * A watch event may carry a znode's content, to save the client a read. The content is left out if
+ * it, or the output already queued for that connection, exceeds this many bytes.
  */
 const BROUGHT_BYTES_MAX = 512 * 1024
 
 /**
  * Manages the connections of this replica's clients: decodes their frames, and answers the requests
- * of each connection in order. A write goes to the leader tagged with the connection's `origin`, by
- * which the resulting txn is matched to the connection. ZooKeeper: ServerCnxn, CommitProcessor.
+ * of each connection in order. Each connection has a random id, its `origin`. A write goes to the
+ * leader with that id, and the resulting txn carries it back, so the reply reaches the right
+ * connection. ZooKeeper: ServerCnxn, CommitProcessor.
  */
 export class Clients {
   readonly watches = new WatchIndex()
@@ -80,8 +81,8 @@ export class Clients {
   readonly #syncs = new Map<number, ServerEnd>()
   readonly #keyProofs = new KeyProofs()
   /**
-   * The live sessions that clients outside this process have opened through this replica. They
-   * count towards the limit even if their clients have disconnected.
+   * The live sessions that outside clients have opened through this replica. They count towards
+   * `LIMITS.sessionsPerReplicaMax` even if their clients have disconnected.
    */
   readonly #outsideSessions = new Set<SessionId>()
   #hasReportedOlder = false
@@ -129,7 +130,10 @@ export class Clients {
     return this.#bySession.get(session)?.identities
   }
 
-  /** Sets the current state, and whether clients are served. If not, closes all connections. */
+  /**
+   * Sets the current state, and whether clients are served (`yes`). If they are not, closes all
+   * connections.
+   */
   serve(state: State, yes: boolean): void {
     this.#state = state
     this.#serving = yes
@@ -236,8 +240,9 @@ export class Clients {
   }
 
   /**
-   * Returns the content to attach to a watch event, to save the client a read: the changed znode
-   * or, for a new znode, a related one such as the task of a lease.
+   * Returns the content to attach to a watch event, to save the client a read. For a data change,
+   * that is the changed znode. For a creation, it is the znode that the client will read next. For
+   * example, a worker that sees a new task assignment reads the task.
    */
   #nodeToBring(watcher: ServerEnd, { type, path }: ZnodeChange): BroughtNode | undefined {
     if (watcher.additions === 0 || this.#out.bytesFor(watcher.id) > BROUGHT_BYTES_MAX) return undefined
@@ -256,15 +261,15 @@ export class Clients {
     if (asked.offer !== undefined && asked.offer.version < ADDITIONS_VERSION_MIN) return this.#refuseOlder(connection)
     if (asked.lastZxidSeen > this.#state.applied) return this.#close(connection, 'the client has seen a later state')
     const isNew = asked.sessionId === NO_SESSION
-    // A session outlives its connection, so a client that connects again and again could leave any
-    // number of sessions.
+    // Limit sessions as well as connections. A session outlives its connection, so a client that
+    // keeps reconnecting could otherwise leave any number of sessions behind.
     if (isNew && !connection.isLocal && this.#outsideSessions.size >= LIMITS.sessionsPerReplicaMax)
       return this.#refuse(connection, 'too many sessions')
     const timeout = Math.min(Math.max(asked.timeOut, TIMES.sessionTimeoutMin), TIMES.sessionTimeoutMax)
     const ids = newSessionIds(entropy())
     const session = isNew ? ids.session : asked.sessionId
     const password = isNew ? ids.password : asked.passwd.slice()
-    // Count it now, because the client may disconnect before its session exists.
+    // Count the session now, because the client may disconnect before the session exists.
     if (isNew && !connection.isLocal) this.#outsideSessions.add(session)
     connection.phase = 'joining'
     connection.session = session
@@ -349,9 +354,10 @@ export class Clients {
   }
 
   /**
-   * On a `closeSession`, sends the session's cleanup requests (`ServerOptions.lastRequests`) and
-   * returns true, if there are any. They end with closing the session, so the client gets no reply
-   * and sees its connection close instead.
+   * For a `closeSession` request, sends the session's cleanup requests
+   * (`ServerOptions.lastRequests`) to the leader in its place. The last of them ends the session,
+   * so the client gets no reply and only sees its connection close. Returns false if it has sent
+   * nothing, and the caller must send the original request.
    */
   #sendLastRequests({ session, overTcp }: ServerEnd, { kind }: Request): boolean {
     const requests = kind === 'closeSession' && !overTcp ? this.#closingRequests(session) : []
@@ -431,8 +437,8 @@ export class Clients {
       this.#reply(connection, xid, answerRead(this.#state, this.watches, connection, request))
       return
     }
-    // The client has reconnected and sets its watches again. The result `more` means that further
-    // packets of the request follow.
+    // The client has reconnected and sets its watches again. A string result needs no reply: `full`
+    // means too many watches, and `more` that further packets of the request follow.
     const restored = restoreWatches(this.#state, this.watches, this.#recent, connection, request)
     if (restored === 'full') this.#close(connection, 'too many watches')
     if (typeof restored === 'string') return
@@ -475,8 +481,8 @@ export class Clients {
 
 interface NewSessionIds {
   /**
-   * Positive, so that it differs from the values that stand for containers and TTL nodes in the
-   * same field of a znode.
+   * Always positive. A znode's `ephemeralOwner` holds either a session id or a negative value that
+   * marks a container or TTL node.
    */
   readonly session: SessionId
   readonly password: Uint8Array

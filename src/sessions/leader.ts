@@ -25,8 +25,9 @@ export class Leader {
   readonly #preparer: Preparer
   readonly #expiry: SessionExpiry
   /**
-   * The in-memory log evicts txns in the order of their creation, so they can share large buffers.
-   * That is cheaper than one allocation per txn.
+   * Allocates the bytes of encoded txns from large shared buffers, which is cheaper than one
+   * allocation per txn. The in-memory log evicts txns in the order of their creation, so old
+   * buffers become free as a whole.
    */
   readonly #txns = new Slab()
   /** A reused buffer for encoding txns, since allocating costs more than filling. */
@@ -60,7 +61,10 @@ export class Leader {
     return this.#txns.copy(encodeTxn(txn, this.#scratch))
   }
 
-  /** Starts collecting the changes that are prepared below this path, for `takePrepared`. */
+  /**
+   * Starts collecting the changes below this path as they are prepared, before their commit.
+   * `takePrepared` returns them, for the task dispatcher.
+   */
   followPrepared(below: string): void {
     this.#prepared = new PreparedChanges(below)
   }
@@ -77,8 +81,8 @@ export class Leader {
   }
 
   /**
-   * Reports an applied entry, and starts or stops tracking its session. `txn` is null if it failed,
-   * or the entry is no txn.
+   * Call this for each applied log entry. It starts or stops tracking the timeout of a session that
+   * was created, moved or closed. `txn` is null if the txn failed, or if the entry is not a txn.
    */
   applied(zxid: Zxid, txn: Txn | null): void {
     this.#preparer.applied(zxid)

@@ -75,7 +75,7 @@ export function answerRead(state: State, watches: WatchIndex, connection: Server
       const modes = modesOf(request.type)
       if (modes === 0) return failed('MarshallingError')
       const act = request.kind === 'checkWatches' ? 'has' : 'remove'
-      // The replies of both are empty.
+      // Both requests have an empty reply, so the one for `removeWatches` serves for either.
       return watches[act](id, request.path, modes) ? nothing('removeWatches') : failed('NoWatcher')
     }
     case 'sasl':
@@ -113,7 +113,10 @@ function readable(
 
 const userOf = (scheme: string, id: string): string => (scheme === 'digest' ? (id.split(':', 1)[0] ?? '') : id)
 
-/** Fails above LIMITS.messageBytesMax, because clients accept no larger packet. */
+/**
+ * Answers a batch of reads. Fails with ThrottledOp if the results exceed LIMITS.messageBytesMax,
+ * because clients accept no larger packet.
+ */
 function multiRead(nodeAt: NodeAt, identities: readonly Identity[], ops: readonly MultiReadOp[]): Answer {
   const results: MultiResult[] = []
   let bytes = 0

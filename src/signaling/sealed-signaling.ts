@@ -6,8 +6,10 @@ import type { MemberSignaling, Signaling } from './signaling.ts'
 import { uncaught } from './uncaught.ts'
 
 /**
- * Wraps a transport (`medium`) so that signals are encrypted ("sealed") with the ensemble's secret.
- * Their order is preserved although encryption is asynchronous; only prepared signals may overtake.
+ * Wraps a transport (`medium`) for *signals*, the messages by which members find and connect to
+ * each other, and encrypts ("seals") them with the ensemble's secret. Their order is preserved
+ * although encryption is asynchronous. Only a signal that was encrypted in advance by `prepare` may
+ * overtake others.
  */
 export class SealedSignaling implements MemberSignaling {
   onreach: (() => void) | null = null

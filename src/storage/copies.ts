@@ -1,7 +1,8 @@
 /**
  * Stores backup copies of a replica's tree. A replica makes one before it discards its log ("sets
  * it aside") because the ensemble has continued with a conflicting history. The copies are in a
- * separate database, which no version mistakes for a replica's, so only the user can delete them.
+ * separate database. No version of the library mistakes that for a replica's database, so copies
+ * are deleted only when the user asks for it.
  */
 import { wrap } from 'idb'
 import { owned } from '../base/bytes.ts'

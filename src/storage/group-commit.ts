@@ -5,8 +5,8 @@ import type { StoredChange } from './txn-log.ts'
 
 export interface Write {
   /**
-   * The changes to write. `commit` translates them into database steps, those of adjacent writes
-   * together. A function is instead called at that point, and returns the steps itself.
+   * The changes to write. The `commit` callback translates them into database steps, together with
+   * the changes of adjacent writes. If this is a function, `commit` calls it to get the steps.
    */
   readonly changes: readonly StoredChange[] | (() => Step[])
   /** True if the write need not be fsynced (see `TxnLog.write`). */
@@ -21,9 +21,10 @@ interface PendingWrite extends Write {
 }
 
 /**
- * Group commit: all writes that are issued synchronously, or while `commit` is running, share the
- * next call of `commit`. That call starts only after the previous one has ended, so a crash
- * preserves a prefix of the writes. After a failure nothing more is written.
+ * Group commit for a replica's log. Writes that are issued in one synchronous stretch of code, or
+ * while `commit` is running, share the next call of `commit`. That call starts only after the
+ * previous one has ended, so a crash preserves a prefix of the writes. After a failure nothing more
+ * is written.
  */
 export class GroupCommit {
   readonly #commit: (writes: readonly Write[]) => Promise<void>
@@ -59,7 +60,7 @@ export class GroupCommit {
     for (const { reject } of waiting) reject(failure)
   }
 
-  /** Resolves after the writes that were issued. Later ones are rejected. */
+  /** Rejects all further writes, and resolves when the pending ones have settled. */
   async close(): Promise<void> {
     const pending = this.#running
     this.#failure ??= new KeeperError('Closed', 'the log was closed')

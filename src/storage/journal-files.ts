@@ -17,7 +17,10 @@ export interface JournalFile {
   close(): void
 }
 
-/** The journal files of this browser, one per replica. The caller must hold the replica's lock. */
+/**
+ * The journal files of this browser, one per replica. `identity` names the replica, whose Web Lock
+ * the caller must hold.
+ */
 export interface JournalFiles {
   /**
    * Opens the journal. For a new file that takes a minute (see NAMED_AFTER_MS). Rejects if the
@@ -56,9 +59,11 @@ const nameOf = ({ ensemble, replica }: Identity): string => `tabkeeper-${ensembl
 
 /**
  * Chromium may persist a new file's name half a minute after its content. A power cut in between
- * would lose a journal with acknowledged writes. So a new file gets one byte, and is used only
- * after this many milliseconds. A file that has been used is never truncated below USED_BYTES, so
- * its size shows the next worker that it need not wait. No record is that short.
+ * would lose a journal with acknowledged writes. So a new file is used only after NAMED_AFTER_MS.
+ *
+ * The file's size shows whether that wait is over. A new file gets one byte. A file that has been
+ * used has at least USED_BYTES, because it is never truncated further, so the next worker need not
+ * wait again. USED_BYTES is too short to be mistaken for a record.
  */
 const NAMED_AFTER_MS = 60_000
 const USED_BYTES = 2
@@ -77,10 +82,12 @@ export const OPFS: JournalFiles = {
       handle.write(new Uint8Array(1))
       handle.close()
     }
-    // Wait no longer than NAMED_AFTER_MS, even if the clock was set back.
+    // Wait for the rest of NAMED_AFTER_MS since the file was created. `Math.max` keeps the wait
+    // from growing if the clock was set back.
     if (size <= 1) await pause(NAMED_AFTER_MS - (size === 0 ? 0 : Math.max(0, Date.now() - lastModified)))
     const handle = await file.createSyncAccessHandle()
-    // In older browsers `flush` is asynchronous and returns a promise, which is of no use here.
+    // In older browsers `flush` is asynchronous and returns a promise. The journal needs a
+    // synchronous flush.
     if ((handle.flush() as unknown) !== undefined) {
       handle.close()
       throw new Error('files are not flushed at once here')

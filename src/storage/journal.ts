@@ -61,13 +61,13 @@ export interface Tail {
 
 /**
  * Reads the entries that follow `last`, the end of the log in IndexedDB. Ignores records of another
- * generation, because the log may have been truncated after they were written. `file` is null if
- * the file was deleted, in which case entries may be lost.
+ * generation, because the log may have been truncated after they were written.
  *
- * A torn last record was never acknowledged, because its flush had not completed. But a damaged
- * record that is followed by a later one was acknowledged, and so were entries that are missing
- * between two records; both set `lost`. A record whose entries are already in the log does not
- * count as later: it is left over from before a move.
+ * A damaged record at the very end is harmless: its flush had not completed, so it was never
+ * acknowledged. `lost` is set if acknowledged entries may be missing, which happens in three cases.
+ * The file was deleted (`file` is null). Or there is a gap in the zxids. Or a damaged record is
+ * followed by a record with newer entries. If the following record has only old entries, it is left
+ * over from before the file was last overwritten, and proves nothing.
  */
 export function journalTail(file: Uint8Array | null, generation: number, last: Zxid): Tail {
   const entries: Entry[] = []

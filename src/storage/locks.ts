@@ -22,13 +22,15 @@ export function tryLock(locks: Locks, name: string): Promise<HeldLock | null> {
 }
 
 /**
- * Takes ownership of a replica's identity, or returns null if another worker owns it.
+ * Takes ownership of a replica, which `identity` names, or returns null if another worker owns it.
  *
- * An identity has two Web Locks. The *life lock* signals its owner's death: the other workers of
- * this browser wait for it in shared mode. But a frozen waiter is granted that lock and keeps it,
- * so it cannot decide ownership. The *claim lock*, for which nobody waits, does that. The life lock
- * is taken as soon as it is free; until then the others cannot watch this worker, and may notice
- * its death a little later.
+ * A replica has two Web Locks. The *claim lock* decides who owns it, and no worker ever waits for
+ * that lock. The *life lock* signals the owner's death: the owner holds it, and the other workers
+ * of this browser wait for it in shared mode. One lock could not do both jobs, because a waiter in
+ * a frozen tab is granted the life lock and does not release it.
+ *
+ * A new owner takes the life lock as soon as it is free. Until then the others cannot watch this
+ * worker, and may notice its death a little later.
  *
  * Older versions take only the life lock, so this also returns null if that is held exclusively.
  */
@@ -38,8 +40,8 @@ export async function tryIdentity(locks: Locks, identity: Identity): Promise<Hel
   const life = replicaLock(identity)
   const immediate = await tryLock(locks, life)
   if (immediate !== null) return both(claim, () => immediate.release())
-  // The life lock is taken. If only waiters hold it (in shared mode), own the identity now, and
-  // request that lock in the background.
+  // The life lock is taken. If only waiters hold it (in shared mode), this worker becomes the owner
+  // now, and requests the life lock in the background.
   const { held = [] } = await locks.query()
   if (held.some(({ name, mode }) => name === life && mode !== 'shared')) {
     claim.release()

@@ -27,9 +27,9 @@ export function identityOf(name: string, database: string): Identity | null {
 }
 
 /**
- * The name of the Web Lock whose holder owns the identity. It is requested before the database is
- * opened for writing, and no worker waits for it. The owner also takes `replicaLock`, which others
- * wait for to detect its death, as soon as that is free.
+ * The name of the Web Lock that makes a worker the owner of this replica. It is requested before
+ * the database is opened for writing, and no worker waits for it. The owner also takes a second
+ * lock, `replicaLock`, which other workers wait for to detect the owner's death.
  */
 export const claimLock = (identity: Identity): string => `${replicaLock(identity)}:claim`
 
@@ -43,19 +43,21 @@ export function claimedBy(lock: string): Identity | null {
 }
 
 /**
- * Held by the one tab that runs the replicas of this browser's dead tabs. If several tabs ran some
- * of them each, no tab might have a quorum.
+ * The name of the Web Lock for *adoption*: one tab runs the replicas of this browser's dead tabs,
+ * so that their votes count. If several tabs each ran some of them, possibly none would have a
+ * quorum.
  */
 export const adoptionLock = (ensemble: EnsembleId): string => `tabkeeper:${ensemble}:adoption`
 
 /**
- * Held while a worker claims a replica for its page (see `claimReplica`), so that only one worker
- * of this browser does so at a time. Running a dead tab's replica does not require it.
+ * The name of the Web Lock that a worker holds while it chooses or creates a replica for its page
+ * (see `claimReplica`). So only one worker of this browser does that at a time. Adoption does not
+ * require this lock.
  */
 export const bootstrapLock = (name: string): string => `tabkeeper:${name}:found`
 
 /**
- * The database with the browser profile's random id. All replicas of the profile are one failure
- * domain.
+ * The database that stores a random id for this browser profile. The id shows which replicas run in
+ * the same browser, and so may fail together.
  */
 export const BROWSER_DATABASE = 'tabkeeper-browser'

@@ -1,3 +1,4 @@
+// The layout of the IndexedDB database that holds one replica's transaction log and snapshot.
 import type { DBSchema, IDBPDatabase } from 'idb'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -8,15 +9,16 @@ import type { Ancestry } from './txn-log.ts'
 /** The version of the database schema. Databases with a higher version are left untouched. */
 export const SCHEMA_VERSION = 0
 /**
- * IndexedDB's version number encodes both the schema and a counter: `schema * CLAIMS_PER_SCHEMA +
- * claims`. Each new owner of the log increments it (a *claim*), which closes the previous owner's
+ * The database's IndexedDB version is `schema * CLAIMS_PER_SCHEMA + claims`. A worker *claims* the
+ * log by opening the database with the next higher version, which closes the previous owner's
  * connection.
  */
 export const CLAIMS_PER_SCHEMA = 2 ** 32
 
 /**
- * A batch of entries that were written together, because IndexedDB's cost depends more on the
- * number of records than on their size. All are of one epoch. The key is the first entry's zxid.
+ * A batch of log entries that were written together. They share one record, because IndexedDB's
+ * cost depends more on the number of records than on their size. All are of one epoch. The record's
+ * key is the first entry's zxid, and `last` is the last entry's.
  */
 export interface LogRecord {
   readonly last: Zxid
@@ -40,13 +42,16 @@ export interface ChunkRecord {
  */
 export type ChunkKey = [zxid: Zxid, serial: number, index: number]
 
-/** The identity that owns the log. */
+/** Identifies the replica that this log belongs to. */
 export interface IdentityRecord {
   readonly ensemble: EnsembleId
   readonly replica: ReplicaId
-  /** Grows each time the log is opened. Peers refuse links with a lower one. */
+  /**
+   * Grows each time the log is opened. Other replicas refuse a link with a lower number than they
+   * have seen.
+   */
   readonly incarnation: number
-  /** When this identity was made, in milliseconds since 1970. Only for developers to read. */
+  /** When this replica was created, in milliseconds since 1970. Only for developers to read. */
   readonly created: number
   /** Set if this ensemble was started from another one's data: that ensemble, and its last zxid. */
   readonly forkedFrom?: Ancestry
@@ -64,13 +69,16 @@ export interface StateRecord {
   readonly committed: Zxid
   /** The snapshot's zxid; 0: there is none. */
   readonly base: Zxid
-  /** The configuration record in force at `base`. */
+  /** The log entry with the configuration (the set of voters) that was in force at `base`. */
   readonly baseConfig: Entry | null
   readonly snapshotSerial: number
   readonly snapshotChunks: number
   /** The zxid after which the first log record begins. At most `base`. */
   readonly logFrom: Zxid
-  /** What this replica remembers of other voters' promises and acknowledgements. */
+  /**
+   * The epochs and zxids that other voters have reported as durable. They reveal a voter that later
+   * comes back with less, for example from a backup.
+   */
   readonly memory: readonly PeerProgress[]
   /**
    * True if acknowledged writes may be lost. The replica does not vote until a leader has brought
@@ -78,8 +86,9 @@ export interface StateRecord {
    */
   readonly demoted: boolean
   /**
-   * The newest entries may be in a write-ahead journal, a separate file. Only its records with this
-   * number (generation) continue this log. 0: no journal is in use.
+   * The newest entries may be in a write-ahead journal, a separate file. Each journal record has a
+   * *generation* number, and only records of this generation belong to this log. 0 if no journal is
+   * in use.
    */
   readonly journal: number
 }

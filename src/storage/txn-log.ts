@@ -34,7 +34,10 @@ export interface Recovered {
   readonly snapshot: readonly Uint8Array[]
   /** All entries after `base`, in order and without gaps. */
   readonly entries: readonly Entry[]
-  /** What this replica remembers of other voters' promises and acknowledgements. */
+  /**
+   * The epochs and zxids that other voters have reported as durable. They reveal a voter that later
+   * comes back with less, for example from a backup.
+   */
   readonly memory: readonly PeerProgress[]
   /**
    * True if this store may have lost acknowledged writes: another replica reported that, or entries
@@ -48,7 +51,10 @@ export interface Recovered {
    * and never before `base`.
    */
   readonly committed: Zxid
-  /** True if the log was copied here since it was last open. Only file-based logs detect that. */
+  /**
+   * True if the log's files are a copy, such as a restored backup, that was made since the log was
+   * last open. Only file-based logs detect that.
+   */
   readonly copied?: boolean
   /** Set only in the log of the replica that forked this ensemble from another one. */
   readonly forkedFrom?: Ancestry
@@ -62,8 +68,9 @@ export const committedOf = (stored: Zxid, { base, entries }: Pick<Recovered, 'ba
   Math.max(base, Math.min(stored, entries.at(-1)?.zxid ?? base)) as Zxid
 
 /**
- * A change that the IndexedDB log can store. The kind `journal` records which `generation` of
- * write-ahead journal records belongs to the log (docs/protocol.md, "The journal"); 0 for none.
+ * A change that the IndexedDB log can store. The newest entries may be in a write-ahead journal, a
+ * separate file whose records each have a `generation` number. A change of the kind `journal` sets
+ * which generation belongs to the log; 0 for none. See docs/protocol.md, "The journal".
  */
 export type StoredChange = DurableChange | { readonly kind: 'journal'; readonly generation: number }
 
@@ -80,9 +87,9 @@ export type DemandReadable = (log: Pick<Recovered, 'baseConfig' | 'entries'>) =>
 export interface TxnLog {
   /**
    * Writes `changes` atomically, together with the `committed` zxid, and resolves when they are
-   * durable. With `relaxed` there is no fsync, so a power cut may lose them until a later strict
-   * write has completed. Rejects with `StorageFailed` on failure. Every later write then rejects
-   * too, and the log must be reopened.
+   * durable. With `relaxed` there is no fsync, so a power cut may lose them until a later write
+   * without `relaxed` has completed. Rejects with `StorageFailed` on failure. Every later write
+   * then rejects too, and the log must be reopened.
    */
   write(
     changes: readonly DurableChange[],
@@ -97,10 +104,11 @@ export interface TxnLog {
     options: { readonly relaxed: boolean; readonly committed: Zxid },
   ): boolean
   /**
-   * Stores a snapshot of the applied state at `zxid`, and drops the log up to and including
-   * `dropUpTo` (≤ `zxid`); a stored record that also has later entries is kept whole. The snapshot
-   * is discarded if the log was truncated or replaced meanwhile, or already has this snapshot or a
-   * later one. No acknowledgement waits for it. Resolves with the number of chunks.
+   * Stores a snapshot of the applied state at `zxid`, and resolves with the number of its chunks.
+   * Also drops the log up to and including `dropUpTo` (≤ `zxid`), except for entries that are
+   * stored in one batch with later ones. The snapshot is discarded if the log was truncated or
+   * replaced meanwhile, or already has this snapshot or a later one. The acknowledgements of
+   * proposals do not wait for a snapshot.
    *
    * On a real disk each chunk is requested only after the previous one is written, so that a large
    * snapshot does not block the log. `chunks` must therefore keep yielding the state at `zxid`

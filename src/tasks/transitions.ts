@@ -117,9 +117,9 @@ export const isPrefetched = (data: LeaseData): boolean => data != null && fromUt
 export const isStopped = (data: LeaseData): boolean => data != null && data.length > 0 && !isPrefetched(data)
 
 /**
- * Assigns tasks to workers. Either all leases are prefetched, or none is. The watch event for a new
- * lease does not carry its data, so a write to the mailbox tells the worker that the leases are
- * prefetched.
+ * Assigns tasks to workers. Either all of the leases are prefetched, or none is. The watch event
+ * for a new lease does not carry the lease's data. So for prefetched leases the transaction also
+ * writes the mailbox node, and the worker recognizes them by that extra event.
  */
 export const assign = (paths: QueuePaths, term: number, assigns: readonly Assign[]): readonly Op[] => [
   fence(paths, term),
@@ -140,9 +140,10 @@ function oncePerWorker(assigns: readonly Assign[]): readonly Assign[] {
 }
 
 /**
- * Maps the index of the failed operation of an `assign` transaction to its assignment, `at`.
- * `isLeaseRefused` is true if the lease could not be created. If the operation is one that the
- * caller had appended, `at` is undefined and `isLeaseRefused` is meaningless.
+ * Finds out which assignment made an `assign` transaction fail. `index` is the position of the
+ * failed operation, and `at` is its assignment. `isLeaseRefused` is true if the lease could not be
+ * created or the mailbox not written, and false if a version check failed. For an operation that
+ * the caller had appended, `at` is undefined and `isLeaseRefused` is meaningless.
  */
 export function refusedAssign(
   assigns: readonly Assign[],
@@ -150,8 +151,8 @@ export function refusedAssign(
 ): { readonly at: Assign | undefined; readonly isLeaseRefused: boolean } {
   const workers = oncePerWorker(assigns)
   const opsPerWorker = assigns[0]?.isPrefetched ? 2 : 1
-  // The layout is: the fence, the operations of each worker, and two operations for each task.
-  // `rest` is the position within the last part.
+  // The transaction has the fence, then the operations of each worker, then two operations for each
+  // task. `rest` is the index among the tasks' operations, or negative for an earlier one.
   const rest = index - 1 - workers.length * opsPerWorker
   if (rest < 0) {
     return { at: workers[Math.floor((index - 1) / opsPerWorker)], isLeaseRefused: (index - 1) % opsPerWorker === 1 }
@@ -172,8 +173,9 @@ const rewrite = (paths: QueuePaths, id: string, version: number, record: TaskRec
 ]
 
 /**
- * Adds a task for items of a job (`queue.map`) that a batch, a task with several items, did not
- * finish. The new task can be `failed` from the start, if its item has already failed in the batch.
+ * Adds a task for the items that a batch did not finish. A *batch* is a task with several items
+ * (inputs) of a job (`queue.map`). The new task can be `failed` from the start, if its item has
+ * already failed in the batch.
  */
 export const passOn = (paths: QueuePaths, id: string, record: TaskRecord): readonly Op[] => [
   submit(paths, id, encodeRecord(record)),
@@ -264,9 +266,9 @@ export const report = (paths: QueuePaths, lease: TaskLease, version: number, rec
  * Puts an ended task back into the queue, for a manual retry. `before` is its previous state.
  *
  * The task takes its deduplication key again. `keyVersion` is the version of the key's node, or
- * null if there is no node. The node is written even if it already names this task. That way, if
- * another page is concurrently adding a task with this key because this task had failed, its
- * transaction fails, and it reads the key again.
+ * null if there is no node. The node is written even if it already names this task. Another page
+ * may have seen that this task has ended, and be adding a new task with the same key. The write
+ * makes that page's transaction fail, so that it reads the key again.
  */
 export const revive = (
   paths: QueuePaths,
@@ -404,11 +406,14 @@ export function crashedRecord(record: TaskRecord): TaskRecord {
 export const givenBackRecord = (record: TaskRecord, delay = 0): TaskRecord =>
   unlessReplaced(record, { ...record, attempt: record.attempt + 1, delay, by: null })
 
-/** Delays a returned task by `delay` milliseconds. `why` appears in its report. */
+/** Delays a returned task by `delay` milliseconds. The task's report shows `why` as the reason. */
 export const postponedRecord = (record: TaskRecord, delay: number, why: TaskFailure): TaskRecord =>
   record.state === 'wait' ? { ...record, delay, failure: why } : record
 
-/** The record after a lease has ended before its handler started. This is not a real attempt. */
+/**
+ * The record after a lease has ended before its handler started. The attempt number still advances
+ * (rule 2), and `unstarted` counts such attempts.
+ */
 export const unstartedRecord = (record: TaskRecord): TaskRecord =>
   givenBackRecord({ ...record, unstarted: (record.unstarted ?? 0) + 1 })
 
@@ -441,7 +446,10 @@ export const cancelledByHand = (record: TaskRecord, reason: string): TaskRecord 
 export const isRetryable = ({ state, hasInput }: TaskRecord): boolean =>
   state === 'failed' || (state === 'cancelled' && hasInput === true)
 
-/** The record of a task that the dispatcher fails permanently. */
+/**
+ * The record of a task that fails permanently without a handler's error: it has expired, or a
+ * dependency has failed.
+ */
 export const endedRecord = (record: TaskRecord, failure: TaskFailure): TaskRecord => ({
   ...record,
   state: 'failed',
@@ -452,9 +460,9 @@ export const endedRecord = (record: TaskRecord, failure: TaskFailure): TaskRecor
 })
 
 /**
- * The record after a manual retry: the task has its input and its full number of retries again, and
- * waits until the tasks in `waitsFor` have ended. `after` is unchanged, because a later retry may
- * have to wait for others of its dependencies.
+ * The record after a manual retry: the task has its input and its full number of retries again.
+ * `waitsFor` lists the dependencies that this retry must wait for. The full list, `after`, is kept,
+ * because a later retry may have to wait for other ones.
  */
 export const revivedRecord = (record: TaskRecord, waitsFor: readonly string[]): TaskRecord => ({
   ...record,

@@ -45,14 +45,14 @@ class PortByteChannel implements ByteChannel {
     this.#port = port
     port.onmessage = ({ data }) => this.#receive(data)
     port.onmessageerror = () => this.close('message could not be read')
-    // Not every browser has this event. Without it, the replica detects the close by missing
-    // heartbeats.
+    // Not every browser has this event. Without it, the replica notices a closed port only when
+    // heartbeats stop arriving.
     port.addEventListener('close', () => this.#ended('port closed'))
   }
 
   /**
-   * Bytes that were sent and not yet reported as received. The peer may already have up to 64 KiB
-   * of them.
+   * The number of bytes that were sent and not yet reported as received. Up to 64 KiB of them may
+   * have arrived already, because reports are sent only that often.
    */
   get bufferedBytes(): number {
     return this.#buffered

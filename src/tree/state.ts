@@ -47,8 +47,8 @@ export class State {
   }
 
   /**
-   * The digest when `zxid` was the last applied entry. Null: that was too long ago, or before this
-   * state was restored.
+   * Returns the digest that the state had just after `zxid` was applied. Returns null if that was
+   * too long ago, or before this state was restored from a snapshot.
    */
   digestAt(zxid: Zxid): string | null {
     return this.#pastDigests.at(zxid)
@@ -67,7 +67,7 @@ export class State {
   applyConfig(zxid: Zxid, text: string): Applied {
     const changes: ZnodeChange[] = []
     const before = this.tree.get(CONFIG_PATH)
-    // The text is empty for a `format` record, which does not change the membership.
+    // The text is empty for a log entry that only sets the log's format, and not the voters.
     if (before !== undefined && text !== '') {
       const { acl } = this.tree.setData(CONFIG_PATH, utf8(text), before.version + 1, zxid, before.mtime)
       changes.push({ type: 'NodeDataChanged', path: CONFIG_PATH, acl })
@@ -82,8 +82,8 @@ export class State {
   }
 
   /**
-   * A snapshot of the state as it is now. The call takes O(sessions and their replies), reading the
-   * chunks O(nodes).
+   * Returns a snapshot of the state as it is now. This call copies only the sessions and their
+   * cached replies. The cost for the znodes is paid later, as the chunks are read.
    */
   snapshot(): SnapshotChunks {
     const sessions = [...this.sessions.values()].map((session) => ({

@@ -107,8 +107,8 @@ export function decideVoters(all: readonly VoterCandidate[], target: number): re
     if (server !== undefined) return voters.length === 1 && server.voter ? null : [server.id]
   }
   if (kept.length === voters.length && voters.length <= target) {
-    // Leave an even number of voters unchanged. Only a `reconfigRequested` event can produce one,
-    // and `keeper.reconfig` rejects even numbers.
+    // Return if the current voters are fine. The first condition leaves an even number of voters
+    // unchanged. That does not occur in normal use, because `keeper.reconfig` rejects even numbers.
     if (odd < voters.length || (size === voters.length && size === odd && !isCrowded(voters, share))) return null
   }
   // Fill the votes: first with the voters that stay, then with newcomers, short-lived pages last.
@@ -173,8 +173,9 @@ function membersOf(peer: Peer, role: Leading, config: Config): VoterCandidate[] 
       self || (learner !== undefined && learner.stage === 'active' && peer.now - learner.heardAt < timing.silence)
     const witness = isWitness(config.ensemble, id)
     const adopted = !witness && (self ? peer.options : peer.links.get(id)?.about)?.adopted === true
-    // How long an absent voter keeps its vote: not at all if its page announced that it `closed`,
-    // briefly if it `died` and may be reloading, and longest if only the contact was `lost`.
+    // `grace` is how long an absent voter keeps its vote. It is 0 if the voter's page announced
+    // that it `closed`, short if the page `died` and may be reloading, and longest if only the
+    // contact was `lost`.
     const gone = role.goneVoters.get(id) ?? { at: role.since, how: 'lost' }
     const grace = gone.how === 'closed' ? 0 : gone.how === 'died' ? timing.reloadGrace : timing.evictAfter
     const leaves = peer.links.get(id)?.closing === true
@@ -221,27 +222,28 @@ function settledConfig(peer: Peer, role: Leading): Config | null {
  */
 export function autopilotOnTick(peer: Peer, role: Leading, orders: Order[]): void {
   const config = settledConfig(peer, role)
-  // The host may be preparing a queued request in this same tick. That request already has its
+  // The host may be turning a client's request into a txn right now. That txn already has the next
   // zxid, so a configuration record must wait for the next tick.
   if (config === null || role.preparing !== null) return
   // Abandon the autopilot's own change if one of its intended voters is closing or gone.
   if (role.voterChange?.tag === null && role.voterChange.voters.some((id) => isLeaving(peer, config, id)))
     role.voterChange = null
   if (role.voterChange === null) {
-    // Retry for a closing leader that could not give its vote away when it was asked to step down,
-    // because another change was in progress or there was no heir.
+    // A closing leader may have failed to give its vote away, because another change was in
+    // progress or there was no heir. Try again now.
     if (peer.closing && heir(peer, role) !== null) return onStepDownRequested(peer, 'this replica closes', orders, true)
     // Let a better suited replica lead, if this one is adopted or its page is hidden. `yieldLead`
     // hands over to a voter; `giveWay` covers the case that only the witness votes.
     yieldLead(peer, role, orders)
     giveWay(peer, role, orders)
     if (peer.role !== role || role.handingOver !== null || defersToLiveVoter(peer, config)) return
-    // Switch to a newer log format if all can read it. That proposes a configuration record, and
-    // the voters must then wait until it is committed.
+    // Switch to a newer log format if all replicas can read it. That proposes a configuration
+    // record, so a change of voters must wait until the record is committed.
     raiseFormat(peer, role, config, orders)
     if (settledConfig(peer, role) !== config) return
     const voters = decideVoters(membersOf(peer, role, config), peer.options.voters)
-    // If the voters are right, a sole voter only keeps its open change pointed at the best heir.
+    // No change is needed. If this leader is the sole voter, it only makes sure that its open
+    // change names the best heir.
     if (voters === null) return keepChangeOpen(peer, role, config, orders)
     beginVoterChange(peer, role, config, { voters, tag: null }, orders)
   }
@@ -249,9 +251,9 @@ export function autopilotOnTick(peer: Peer, role: Leading, orders: Order[]): voi
 }
 
 /**
- * True if this replica, an intended voter of a pending change, should be treated as leaving. A
- * current voter without a link may only be unreachable for a moment, so it does not count as
- * leaving, unless the leader is closing and has no time to wait for it.
+ * True if replica `id`, an intended voter of a pending change, is closing, dead or disconnected.
+ * There is one exception: a current voter that is merely disconnected may be back in a moment. It
+ * counts as leaving only if the leader is closing, and so has no time to wait for it.
  */
 const isLeaving = (peer: Peer, { voters }: Config, id: ReplicaId): boolean =>
   id !== peer.options.id && (peer.closing || peer.links.has(id) || !voters.includes(id)) && !isStaying(peer, id)
@@ -275,9 +277,9 @@ const defersToLiveVoter = (peer: Peer, { voters }: Config): boolean =>
   peer.options.adopted === true && voters.some((id) => peer.links.has(id) && peer.links.get(id)?.about.adopted !== true)
 
 /**
- * Milliseconds within which the heir of a closing leader must be ready. Otherwise the change is not
- * proposed: its two records may take another 1400 ms, and if the leader ended between them, neither
- * replica could decide alone.
+ * The heir of a closing leader must be ready within this many milliseconds, or the change is not
+ * proposed. The joint and the final record may take another 1400 ms. If the leader's page ended
+ * between the two, neither the leader nor the heir would have a quorum alone.
  */
 const READY_WITHIN = 700
 
@@ -294,9 +296,10 @@ export function giveAwayVote(peer: Peer, role: Leading, orders: Order[]): void {
   // This change replaces an unproposed change of the autopilot, but not one from `keeper.reconfig`.
   if (config === null || typeof role.voterChange?.tag === 'number' || to === null) return mark(orders, 'no-successor')
   mark(orders, 'gives-its-vote')
-  // If two pages in other browsers remain, this page may live for only 100 ms more. So accept an
-  // heir that has answered one of the last two ping rounds, instead of waiting for a new round. If
-  // the heir dies just now, only one of three voters is left anyway.
+  // Normally the heir must answer a new ping round. But if the only other voters are two pages in
+  // other browsers, accept an answer to one of the last two rounds, because this page may live for
+  // only 100 ms more. If the heir has just died, two of the three voters are gone, and the quorum
+  // is lost anyway.
   const startToken = role.token - (leavesOneVote(peer) ? 2 : 0)
   const proposeBy = peer.now + READY_WITHIN
   beginVoterChange(peer, role, config, { voters: [to.id], tag: null, proposeBy, startToken }, orders)
@@ -319,8 +322,9 @@ function beginVoterChange(
 }
 
 /**
- * Multiplies the timeout of a change that `keeper.reconfig` requested, because a new voter may
- * first have to move from a relay (a follower that serves observers) to the leader.
+ * A change that `keeper.reconfig` requested gets this many times the usual timeout. A new voter may
+ * first have to reconnect to the leader, if it has so far followed through another replica (a
+ * relay).
  */
 const REQUESTED_CHANGE_FACTOR = 2
 
@@ -395,8 +399,8 @@ function tryProposeJoint(peer: Peer, role: Leading, config: Config, orders: Orde
     const learner = countingLearner(role, id)
     return id === peer.options.id || (learner?.stage === 'active' && learner.pongToken > change.startToken)
   }
-  // A new voter that has reconnected meanwhile is an observer again and receives no proposals,
-  // however much its disk holds. Make it a candidate again first.
+  // A new voter that has reconnected meanwhile is an observer again, and observers receive no
+  // proposals. So make it a candidate again first, even if its log is already complete.
   if (prepareCandidates(peer, role, config, change.voters, orders)) {
     role.voterChange = { ...change, requiredZxid: lastZxid(peer.history) }
     return
@@ -425,8 +429,8 @@ function tryProposeJoint(peer: Peer, role: Leading, config: Config, orders: Orde
       orders,
     )
     // A sole voter that passes its vote to the witness treats the joint record as an open change:
-    // it keeps committing alone until it proposes the final record. The change is not stored for a
-    // restart (`noted`), and no final record is waiting for the disk (`ends`).
+    // it keeps committing alone until it proposes the final record. `noted: false` means that this
+    // right is not stored on disk, so a restart ends it.
     if (votesAlone(config, peer.options.id) && change.voters.every((id) => isWitness(config.ensemble, id)))
       peer.openChange = { zxid: configZxid(peer.history), previousConfig: config, noted: false, ends: false }
   } else if (
@@ -467,9 +471,9 @@ export function continueVoterChange(peer: Peer, role: Leading, orders: Order[]):
     return
   if (config.oldVoters !== null) {
     mark(orders, 'config-final')
-    // A closing leader need not wait for the final record to commit. The heir leads as soon as it
-    // has that record. Even if it never arrives, the two remaining voters are connected to each
-    // other and form a quorum under the joint record.
+    // A closing leader need not wait for the final record to commit, if the heir reaches a quorum
+    // without the leader. The heir leads as soon as it has that record. Even if the record never
+    // arrives, the two remaining voters form a quorum under the joint record.
     const hurries =
       peer.closing && leavesOneVote(peer) && peer.links.get(config.voters[0] as ReplicaId)?.reachesQuorumAlone === true
     proposeRecord(peer, role, 'config', encodeConfig({ ...config, oldVoters: null }), orders)

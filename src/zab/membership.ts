@@ -16,8 +16,8 @@ export interface Config {
   readonly voters: readonly ReplicaId[]
   readonly oldVoters: readonly ReplicaId[] | null
   /**
-   * The log's format from this record on; absent means the first format. It is in this record
-   * because each snapshot keeps the configuration in force, and so the format too.
+   * The log's format from this record on; absent means the first format. The format is stored here
+   * because a snapshot preserves the latest `config` record, but no other record.
    */
   readonly format?: number
 }
@@ -64,10 +64,11 @@ function readVoters(reader: Reader): ReplicaId[] {
 }
 
 /**
- * Encodes a `format` record, which names the log's format as `Config.format` does; the highest one
- * in the log applies. It is the second record of each ensemble. A later format is introduced by a
- * `config` record instead, because snapshots preserve those. A `format` record of the first format
- * changes nothing, so a leader also uses it as a no-op entry (readmission.ts).
+ * Encodes a `format` record, the second record of every log. Like `Config.format`, it names the
+ * log's format, and the highest format named anywhere in the log applies. To raise the format
+ * later, a leader uses a `config` record, because snapshots preserve only those. A `format` record
+ * that names the first format changes nothing, so a leader also uses it as a no-op
+ * (readmission.ts).
  */
 export const encodeFormat = (version: number): Uint8Array => new Writer().int(version).finish()
 
@@ -88,9 +89,9 @@ export const isVoter = (config: Config | null, id: ReplicaId): boolean =>
   config !== null && (config.voters.includes(id) || (config.oldVoters?.includes(id) ?? false))
 
 /**
- * Returns the first two records of a new ensemble: its only voter (`founder`), and the log's
- * format. A new ensemble starts in the first format, which its leader raises later. A fork, which
- * starts with another ensemble's data, keeps that ensemble's format.
+ * Returns the first two records of a new ensemble: a `config` record with `founder` as the only
+ * voter, and a `format` record. A new ensemble starts in the first format, which its leader raises
+ * later. A fork, which starts with another ensemble's data, keeps that ensemble's format.
  */
 export function bootstrapEntries(
   ensemble: EnsembleId,

@@ -1,9 +1,10 @@
 /**
  * A voter that has lost durable state, for example to a restored backup, may have forgotten a
  * promise or an acknowledgement that others have counted. It is *demoted*: it still follows, writes
- * its log and serves clients, but it neither votes nor counts in quorums. A leader readmits it once
- * a quorum without it has a new record on disk. See docs/protocol.md, "A store that went
- * backwards", and Viewstamped Replication Revisited, 4.3.
+ * its log and serves clients, but it neither votes nor counts in quorums. To readmit it, the leader
+ * proposes a new log entry (a *record*), and waits until a quorum of the other voters has that on
+ * disk. The numbered functions are the steps. See docs/protocol.md, "A store that went backwards",
+ * and Viewstamped Replication Revisited, 4.3.
  *
  * A *learner* is a follower or an observer. A *promise* is an accepted epoch. `orders` collects
  * commands for the host, the code that does all I/O; `mark` only counts an event for diagnostics.
@@ -25,8 +26,9 @@ import { onStandIn } from './two-histories.ts'
 import { write } from './writes.ts'
 
 /**
- * 1. Handles another replica's claim that this one's disk once held more than it now reports.
- *    Checks the claim first, because writes that were pending at the time may have completed since.
+ * 1. Another replica remembers that this one once reported more progress (`recorded`) than it
+ *    reported most recently. Demotes this replica, unless it has that much by now: writes that were
+ *    pending at its last report may have completed since.
  */
 export function onRegressed(peer: Peer, from: ReplicaId, recorded: Regressed, orders: Order[]): void {
   // With `standsIn` the message means something else: this leader lacks committed entries, and the
@@ -44,8 +46,8 @@ function demote(peer: Peer, reason: string, orders: Order[]): void {
   orders.push({ kind: 'notice', code: 'WentBackwards', reason })
   write(peer, [{ kind: 'demoted', demoted: true }], { kind: 'nothing' }, orders)
   if (peer.role.kind !== 'looking') return stepDown(peer, 'this store went backwards', orders)
-  // Already in an election: start it over without this replica's vote. The new `generation` cancels
-  // the next steps of pending writes.
+  // This replica is already in an election, so start that over without its vote. Raising
+  // `generation` cancels the actions that were to follow when pending writes complete.
   peer.generation++
   startLooking(peer, orders)
 }
@@ -66,7 +68,7 @@ export function readmitAll(peer: Peer, role: Leading, orders: Order[]): void {
     if (learner.readmission === null) {
       if (role.preparing !== null || role.handingOver !== null) continue
       mark(orders, 'readmission-began')
-      // This record changes nothing: every log has at least the first format.
+      // The record is a no-op: it demands the first log format, which every log already has.
       proposeRecord(peer, role, 'format', encodeFormat(FIRST_FORMAT), orders)
       learner.readmission = { record: lastZxid(peer.history), sent: false }
     } else if (!learner.readmission.sent && quorumHasRecord(peer, role, learner, learner.readmission.record)) {

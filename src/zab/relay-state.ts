@@ -1,14 +1,14 @@
-// The state with which a learner (a follower or an observer) serves observers of its own, and with
-// which an observer seeks such a relay. A *sync* is a client's `sync` request; its *tag* matches
-// the reply to the request.
+// A *relay* is a learner (a follower or an observer) that serves observers of its own, to take load
+// off the leader. This file has the state of a relay, and of an observer that searches for one. A
+// *sync* is a client's `sync` request; its *tag* matches the reply to the request.
 
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Learner } from './learner.ts'
 
 /**
- * The state of a learner as a *relay*, which serves observers of its own like ZooKeeper's
- * ObserverMaster. It is discarded when the role ends.
+ * The state of a learner as a relay (ZooKeeper: ObserverMaster). It is discarded when the learner
+ * stops following. `learners` are the observers that it serves.
  */
 export interface Relay {
   readonly learners: Map<ReplicaId, Learner>
@@ -18,7 +18,7 @@ export interface Relay {
   level: number
   /** True once this observer has announced to its peers that it can serve as a relay. */
   offered: boolean
-  /** Counts the rounds of its own pings. */
+  /** The number of the latest round of pings that this relay has sent to its observers. */
   token: number
   pingedAt: number
   /** Observers' sync requests that were forwarded, keyed by the tag sent to the leader. */
@@ -28,19 +28,25 @@ export interface Relay {
   >
   /** The tag of the next sync that is passed on. */
   nextTag: number
-  /** The zxid of the configuration by which the observers were last checked for voters. */
+  /**
+   * The zxid of the last configuration that this relay has checked. If a new one makes one of its
+   * observers a voter, the relay redirects that observer to the leader.
+   */
   config: Zxid
-  /** True if the leader has asked for observers since the last round of pings. */
+  /**
+   * True if the leader has asked, since the last round of pings, for more observers to follow it
+   * directly.
+   */
   wanted: boolean
-  /** Observers that the leader has asked for by id. */
+  /** The observers that the leader has asked by id to follow it directly. */
   named: readonly ReplicaId[]
   /** When an observer was last asked to move to the leader. */
   askedAt: number
 }
 
 /**
- * Tags of syncs that a relay passes on begin here. Those of a replica's own clients count from 1
- * and stay below.
+ * The first tag for the syncs that a relay forwards. The syncs of the replica's own clients have
+ * tags that count from 1, so the two never collide.
  */
 export const RELAYED_TAGS = 2 ** 40
 
@@ -59,12 +65,13 @@ export const makeRelay = (now: number): Relay => ({
 })
 
 /**
- * An observer's search for a replica to follow, after a redirect or after the leader has asked for
- * it. It tries the relays in `untried` first, and then `leader`.
+ * An observer's search for a replica to follow. It begins when the observer is redirected, or is
+ * asked to follow the leader directly. The observer tries the relays in `untried` first, and then
+ * `leader`.
  */
 export interface Search {
   readonly leader: ReplicaId
   readonly untried: readonly ReplicaId[]
-  /** Until this time it waits for a link to one of them, if it has none yet. */
+  /** If the observer has no link to any relay in `untried`, it waits for one until this time. */
   readonly until: number
 }

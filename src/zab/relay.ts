@@ -1,9 +1,9 @@
 /**
  * A *relay* is a learner that serves observers of its own, to take load off the leader. Both
- * followers and observers can be relays. A relay sends its observers only what it delivers itself,
- * in the epoch in which it follows, and forwards their requests and syncs to the leader. It
- * promises and acknowledges nothing on their behalf. When it stops following, it drops them
- * immediately. In ZooKeeper: ObserverMaster.
+ * followers and observers can be relays. A relay sends its observers only committed entries, and
+ * forwards their requests and syncs to the leader. It promises and acknowledges nothing on their
+ * behalf. When it stops following its leader, it drops them immediately. In ZooKeeper:
+ * ObserverMaster.
  *
  * A *learner* is a follower or an observer. To *deliver* an entry is to apply it, once it is
  * committed. A *learner session* is one attempt of an observer to follow, identified by its
@@ -49,8 +49,8 @@ export const hasRoom = (peer: Peer, role: Following): boolean =>
   mayServe(peer, role) && hasTrustedTree(peer, role) && !isFull(peer, role)
 
 /**
- * 1. An observer asks to follow this follower. It is refused or redirected immediately, or gets
- * LeaderInfo when the follower is up to date itself.
+ * 1. An observer asks to follow this relay. It may be refused or redirected immediately. Otherwise
+ *    it waits until the relay is up to date itself, and step 5 then sends it the epoch.
  */
 export function relayOnFollowerInfo(
   peer: Peer,
@@ -146,9 +146,9 @@ export function relaySyncReply(role: Following, reply: SyncReply, orders: Order[
 }
 
 /**
- * 4. Sends the observers what they lack up to `upTo`: before the follower delivers these entries,
- * because it may forget them then, and at the end of a turn, for observers that were synchronized
- * meanwhile.
+ * 4. Sends the observers the committed entries that they lack, up to `upTo`. This runs before the
+ *    relay delivers these entries, because it may evict them from memory afterwards. It runs again
+ *    in step 5, for observers that have become active meanwhile.
  */
 export function relayInform(peer: Peer, role: Following, upTo: Zxid, orders: Order[]): void {
   for (const learner of role.relay.learners.values()) {
@@ -185,8 +185,9 @@ export function relayTurnEnded(peer: Peer, role: Following, orders: Order[]): vo
 }
 
 /**
- * Announces once to all peers that this observer can be a relay. Some may be looking for one, as
- * all are after a leader fails, and would otherwise find out only at their next retry.
+ * Announces once to all peers that this observer can be a relay. Other observers may be searching
+ * for a relay, especially after a leader has failed, and would otherwise find this one only at
+ * their next retry.
  */
 function offerRoom(peer: Peer, role: Following, orders: Order[]): void {
   if (amVoter(peer) || !hasRoom(peer, role)) return
@@ -198,7 +199,8 @@ function offerRoom(peer: Peer, role: Following, orders: Order[]): void {
 /** Sends the epoch to an observer that has asked to follow. */
 function admit(role: Following, learner: Learner, orders: Order[]): void {
   if (learner.promisedEpoch > role.epoch) {
-    // This learner can follow only in a higher epoch, and only a leader can start one.
+    // The observer has promised a higher epoch than the current one, so it cannot follow in this
+    // epoch. Only the leader can start a new one.
     return sendAway(role, learner, 'relay-learner-promised-later', orders)
   }
   learner.stage = 'promising'
@@ -208,10 +210,10 @@ function admit(role: Following, learner: Learner, orders: Order[]): void {
 }
 
 /**
- * Sends an observer what it lacks, without ever making it remove a committed entry. The observer's
- * entries of this epoch came from the same leader and may be committed, so the relay first waits
- * until it has delivered as much itself. Entries of earlier epochs that the relay's log lacks were
- * never committed.
+ * Sends an observer the history that it lacks, without ever making it remove a committed entry. If
+ * the observer is ahead of the relay in this epoch, its extra entries came from the same leader and
+ * may be committed. So the relay waits until it has delivered as much itself. Extra entries of
+ * earlier epochs were never committed, so the observer may be told to remove them.
  */
 function synchronize(peer: Peer, role: Following, learner: Learner, orders: Order[]): void {
   const { history, delivered } = peer
@@ -224,14 +226,14 @@ function synchronize(peer: Peer, role: Following, learner: Learner, orders: Orde
 }
 
 /**
- * 6. On each tick: pings the observers, and drops those that do not keep up. If the leader wants
- *    more observers, asks one at a time to move to it. Those that the leader has named are asked
- *    immediately.
+ * 6. On each tick: pings the observers, and drops those that do not keep up. A ping can also ask an
+ *    observer to follow the leader directly. If the leader wants more observers, one is asked at a
+ *    time. Those that the leader has named by id are asked immediately.
  */
 export function relayOnTick(peer: Peer, role: Following, orders: Order[]): void {
   const { relay } = role
   const { heartbeat, steady } = peer.options.timing
-  // Make observers whose trees have differed for too long fetch a snapshot.
+  // If an observer's tree has differed from this replica's for too long, make it fetch a snapshot.
   quarantineContradicting(peer, relay.learners, orders)
   if (relay.learners.size === 0 || peer.now - relay.pingedAt < heartbeat) return
   relay.pingedAt = peer.now
@@ -270,8 +272,8 @@ function drop(role: Following, learner: Learner, reason: string, orders: Order[]
 }
 
 /**
- * 7. Ends the sessions of all observers, because the relay's role has ended or its tree is in
- *    doubt.
+ * 7. Ends the learner sessions of all observers, because the relay has stopped following, or its
+ *    own tree may be corrupt.
  */
 export function relayStop(role: Following, reason: string, orders: Order[]): void {
   for (const learner of role.relay.learners.values()) {

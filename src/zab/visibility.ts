@@ -1,10 +1,10 @@
 /**
- * Which replicas have a visible page. A browser may throttle, freeze or discard a hidden page, so
- * its replica should not lead where another one can. Learners report this in their pongs.
+ * Tracks which replicas have a visible page. A browser may throttle, freeze or discard a hidden
+ * page, so its replica should not lead if another one can.
  *
- * A *learner* is a follower or an observer, and a *pong* is its reply to the leader's ping. A pong
- * also reports whether the learner reaches a quorum without the leader (`alone`), whether it is
- * closing (`leaves`), and which client sessions are alive (`touched`).
+ * A *learner* is a follower or an observer. It reports its visibility in each *pong*, its reply to
+ * the leader's ping. A pong also reports whether the learner reaches a quorum without the leader
+ * (`alone`), whether it is closing (`leaves`), and which client sessions are alive (`touched`).
  */
 import type { ReplicaId } from '../base/ids.ts'
 import type { Learner } from './learner.ts'
@@ -19,8 +19,8 @@ export interface Visibility {
 }
 
 /**
- * The backoff between a leader's voluntary hand-overs (see `yieldLead`): none happens before
- * `until`. `pause` is the current length of the backoff, in milliseconds.
+ * Keeps a leader from handing its leadership over voluntarily (`yieldLead`) too often. It does not
+ * do so before the time `until`. `pause` is the current length of the backoff, in milliseconds.
  */
 export interface YieldPause {
   readonly until: number
@@ -60,7 +60,7 @@ export function reachesQuorum(peer: Peer, without: ReplicaId | null = null): boo
 
 /** Leader: records the status that a learner reports in a pong. */
 export function recordPong(peer: Peer, { id }: Learner, { hidden, alone, leaves }: Pong): void {
-  // The pong has just come over this link.
+  // The link exists, because the pong has just come over it.
   const link = peer.links.get(id) as LinkState
   if (link.visibility?.hidden !== hidden) link.visibility = { hidden, since: peer.now }
   link.reachesQuorumAlone = alone
@@ -71,15 +71,15 @@ const visibilityOf = (peer: Peer, id: ReplicaId): Visibility | null =>
   id === peer.options.id ? peer.visibility : (peer.links.get(id)?.visibility ?? null)
 
 /**
- * True if this replica's page has been visible for `timing.steady`. A replica without a page counts
- * as visible. False if the replica has not reported yet.
+ * True if the page of replica `id` has been visible for `timing.steady`. A replica without a page
+ * counts as visible. False if the replica has not reported yet.
  */
 export function isSteadilyVisible(peer: Peer, id: ReplicaId): boolean {
   const visibility = visibilityOf(peer, id)
   return visibility !== null && !visibility.hidden && peer.now - visibility.since >= peer.options.timing.steady
 }
 
-/** True if this replica's page has been hidden for `timing.handoverAfterHidden`. */
+/** True if the page of replica `id` has been hidden for `timing.handoverAfterHidden`. */
 export function isHiddenForLong(peer: Peer, id: ReplicaId): boolean {
   const visibility = visibilityOf(peer, id)
   return visibility?.hidden === true && peer.now - visibility.since >= peer.options.timing.handoverAfterHidden

@@ -39,8 +39,8 @@ export interface ChannelEvents<Message, Shared> {
   /** A message has arrived. */
   message: ChannelMessage<Message>
   /**
-   * A page has joined. This precedes its first message, and fires again after its messages were
-   * lost.
+   * A page has joined. This precedes the page's first message. If messages from the page may have
+   * been lost, `leave` fires and then `join` again.
    */
   join: ChannelPresence<Shared>
   /** A page has left. This follows its last message. */
@@ -60,8 +60,8 @@ export interface ChannelEvents<Message, Shared> {
 export interface PostOptions {
   /**
    * The session id of the only page that receives the message. If that page has left, the message
-   * is dropped. The id may also be the string that it becomes in the JSON of `others`. By default
-   * all other pages receive the message.
+   * is dropped. The id may also be a hexadecimal string, as in `JSON.stringify(channel.others)`. By
+   * default all other pages receive the message.
    */
   readonly to?: SessionId | `0x${string}`
 }
@@ -90,8 +90,8 @@ export interface ChannelUser {
 }
 
 /**
- * Loads the lazy chunk of channels, and then calls `opened` with the subscription. Each time
- * loading fails, it calls `failed`, and retries if that returns true.
+ * Loads the code that implements channels (a lazy chunk), and then calls `opened` with the
+ * subscription. Each time loading fails, it calls `failed`, and retries if that returns true.
  */
 export type OpenSubscription = (opened: (line: Subscription) => void, failed: (error: Error) => boolean) => void
 
@@ -178,8 +178,8 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
       },
       (error) => {
         if (this.#state === 'opening') uncaught(error)
-        // Drop queued messages, which must not arrive minutes late. A shared value is still valid
-        // then.
+        // Drop the queued messages, because loading may succeed only minutes later. Keep the queued
+        // `share` calls, whose values do not go stale.
         this.#early = this.#early.filter(({ isMessage }) => !isMessage)
         this.#user.tell('state', { error })
         return this.#state !== 'closed'
@@ -284,7 +284,7 @@ export class Channel<Message = unknown, Shared = unknown> extends TypedEventTarg
       return isBlob(content) ? content : undefined
     })
     const copy = copier.copy(value, false)
-    // This is a lower bound. The exact size is checked when the value is encoded.
+    // The size is a lower bound. The exact size is checked when the value is encoded.
     checkSize(argument, copier.isJson ? JSON.stringify(copy).length : size, limit)
     this.#early.push({ isMessage: argument === 'data', call: (line) => act(line, copy) })
   }

@@ -27,7 +27,10 @@ export interface RelayConnectionParts {
   readonly refused: (error: KeeperError) => void
   /** True from `pagehide` or `freeze` until the page runs again. */
   readonly isLeaving?: () => boolean
-  /** Overrides how long to wait for the last messages of a departed page, in milliseconds. */
+  /**
+   * Overrides how long to wait for the last messages of a page that has left, before `leave` is
+   * reported. In milliseconds.
+   */
   readonly goneAfter?: number | undefined
 }
 
@@ -36,9 +39,9 @@ const RETRY_MS = 200
 const HELLO = new Uint8Array(1)
 
 /**
- * The link that carries all of a page's channels to the replica that relays them. It drives the
- * pure protocol (`Endpoint`) with I/O and timers, and reconnects when the link closes. A *line* is
- * the subscription to one channel name.
+ * The link that carries all of a page's channels to the replica that relays them. The protocol
+ * itself is in `Endpoint`, which does no I/O. This class gives it the link and timers, and
+ * reconnects when the link closes. A *line* is the subscription to one channel name.
  */
 export class RelayConnection {
   readonly #parts: RelayConnectionParts
@@ -48,7 +51,10 @@ export class RelayConnection {
   /** Pulls the endpoint's output onto the link, with backpressure, and packs it into frames. */
   #links = new PulledLinks<NodeId>(LINK_BYTES)
   #link: ByteChannel | null = null
-  /** Counts the links so far, so that a new endpoint's routing announcements supersede the old. */
+  /**
+   * Counts the links so far. Each endpoint puts its number into its routing announcements, so that
+   * they supersede those of this page's earlier endpoints.
+   */
   #connections = 0
   /** True once the keeper is closed. */
   #isOver = false
@@ -201,8 +207,8 @@ export class RelayConnection {
   }
 
   /**
-   * Starts the handshake. The replica responds with its id, and then sends all routing
-   * announcements that it knows.
+   * Starts the handshake. The replica's first frame is its id. It then sends the routing
+   * announcements of the other pages.
    */
   #greet(link: ByteChannel, session: SessionId): void {
     this.#link = link

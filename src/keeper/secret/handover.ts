@@ -1,10 +1,13 @@
 /**
- * The steps of `Keeper.changeSecret`. The page forks the ensemble (the *parent*) into a new one
- * (the *child*) under the new secret. Signaling servers know an ensemble by a *topic* that is
- * derived from its secret. They *retire* the old topic, after which its log accepts no more writes.
+ * The steps of `Keeper.changeSecret`. The page *forks* the ensemble (the *parent*): it creates a
+ * new one (the *child*) with the same data, under the new secret.
  *
- * Each step is idempotent, and `open` repeats them after a crash. See docs/protocol.md, "A change
- * of the secret".
+ * *Server* here means a signaling server, which may store a copy of an ensemble's transaction log.
+ * It knows an ensemble by a *topic* that is derived from the secret. The page asks the servers to
+ * *retire* the old topic, after which the old log accepts no more writes.
+ *
+ * Each step is idempotent, and `Keeper.open` repeats them after a crash. See docs/protocol.md, "A
+ * change of the secret".
  */
 import { backoff } from '../../base/backoff.ts'
 import { abortedBySignal, hasCode, KeeperError } from '../../base/errors.ts'
@@ -29,7 +32,7 @@ type Notify = (notice: KeeperEvents['notice']) => void
 const CONNECT_WITHIN = 10_000
 /** The first and the longest pause between two attempts. */
 const PAUSES = [50, 4000] as const
-/** A step that has taken this long is reported. */
+/** If a step takes this long, a notice tells the application that it waits for a server. */
 const LATE = 3000
 /**
  * How long a page keeps asking servers to delete the old log. After that, they delete it later by
@@ -38,14 +41,15 @@ const LATE = 3000
 const CLEANUP_FOR = 600_000
 
 /**
- * The log uploads of this page's forks, by child id. Each resolves with whether any server stores
- * logs.
+ * The `cleanUp` of each change that this page has made, by the child's id. It resolves when the
+ * servers have replaced the old log with the child's, or when the page gives up. Its value is false
+ * if no server stores logs.
  */
 const uploads = new Map<EnsembleId, Promise<boolean>>()
 
 /**
- * Waits, while `waits()` is true, until the servers have replaced the old log with that of `child`.
- * Resolves with false if the wait ends first, or if no server stores logs.
+ * Waits, while `waits()` is true, for the `cleanUp` that has the servers replace the old log with
+ * that of `child`. Resolves with false if `waits()` turns false first, or if no server stores logs.
  */
 export async function untilReplaced(child: EnsembleId, waits: () => boolean): Promise<boolean> {
   let isKept: boolean | undefined
@@ -57,9 +61,10 @@ export async function untilReplaced(child: EnsembleId, waits: () => boolean): Pr
 }
 
 /**
- * Finishes a change to this page's secret that this browser has begun, and resolves with the
- * child's running replica. Resolves with null if there is no change to finish. Rejects as
- * `Keeper.open` does, and with WrongSecret if another device changed the secret first.
+ * Finishes a change of the secret that this browser has begun, if its new secret is the one with
+ * which this page is opening. Resolves with the child's running replica, or with null if there is
+ * no such change. Rejects as `Keeper.open` does, and with WrongSecret if another device changed the
+ * secret first.
  */
 export async function finishChange(
   setup: SignalingSetup,
@@ -87,8 +92,9 @@ export async function finishChange(
       await updateChanges(name, [change])
       throw new KeeperError('WrongSecret', `Another device has changed the secret of "${name}" first.`)
     }
-    // Delete all records of changes, except for the invitation that `Keeper.openGroup` needs. The
-    // next `open` repeats the steps if this fails.
+    // Delete the stored descriptions of all changes. For an ensemble of `Keeper.openGroup`, keep
+    // this one without its secrets, because it has the new invitation. If this write fails, the
+    // next `open` repeats the steps.
     await updateChanges(name, stored, change.group && { ...change, secrets: null }).catch(() => undefined)
     uploads.set(change.child, handover.cleanUp())
     return entered
@@ -101,11 +107,12 @@ interface HandoverParts {
   readonly setup: SignalingSetup
   readonly change: SecretChange
   /**
-   * The keys of the old secret, and the old topic on which pages without a replica find members.
+   * `old` has the keys that are derived from the old secret. `oldClientTopic` is the topic on which
+   * pages without a replica have found the parent's members.
    */
   readonly old: SecretKeys
   readonly oldClientTopic: string
-  /** The fingerprint of the child, by which servers know it. */
+  /** A hash of the child's id. The servers know the child only by this hash. */
   readonly mark: string
   readonly signal: AbortSignal | undefined
   readonly notice: Notify
@@ -153,8 +160,9 @@ export class Handover {
   }
 
   /**
-   * Records the child at the first server, so that no device with the new secret creates an empty
-   * ensemble. Rejects with BadArguments if the new secret has another ensemble.
+   * Registers the child under the new topic at the first server, so that no device with the new
+   * secret creates an empty ensemble. Rejects with BadArguments if another ensemble uses the new
+   * secret, or if it equals the old one.
    */
   async reserve(): Promise<void> {
     const { setup, old, mark } = this.#parts
@@ -168,9 +176,9 @@ export class Handover {
   }
 
   /**
-   * Retires the old topic, reads its log at each server, and starts the child's replica from the
-   * most advanced of those logs and this browser's own. Resolves with null if another device
-   * changed the secret first, which the first server decides (`taken`).
+   * Retires the old topic, and reads the old log at each server. Then starts the child's replica
+   * from the most advanced log, which may also be this browser's own. Resolves with null if the
+   * first server answers `taken`, which means that another device changed the secret first.
    */
   async fork(start: Start): Promise<Entered | null> {
     const { change, old, oldClientTopic } = this.#parts
@@ -179,8 +187,8 @@ export class Handover {
       // Retire the topic before reading its log, so that nothing can be appended after the read.
       const outcome = await this.#repeat(() => this.#servers.retire(url, old.topic, this.#next))
       if (outcome === 'taken' && at === 0) return null
-      // The server has the child's log already, so join it. A second fork would be a different
-      // ensemble with the same id.
+      // The server has the child's log already, so join the child. Forking again would create a
+      // different ensemble with the same id.
       if (outcome === 'replaced') return start({ create: 'never', join: change.child })
       // Retiring the clients' topic only notifies them, so a failure is not retried.
       await this.#servers.retire(url, oldClientTopic, this.#next)
@@ -191,8 +199,8 @@ export class Handover {
     if (network.expectsOthers(change.parent)) network.expectOthers(change.child)
     const forkWith = (ignoresRunning: boolean) => () =>
       start({ create: 'never', join: change.child, move: { parent: change.parent, logs, ignoresRunning } })
-    // Other tabs close when they learn of the change. Those of an older release do not, so the
-    // second attempt ignores them.
+    // Other tabs stop their replicas of the parent when they learn of the change. Tabs of an older
+    // release do not, so the second attempt forks although they are still running.
     return startFork(forkWith(false)).catch((error: unknown) => {
       if (!hasCode(error, 'StillRunning')) throw error
       return forkWith(true)()
@@ -200,8 +208,8 @@ export class Handover {
   }
 
   /**
-   * Asks each server to delete the old log, until it has the new one and does so. Resolves with
-   * false if no server stores logs.
+   * Asks each server to delete the old log. A server does so only once it has the child's log, so
+   * the request is repeated for up to CLEANUP_FOR. Resolves with false if no server stores logs.
    */
   async cleanUp(): Promise<boolean> {
     const servers = this.#servers

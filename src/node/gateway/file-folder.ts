@@ -12,8 +12,9 @@ const ifMissing =
   }
 
 /**
- * Implements `Folder` on Node's file system. A gateway stores the content of the ensemble's files
- * in it. The directory is created on demand.
+ * Implements `Folder` on Node's file system. A gateway (a replica that runs in Node) stores the
+ * content of the ensemble's files in it. The directory is created on demand. `room` returns the
+ * free disk space in bytes.
  */
 export const serverFolder = (path: string): Folder => ({
   async find(name) {

@@ -1,5 +1,5 @@
-// The binary encodings of the records in a gateway's LevelDB: the replica's identity and state, log
-// records, and snapshot chunks.
+// The binary encodings of the records in the LevelDB of a *gateway*, a replica that runs in Node:
+// its ids (`Identity`), its log's metadata, log records, and snapshot chunks.
 import { crc32 } from 'node:zlib'
 import { KeeperError } from '../../base/errors.ts'
 import { type EnsembleId, isEnsembleId, isReplicaId, type ReplicaId } from '../../base/ids.ts'
@@ -42,10 +42,10 @@ export function decodeIdentity(bytes: Uint8Array): Identity {
 }
 
 /**
- * Encodes the log's metadata. `base` is the snapshot's zxid, `baseConfig` the configuration there,
- * and `logFrom` the zxid after which the log records begin. `memory` is what other voters have
- * promised and acknowledged. `demoted` means that this replica may have lost acknowledged writes,
- * and must not vote until a leader allows it again.
+ * Encodes the log's metadata. `base` is the snapshot's zxid, `baseConfig` the configuration in
+ * force at that zxid, and `logFrom` the zxid after which the log records begin. `memory` has the
+ * epochs and zxids that other voters have reported as durable. `demoted` means that this replica
+ * may have lost acknowledged writes, and must not vote until a leader allows it again.
  */
 export function encodeState(state: StateRecord): Uint8Array {
   const writer = new Writer(128).int(state.acceptedEpoch).int(state.currentEpoch)
@@ -79,9 +79,8 @@ export const decodeState = (bytes: Uint8Array): StateRecord =>
   )
 
 /**
- * Encodes the lineage: which epochs each replica led. It is part of `memory`, the replica's
- * knowledge of its peers, but is stored separately because older versions cannot read a longer
- * state record.
+ * Encodes the *lineage*: which epochs each replica has led (`led`). It belongs to the state's
+ * `memory`, but has its own record, because older versions cannot read a longer state record.
  */
 export function encodeLineage({ currentEpoch, memory }: StateRecord): Uint8Array {
   const leaders = memory.filter(({ led = [] }) => led.length > 0)
@@ -92,8 +91,8 @@ export function encodeLineage({ currentEpoch, memory }: StateRecord): Uint8Array
 }
 
 /**
- * Merges the stored lineage into the state. A lineage from another epoch is ignored: an older
- * version, which does not update it, has used the log since.
+ * Merges the stored lineage into the state. A lineage that was written in another epoch is stale,
+ * and is ignored. That happens if an older version, which does not update it, has used the log.
  */
 export function withLineage(state: StateRecord, bytes: Uint8Array | undefined): StateRecord {
   if (bytes === undefined) return state

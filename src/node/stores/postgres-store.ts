@@ -22,8 +22,9 @@ const CREATED_MEANWHILE: readonly unknown[] = ['23505', '42P07', '42710']
 
 const CREATE = 'CREATE TABLE IF NOT EXISTS tabkeeper (key text COLLATE "C" PRIMARY KEY, value bytea NOT NULL)'
 /**
- * Turns `synchronous_commit` on if it is off. The server's acknowledgement of a write counts as a
- * vote in a quorum, so it must not be sent before the commit is on disk.
+ * Turns `synchronous_commit` on if it is off. The signaling server stores ensembles' logs here, and
+ * its acknowledgement of a write counts towards a quorum. So PostgreSQL must not report a commit
+ * before it is on disk.
  */
 const DURABLE = `SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'`
 
@@ -93,7 +94,8 @@ export class PostgresStore extends BatchingStore implements NodeStore {
       fallback_application_name: 'tabkeeper',
     }
     this.#pool = new driver.Pool({ ...this.#config, max: CONNECTIONS })
-    // The pool replaces a connection that breaks, and a query that was using it reports the cause.
+    // Ignore these errors. The pool replaces a connection that breaks, and a query that was using
+    // it reports the cause.
     this.#pool.on('error', () => undefined).on('connect', (client) => client.on('error', () => undefined))
   }
 
@@ -121,7 +123,10 @@ export class PostgresStore extends BatchingStore implements NodeStore {
     })
   }
 
-  /** Connects to the other processes that use the store with this id. */
+  /**
+   * Opens messaging with the other signaling server processes that share this store. `id` is the
+   * store's id.
+   */
   peers(id: string, notice: (message: string) => void): Promise<PostgresPeers> {
     return PostgresPeers.open(() => new this.#driver.Client(this.#config), `tabkeeper_${id}`, notice)
   }
@@ -144,7 +149,10 @@ export class PostgresStore extends BatchingStore implements NodeStore {
     }
   }
 
-  /** VACUUM removes dead rows without blocking writers. It may take longer than other queries. */
+  /**
+   * Runs VACUUM, which removes deleted rows without blocking writers. It gets its own connection,
+   * because it may need a much longer timeout than other queries.
+   */
   async purge(): Promise<void> {
     const client = new this.#driver.Client({ ...this.#config, query_timeout: 3_600_000 })
     client.on('error', () => undefined)

@@ -27,7 +27,10 @@ export class DeadSessionCloser {
     if (this.#serving) this.#replica.endSession(session)
   }
 
-  /** Reports whether the replica can serve requests. When it starts to, all requests are resent. */
+  /**
+   * Call this when the replica starts or stops serving requests. When it starts, all pending
+   * requests to close a session are sent again.
+   */
   serving(yes: boolean): void {
     const again = yes && !this.#serving
     this.#serving = yes

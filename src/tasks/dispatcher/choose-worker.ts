@@ -12,7 +12,10 @@ export interface WorkerLoad {
   readonly labels: Labels
   /** The task names that it has handlers for. */
   readonly names: ReadonlySet<string>
-  /** Incremented by the worker when it wants to retry tasks that it temporarily could not run. */
+  /**
+   * A worker that returns a task as unfit, for example because its code did not load, does not get
+   * that task again. It increments this number to have another try.
+   */
   readonly edition: number
   readonly browser?: string | undefined
   /** The number of tasks assigned to it. */
@@ -20,9 +23,9 @@ export interface WorkerLoad {
   /** Its measured speed: 1 is the mean of all workers, 2 is twice as fast. */
   readonly speed: number
   /**
-   * Recent failures by task name: `row` is the number of consecutive ones, and `restsUntil` the end
-   * of the resulting cooldown, or 0 if none began since the last success. Names without a failure
-   * have no entry.
+   * Recent failures by task name. `row` is the number of consecutive failures. `restsUntil` is the
+   * time at which the resulting cooldown ends, or 0 if there was no cooldown since the last
+   * success. Names without a failure have no entry.
    */
   readonly failures: ReadonlyMap<string, Pick<Failures, 'row' | 'restsUntil'>>
   /**

@@ -11,14 +11,19 @@ import { watchQueues } from './watch-queues.ts'
 /** Milliseconds after which a page whose dispatcher failed joins the election again. */
 const RESTART_AFTER = 5000
 
-/** The lock that elects the dispatching page. Pages queue up as its children. */
+/**
+ * The lock that elects the dispatching page. Each candidate creates a child node, and waits for its
+ * turn.
+ */
 const LINE = '/tk/dispatchers'
 
 /**
- * Runs the task dispatcher in this page whenever the page holds the dispatcher lock, across
- * sessions. This is for clients of ZooKeeper servers, which run no dispatcher themselves. The
- * returned function stops dispatching, and resolves when no more writes will be made. The page's
- * lock node is deleted with its session.
+ * Runs the task dispatcher in this page whenever the page holds the dispatcher lock. The page
+ * competes for the lock again in each new session. This is for clients of ZooKeeper servers,
+ * because those servers run no dispatcher themselves.
+ *
+ * The returned function stops dispatching, and resolves when no more writes will be made. It does
+ * not delete the page's lock node, which disappears when the session ends.
  *
  * A dispatcher watches every change in every queue, so only the lock holder runs one. With
  * thousands of pages, each task would otherwise cost thousands of messages.

@@ -6,10 +6,12 @@ import type { QueuePaths } from '../queue-paths.ts'
 import { parseObject, type RateBook } from './rate-book.ts'
 
 /**
- * Persists the RateBook (the usage of a queue's rate limits), so that the limits hold when the
- * dispatcher changes. A *term* is the time for which one dispatcher is in charge, and terms are
- * numbered consecutively. The queue's znode `r` stores the number of the term that maintains the
- * book. Its children are the *shards*, each with the counters of some of the task groups.
+ * Persists the RateBook (the *book*), which counts task starts for a queue's rate limits. That way
+ * the limits still hold after another dispatcher takes over.
+ *
+ * A *term* is the time for which one dispatcher is in charge, and terms are numbered consecutively.
+ * The queue's znode `r` stores the number of the term that maintains the book. Its children are the
+ * *shards*, each with the counters of some of the task groups.
  */
 export class StoredRates {
   readonly #client: ZnodeClient
@@ -34,16 +36,18 @@ export class StoredRates {
   }
 
   /**
-   * Loads the book of the previous term and continues it. If that term stored none, a dispatcher of
-   * an older version may have started tasks without counting them, so all limits are treated as
-   * used up at `uncountedUntil`. `commit` must add the dispatcher's fencing check.
+   * Loads the book of the previous term and continues it. If that term stored none, its dispatcher
+   * may have been an older version that started tasks without counting them. To be safe, all limits
+   * are then treated as fully used at the time `uncountedUntil`.
+   *
+   * `commit` must add a check that this dispatcher is still in charge.
    */
   async open(uncountedUntil: number, now: number, commit: (ops: readonly Op[]) => Promise<void>): Promise<void> {
     const read = (path: string) => readNode(this.#client, path)
     const root = await read(this.#root)
     const { term, since } = parseObject(root?.data ?? null)
-    // `since` is the time before which starts may be uncounted. The stored value is valid only if
-    // no term has passed without maintaining the book.
+    // Tasks that started before the time `since` may not have been counted. The stored `since` can
+    // be trusted only if the previous term, or this one, has maintained the book.
     const isKnown = typeof term === 'number' && term >= this.#term - 1 && typeof since === 'number'
     this.#book.since = isKnown ? Math.min(since, now) : uncountedUntil
     const shards = root === null ? [] : await childrenOf(this.#client, this.#root)
@@ -72,8 +76,8 @@ export class StoredRates {
   }
 
   /**
-   * Lists the existing shards again. Needed after a refused transaction, which may have been meant
-   * to create some.
+   * Rereads which shards have a znode. Call it after a refused transaction, because `changes`
+   * assumes that the shards in its `create` operations now exist.
    */
   async readShards(): Promise<void> {
     if (this.#shards !== null) this.#shards = new Set(await childrenOf(this.#client, this.#root))

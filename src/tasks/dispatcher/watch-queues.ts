@@ -7,10 +7,13 @@ import type { DispatcherContext, QueueContext, WatchHandlers } from '../queue-co
 import { QueuePaths, queueOf, recordOfLease } from '../queue-paths.ts'
 
 /**
- * Builds the context for a task dispatcher outside the leader's process, as with ZooKeeper servers.
- * In that process, `followPrepared` reports each change with its data before it is committed. This
- * emulates it with a recursive watch and a read of each changed node, so the dispatcher gets the
- * same changes, but only after they are committed.
+ * Builds the context for a task dispatcher that runs in an ordinary client, as it must with
+ * ZooKeeper servers.
+ *
+ * A dispatcher learns of changes through `followPrepared`. It normally runs next to the leader,
+ * which reports each change with its data even before the commit. This file emulates that with a
+ * recursive watch and a read of each changed node. The dispatcher gets the same changes, but only
+ * after they are committed.
  */
 export const watchQueues = (context: QueueContext): DispatcherContext => ({
   ...context,
@@ -55,8 +58,9 @@ const KINDS = {
 async function readChanges(client: ZnodeClient, events: readonly WatchEvent[]): Promise<readonly PreparedChange[]> {
   const latest = new Map(events.map((event) => [event.path, event]))
   for (const { type, path, zxid } of events) {
-    // When a lease (the znode that assigns a task to a worker) is deleted, also read its task's
-    // record. It has the run's outcome, and may have changed in the same transaction.
+    // When a lease (the znode that assigns a task to a worker) is deleted, also read the task's own
+    // znode, its record. The transaction that deleted the lease may have stored the run's outcome
+    // there.
     const record = type === 'NodeDeleted' ? recordOfLease(path) : null
     if (record !== null && !latest.has(record)) latest.set(record, { type: 'NodeDataChanged', path: record, zxid })
   }
@@ -70,8 +74,8 @@ async function readChanges(client: ZnodeClient, events: readonly WatchEvent[]): 
  */
 async function readChange(client: ZnodeClient, { type, path, zxid }: WatchEvent): Promise<PreparedChange | null> {
   const { kind } = new QueuePaths(queueOf(path) ?? '').parse(path)
-  // For other nodes, the path and the type of change suffice. (`poke` is the node that clients
-  // write to request fresh statistics.)
+  // The dispatcher needs the data of these kinds of nodes only. For the others, the path and the
+  // type of change suffice. (`poke` is the node that clients write to request fresh statistics.)
   const isRead = kind === 'record' || kind === 'worker' || kind === 'config' || kind === 'poke'
   if (type === 'NodeDeleted' || !isRead) return { kind: KINDS[type], path, data: null, version: 0, zxid, time: 0 }
   const node = await readNode(client, path).catch((error: unknown) => {

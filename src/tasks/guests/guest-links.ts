@@ -1,7 +1,8 @@
 /*
  * The znodes about *guests*: untrusted pages that only run tasks, and join through an invitation
- * *link*. Under `/tk/guests/QUEUE`, a node `link-ID` stores the terms of each link, and an
- * ephemeral node `page-ID` lists the guests of each page that serves them.
+ * *link*. A *serving page* is one that hands tasks to guests. Under `/tk/guests/QUEUE`, a node
+ * `link-ID` stores the settings of each link, and an ephemeral node `page-ID` lists the guests of
+ * each serving page.
  */
 import { toBase64, toHex } from '../../base/bytes.ts'
 import type { ZnodeClient } from '../../client/api.ts'
@@ -16,8 +17,9 @@ import type { GuestInfo, GuestTerms } from './guest-types.ts'
 export interface GuestLink {
   readonly id: string
   /**
-   * 32 random bytes in base64. Guests and serving pages find each other through a signaling server,
-   * under a topic (a channel name) and with a key that are both derived from this.
+   * 32 random bytes in base64. Guests and serving pages find each other through a signaling server.
+   * The topic (channel name) that they use there, and their encryption key, are derived from these
+   * bytes.
    */
   readonly key: string
   /** The id of the ensemble that created the link. The link is valid only there. */

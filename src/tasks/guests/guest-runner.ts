@@ -34,7 +34,7 @@ interface Run {
   /** The member's request. Its `tag` identifies the run in all later messages. */
   readonly order: Extract<ToGuest, { readonly kind: 'run' }>
   readonly inputs: readonly unknown[]
-  /** For items of a *job* (one handler over many inputs), the input that they have in common. */
+  /** The input that all items of a *job* (one handler over many inputs) have in common. */
   readonly shared: unknown
   readonly since: number
   readonly abort: AbortController
@@ -62,8 +62,9 @@ export class GuestRunner {
   readonly #pipe: FramePipe
   readonly #channel: GuestChannel<ToGuest, FromGuest>
   /**
-   * Makes job keys unique across connections, because Web Workers cache by key and outlive a
-   * connection.
+   * A number for this connection, which becomes part of the ids of its runs. Web Workers cache a
+   * job's common input by that id and outlive a connection, while the member's job keys are unique
+   * only within one connection.
    */
   readonly #connection = ++connections
   /** The common inputs of recent jobs, by key. The member decides what to add and evict. */
@@ -106,7 +107,10 @@ export class GuestRunner {
     for (const { abort } of this.#running.values()) abort.abort(new RunEndedError('Closing', goodbye.reason))
   }
 
-  /** Periodically checks for silence and late tasks. `silent` counts the ticks without a frame. */
+  /**
+   * Runs every TICK_MS. Closes the connection if the member is silent, and hands back tasks that
+   * have waited too long. `silent` counts the consecutive ticks without a frame.
+   */
   #tick(silent: number): void {
     if (silent > SILENT_TICKS_MAX) return this.close({ reason: 'the serving page is silent' })
     this.#channel.wasHeard = false
@@ -148,8 +152,8 @@ export class GuestRunner {
       this.#running.set(tag, run)
       void this.#answer(run).then(() => {
         this.#running.delete(tag)
-        // Start the next task in a later turn, or a CPU-bound handler would keep this answer from
-        // being sent.
+        // Start the next task in a later turn of the event loop. Otherwise a CPU-bound handler
+        // would keep this answer from being sent.
         this.#parts.nextTurn(() => this.#startNext())
       })
     }

@@ -2,8 +2,9 @@ import type { FramePipe } from '../../base/frame-pipe.ts'
 import type { Labels } from '../names.ts'
 
 /**
- * The terms of an invitation link for guests, as passed to `keeper.invitation`. A guest is an
- * untrusted page that only runs tasks.
+ * The settings of an invitation link for guests, as passed to `keeper.invitation`. A guest is an
+ * untrusted page that only runs tasks. It gets them from a *serving page*, one that has called
+ * `queue.serveGuests`.
  */
 export interface GuestTerms {
   /** The name of the queue whose tasks the guests run. */
@@ -72,7 +73,7 @@ export interface ServeGuestsOptions {
    * @defaultValue 16 MiB
    */
   readonly resultBytesMax?: number
-  /** Closes the service when it aborts. */
+  /** The page stops serving guests when this signal aborts. */
   readonly signal?: AbortSignal
 }
 
@@ -104,8 +105,8 @@ export interface GuestInfo {
 /** The transport through which guests connect to a serving page. */
 export interface GuestNetwork {
   /**
-   * The ensemble's id. A link is valid only in the ensemble that created it, so a change of the
-   * secret ends it.
+   * The ensemble's id. A link is valid only in the ensemble that created it. Changing the
+   * ensemble's secret changes this id, and so invalidates all links.
    */
   readonly ensemble: string
   /** Accepts the guests of this link until the signal aborts. */

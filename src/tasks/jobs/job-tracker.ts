@@ -39,14 +39,15 @@ export interface JobTask {
 export type JobKey = Pick<ItemRange, 'job' | 'prefix'>
 
 /**
- * Reads the state of one job, once (`read`) or continuously (`follow`). A job applies one handler
- * to many inputs, its *items*. It is stored as a *head* task with its metadata, and one task for
- * each item or batch of items. A task's *record* is the data of its znode. A *writer* node exists
- * while a page is adding inputs. A batch may *split*: it ends early, and adds new tasks for its
- * remaining items.
+ * Reads the state of one job, once (`read`) or continuously (`follow`).
+ *
+ * A job applies one handler to many inputs, its *items*. It is stored as a *head* task with the
+ * job's metadata, and one task for each item or batch of items. A task's *record* is the data of
+ * its znode. The job's *writer* node exists while a page is adding inputs. A batch may *split*: it
+ * ends early, and adds new tasks for its remaining items.
  */
 export class JobTracker {
-  /** The job's tasks as they were last read, without their values. */
+  /** The job's tasks as they were last read, without their inputs and results. */
   readonly tasks = new Map<string, JobTask>()
   /** The job's metadata. `total` is null until all inputs are stored. */
   head: JobHead = { name: '', total: null }
@@ -58,7 +59,8 @@ export class JobTracker {
   #isAdding = true
 
   /**
-   * `onEnd` is called for each task that is found to have ended. That record includes the value.
+   * `onEnd` is called for each task that is found to have ended. Unlike the records in `tasks`, the
+   * one that it receives includes the task's result.
    */
   constructor(paths: QueuePaths, key: JobKey, onEnd: (task: JobTask) => void = () => undefined) {
     this.#paths = paths
@@ -86,14 +88,16 @@ export class JobTracker {
    * Rereads every part of the job that may have changed. Rejects with NoNode if the job is gone.
    */
   async read(client: ZnodeClient): Promise<void> {
-    // The writer deletes its node after its last write, so reading that node first misses nothing.
+    // The page that adds the inputs deletes the writer node after its last write. So if that node
+    // is already gone here, the reads below see all inputs.
     const hasWriter = (await readNode(client, writerPath(this.#paths.name, this.#key.job))) !== null
     await this.#readHead(client)
     this.#isAdding = hasWriter && this.head.total === null
     const open = [...this.tasks.values()].flatMap(({ id, record }) => (isTerminal(record) ? [] : [id]))
     const unknown = async (): Promise<string[]> =>
       (await taskIds(client, this.#paths, this.#key.prefix)).filter((id) => !this.tasks.has(id))
-    // A batch that splits between the listing and its read adds tasks that the listing lacks.
+    // A batch may split after the ids were listed. Its new tasks are then missing from the list, so
+    // list the ids again.
     let hasSplit = await this.#readTasks(client, [...open, ...(await unknown())])
     while (hasSplit) hasSplit = await this.#readTasks(client, await unknown())
   }

@@ -38,9 +38,9 @@ const readings = new WeakMap<ZnodeClient, Reading>()
 /**
  * Returns the time by the dispatcher's clock, because the page's own clock may be wrong.
  *
- * The dispatcher uses the leader's clock, which timestamps every transaction. So this writes to a
- * node whose data is unused, and takes the `mtime`. The reading is reused for a minute, unless the
- * dispatcher changes or this machine sleeps.
+ * The dispatcher uses the leader's clock, which timestamps every transaction. To read that clock,
+ * this function writes to a node whose data is unused, and takes the node's new `mtime`. The
+ * reading is reused for a minute, unless the dispatcher changes or this machine sleeps.
  */
 export async function dispatcherTime(context: QueueContext, paths: QueuePaths): Promise<DispatcherTime> {
   const { client, clock, wallTime } = context
@@ -62,6 +62,7 @@ export async function dispatcherTime(context: QueueContext, paths: QueuePaths): 
       return { now: wallTime(), term }
     }
   }
-  // The monotonic clock has fractions of a millisecond, which records must not contain.
+  // Round, because the monotonic clock has fractions of a millisecond, and the times that are
+  // stored with tasks must be integers.
   return { now: Math.round(reading.time + since(reading)), term }
 }

@@ -17,7 +17,7 @@ export interface EndedTask {
   /** Null if the task was deleted. Its `handle` may still have a saved result. */
   readonly record: TaskRecord | null
   readonly handle?: TaskHandle<unknown> | undefined
-  /** The index of its first result. */
+  /** The index of the task's first result among all results of the job or of `addAll`. */
   readonly first: number
   readonly isBatch: boolean
 }
@@ -29,9 +29,9 @@ export type FollowTasks = (onEnd: (task: EndedTask) => void, signal: AbortSignal
 const FETCHED_AHEAD = 8
 
 /**
- * Yields the results of a job or of `addAll` as they finish, each index once. If a task has no
- * result, it throws the first such error: immediately with `failsFast`, and otherwise after all
- * other results.
+ * Yields the results of a job or of `addAll` as they finish, each index once. If tasks end without
+ * a result, the generator throws the error of the first one. With `failsFast` it throws
+ * immediately, and otherwise after it has yielded all other results.
  */
 export async function* resultStream<Out>(
   context: QueueContext,
@@ -43,9 +43,9 @@ export async function* resultStream<Out>(
   const signal = outer === undefined ? stop.signal : AbortSignal.any([outer, stop.signal])
   const news = new WakeSignal()
   /**
-   * An ended task waits in `withFiles` if its result must be fetched first, and then in `ready`,
-   * where `read` returns the result or throws. The sets serve as FIFO queues, because `shift` is
-   * slow on a long array.
+   * Two queues of ended tasks. A task whose result must be fetched waits in `withFiles`, and then
+   * moves to `ready`. Other tasks go straight to `ready`, where `read` returns the result or
+   * throws. The queues are sets, because `shift` is slow on a long array.
    */
   const withFiles = new Set<EndedTask>()
   const ready = new Set<{ readonly task: EndedTask; readonly read: () => unknown }>()
@@ -62,8 +62,8 @@ export async function* resultStream<Out>(
   }
   const onEnd = (task: EndedTask): void => {
     const { id, record } = task
-    // Only a result with files, or a deleted task, needs the handle. Others are read from the
-    // record.
+    // Take the result or the error directly from the record, unless the result has files or the
+    // task was deleted. In those two cases, `fetch` asks the task's handle.
     if (record !== null && (record.state !== 'done' || !hasFiles(record.value)))
       return add(task, () => resultOf(id, record))
     withFiles.add(task)

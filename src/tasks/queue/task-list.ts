@@ -61,8 +61,8 @@ async function* reportsOf(
 }
 
 /**
- * A cheap filter by the task's record (its znode), which only says `wait` for all unfinished (OPEN)
- * states.
+ * A cheap first filter: false if the task's record (its znode) rules out all of these states. A
+ * record has the state `wait` for every unfinished task, which may be in any of the OPEN states.
  */
 const mayBe = (record: TaskRecord, states: ReadonlySet<TaskState>): boolean =>
   record.state === 'wait' ? OPEN.some((state) => states.has(state)) : states.has(record.state)

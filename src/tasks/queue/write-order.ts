@@ -8,7 +8,10 @@ export interface Turn {
    * outcome. Rejects with Aborted if the signal aborts before then.
    */
   write<T>(write: () => Promise<T>, signal?: AbortSignal): Promise<T>
-  /** Gives up the position, in case nothing was written. Must be called at the end. Idempotent. */
+  /**
+   * Gives up the position if nothing was written, so that later calls can proceed. Every caller
+   * must call this when it is done. Idempotent.
+   */
   end(): void
 }
 
@@ -22,7 +25,7 @@ interface Place {
 const NOTHING = (): void => {}
 
 /**
- * Sends the writes of `add` calls in the order of the calls, although some calls must read or
+ * Sends the writes of `queue.add` calls in the order of the calls, although some calls must read or
  * validate first. The ensemble applies a page's writes in the order in which they were sent. The
  * writes are pipelined: none waits for the reply to an earlier one.
  */

@@ -15,9 +15,15 @@ export interface WorkerRecord {
    * because its code did not load. Omitted if 0.
    */
   readonly edition?: number
-  /** If omitted, as by the previous release, the worker gets tasks only when it has a free slot. */
+  /**
+   * If omitted, the worker gets tasks only when it has a free slot. Workers of the previous release
+   * always omit it.
+   */
   readonly pace?: WorkerPace | undefined
-  /** Its handlers are idempotent, so two such workers may run one attempt concurrently. */
+  /**
+   * True if its handlers are idempotent. The dispatcher may then have two such workers run the same
+   * attempt of a slow task concurrently.
+   */
   readonly speculative?: boolean
   /** The browser whose files it can read without a transfer. */
   readonly browser?: string | undefined
@@ -31,8 +37,8 @@ export interface WorkerPace {
   /** How long a handler takes; at least 1. */
   readonly duration: number
   /**
-   * How long a write and the file transfers take. Without prefetch, a slot idles this long between
-   * tasks.
+   * How long a write to the ensemble and a task's file transfers take. Without prefetch, a slot
+   * idles this long between tasks.
    */
   readonly lag: number
 }
@@ -41,15 +47,15 @@ export interface WorkerPace {
 export const PREFETCH_WAIT_MAX = 1000
 
 /**
- * How long a worker's RunRight stays valid after an acknowledged write, in milliseconds from when
- * the write was sent. The RunRight is its permission to start prefetched tasks. It expires so that
- * a worker that has missed a pause of the queue cannot start them for long.
+ * A worker starts prefetched tasks without asking the dispatcher, so it must know that the queue is
+ * not paused. Each acknowledged write proves that it has missed no pause. It may rely on that proof
+ * for this many milliseconds from when it sent the write (see RunRight).
  */
 export const RIGHT_PROVEN_FOR = 1000
 
 /**
- * True if prefetch gains 4 % or more at this pace, and the lag is short enough for the worker to
- * renew its RunRight in time.
+ * True if prefetch gains 4 % or more at this pace, and the worker's writes are acknowledged well
+ * within RIGHT_PROVEN_FOR.
  */
 export const gainsByPrefetch = ({ duration, lag }: WorkerPace): boolean =>
   duration < 25 * lag && lag < 0.85 * RIGHT_PROVEN_FOR

@@ -33,8 +33,8 @@ export interface AttemptPlan {
   readonly pool: WorkerPool | null
   readonly guest?: GuestPlan | undefined
   /**
-   * True if the page validates this task name with a schema. A Web Worker then cannot run a whole
-   * batch by itself.
+   * True if this task name has a schema. The page must then validate each item of a batch, so a Web
+   * Worker cannot run the whole batch by itself.
    */
   readonly hasSchema: (name: string) => boolean
   /** Caches each job's `shared` value, which all its items receive besides their own input. */
@@ -59,8 +59,8 @@ const LOOK_GROWTH = 1.25
 
 /**
  * The part of a task's run that deals with values: it fetches the input, calls the handler, and
- * stores the result. It returns an *outcome*: a function that computes the task's new record, and
- * further operations (`also`) for the same transaction.
+ * stores the result. It returns an *outcome*: a function that computes the task's new *record* (the
+ * data of its znode), and further operations (`also`) for the same transaction.
  *
  * A *job* (`queue.map`) runs one handler over many inputs, its *items*. The task may be a *batch*,
  * which holds several items and moves those that it does not finish into new tasks.
@@ -90,17 +90,18 @@ export class Attempt {
   }
 
   /**
-   * Returns the outcome if the handler must be skipped, and null if it must be called. Returns a
-   * promise only if the task may wait for a job.
+   * Returns the task's outcome if its handler must not be called, and null if it must. The answer
+   * is a promise only if the task may depend on a job, whose state has to be read first.
    */
   withoutHandler(): Promise<Outcome | null> | Outcome | null {
     const [range, record] = [this.#range, this.#record]
-    // An ordinary task has the revision label if, among other reasons, it depends on a job. The
-    // dispatcher cannot tell when a job has ended, so the worker checks.
+    // The dispatcher cannot tell when a job has ended, so the worker checks that for a task that
+    // depends on one. Every such task requires the revision label, so tasks without it need no
+    // check.
     if (range === null) return record.after.length > 0 && hasRevisionLabel(record.requires) ? this.#checkJobs() : null
     if (range.count === 1 || record.fails + record.crashes === 0) return null
-    // The batch failed or crashed as a whole, and the faulty item is unknown. Complete it with no
-    // results, and add a task for each item (which is what the null duration asks for).
+    // An earlier attempt of this batch failed or crashed, and the faulty item is unknown. Complete
+    // the batch with no results. The last argument, null, adds a separate task for each item.
     const rest = passOnRest(this.#run, { range, record, by: this.#by }, { values: [] }, null)
     return this.#done(itemValue('[]'), rest, 0)
   }
@@ -151,11 +152,12 @@ export class Attempt {
       return this.#done(sent.value(), own, items?.values.length)
     }
     release()
-    // The last browser in `near` added the task, and preferably gets the second copy of the files.
+    // `near` lists the browsers that had the input's files. The last one added the task, so it is
+    // the preferred place for a second copy of the result's files.
     const { value, ops, mayBecomeUnreachable } = await storeResult(run, sent, record.near?.at(-1))
     onResult(handledAt - since, fetchedAt - since + clock.now() - handledAt)
-    // Keep the input for a rerun only if there are no extra operations, which a rerun would commit
-    // twice.
+    // If the result's files may become unreachable, keep the input so that the task can run again.
+    // Do not keep it if there are extra operations, because a rerun would commit them twice.
     const keepsInput = mayBecomeUnreachable && own.length === 0
     return this.#done(value, [...own, ...ops], items?.values.length, keepsInput)
   }
@@ -184,8 +186,8 @@ export class Attempt {
     if (failed === undefined) return outcome
     // True if the run was aborted, or the guest or Web Worker handed the task back.
     const isTakenBack = context.signal.aborted || isInstance(failed.error, GivenBackError)
-    // Drop the failure, which splits the batch: an item that fails on a guest must not block the
-    // others.
+    // A failure on a guest is not the item's fault, so do not report it. The unfinished items move
+    // into new tasks, so that the one that failed does not block the others.
     if (guest !== undefined && !isTakenBack) return { values }
     // `unfitOf` recognizes errors that mean this worker cannot run the task, such as missing code.
     const isOwn = isTakenBack || unfitOf(failed.error, value) !== null

@@ -25,11 +25,11 @@ const PARTS_MAX = 64
 const BYTES_MAX: number = 256 * 1024
 
 /**
- * Group commit: merges the transactions (*parts*) of a worker's runs into one `multi`. A group is
- * sent in the next turn of the event loop. While an earlier group is in flight, it collects parts
- * for a little longer.
+ * Group commit: merges the transactions (*parts*) of a worker's runs into one `multi`, a *group*. A
+ * group is normally sent in the next turn of the event loop. While an earlier group is in flight,
+ * the new one waits for that group's reply, but at most LINGER, and collects more parts.
  *
- * If a group is refused, or its reply is lost, each part is committed separately, so each caller
+ * If a group is refused, or its reply is lost, each part is sent again separately, so each caller
  * learns the outcome of its own part.
  */
 export class GroupCommit {
@@ -55,7 +55,10 @@ export class GroupCommit {
     })
   }
 
-  /** Sends the current group in the next turn, without lingering, and then calls `then`. */
+  /**
+   * Sends the current group in the next turn, even if an earlier one is in flight, and then calls
+   * `then`.
+   */
   whenSent(then: () => void): void {
     this.#onSent.push(then)
     this.#flushSoon()

@@ -12,9 +12,9 @@ interface ReplicaNode {
 
 /**
  * Builds the transactions that return a closing page's tasks to their queues, so that they do not
- * count as crashes. The replica calls this with `ephemerals`, the paths of the session's ephemeral
- * znodes, which include its task workers. Each run gets its own transaction: if one is refused,
- * only that run counts as a crash.
+ * count as crashes. `ephemerals` are the paths of the ephemeral znodes of the page's session, among
+ * them one for each task worker. `read` looks a znode up in the replica's tree. Each task gets its
+ * own transaction, so if one is refused, only that task counts a crash.
  */
 export function returnTasks(
   ephemerals: Iterable<string>,
@@ -27,13 +27,15 @@ export function returnTasks(
     const place = paths?.parse(path)
     if (paths === null || place?.kind !== 'worker') continue
     const { wid } = place
-    // The worker's mailbox znode has a *lease* for each attempt that is assigned to it.
+    // Each child of the worker's mailbox znode is a *lease*, which assigns one attempt of a task to
+    // the worker.
     for (const child of read(paths.mailbox(wid))?.children ?? []) {
       const lease = parseLease(child)
       if (lease === null) continue
       const task = read(paths.record(lease.id))
       const record = readRecord(task?.data ?? null)
-      // A lease that is still marked as prefetched has not started, so it is not an attempt.
+      // A *prefetched* lease was granted before the worker had a free slot. If it is still marked
+      // so, its handler has not started, and it does not count as a real attempt.
       const next = isPrefetched(read(paths.lease(wid, lease.id, lease.attempt))?.data)
         ? unstartedRecord
         : givenBackRecord
