@@ -4,14 +4,14 @@ export * as LIMITS from './sizes.ts'
 /** The default intervals and timeouts of a replica, in milliseconds. */
 export const TIMES = {
   /**
-   * The interval at which a replica's Zab core and its sessions are given the time, and act on
-   * timeouts. Only a gap in the clock is detected between ticks, on every turn of the replica's
-   * loop. An observer that serves no other observer may tick as rarely as once per `heartbeat`.
+   * The interval at which a replica's Zab state machine and its sessions check their timeouts. A
+   * gap in the clock (`clockGap`) is the only thing that is also checked between ticks. An observer
+   * that serves no other observer may tick as rarely as once per `heartbeat`.
    */
   tick: 50,
   /**
-   * The interval at which a leader or relay pings its followers and observers, and at which
-   * replicas report their active sessions.
+   * The interval at which a leader pings its followers and observers, and at which replicas report
+   * their active sessions. A replica that serves observers pings them at the same interval.
    */
   heartbeat: 250,
   /** A peer that is silent for this long counts as gone. */
@@ -39,8 +39,8 @@ export const TIMES = {
   /** A voter that the leader has not heard from for this long loses its vote. */
   evictAfter: 30_000,
   /**
-   * If the leader's page has been hidden for this long, the leader hands over to a voter on a
-   * server or in a visible page.
+   * If the leader's page has been hidden for this long, the leader hands over to a voter in a
+   * gateway (a replica in Node) or in a visible page.
    */
   handoverAfterHidden: 10_000,
   /**

@@ -115,8 +115,9 @@ export function decodeAnnouncement(bytes: Uint8Array): Announcement {
   const node = reader.long() as NodeId
   const [life, version, session] = [reader.long(), reader.int(), reader.bigLong() as SessionId]
   const links = list(reader, () => reader.long() as NodeId)
-  // In this list, replicas of the previous release name their neighbours that lack channel support.
-  // A page must leave it empty.
+  // This list is obsolete: replicas of the previous release use it to name their neighbours that
+  // lack channel support. It is ignored, but is an error if it comes from a page (which has a
+  // session) and is not empty.
   if (list(reader, () => reader.long()).length > 0 && session !== 0n) throw new DecodeError('a page has neighbours')
   const streams = list(reader, () => ({ id: reader.uint(), channel: reader.text(), ended: reader.bool() }))
   return { node, life, version, session, links, streams, hidden: reader.bool() }
@@ -138,6 +139,7 @@ export function encodeRouted({ kind, from, to, stream, target, number, part, con
 export function decodeRouted(bytes: Uint8Array): Routed {
   const reader = new Reader(bytes)
   const type = reader.byte()
+  // Skip the hop count.
   reader.byte()
   const kind = KINDS[reader.byte()]
   const from = reader.long() as NodeId

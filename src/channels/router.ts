@@ -18,8 +18,9 @@ import { Routes } from './routes.ts'
  * node's links and open channels), and queues messages for the next hop, which is called a `way`.
  * It has no clock and does no I/O: its host sends what is queued for the neighbours in `ready`.
  *
- * A *shared value* is a page's presence state, such as its cursor. Queued ones are sent less often
- * unless their link is *watched*, which means that they are for a visible page.
+ * A *shared value* (`shown` in names) is a page's presence state, such as its cursor. The host
+ * sends queued shared values less often if only hidden pages will get them. A link is marked
+ * *watched* if a visible page will.
  */
 export class Router {
   readonly self: NodeId
@@ -64,8 +65,8 @@ export class Router {
   }
 
   /**
-   * Dequeues the next message for a neighbour, or returns null. The flags control whether shared
-   * values (`withShown`) and announcements (`withNews`) are due.
+   * Dequeues the next message for a neighbour, or returns null if there is none. Shared values are
+   * held back unless `withShown` is true, and announcements unless `withNews` is true.
    */
   next(peer: NodeId, withShown = true, withNews = true): Uint8Array | null {
     return this.#links.get(peer)?.next(withShown, withNews) ?? null
@@ -86,7 +87,11 @@ export class Router {
     return link.isWatched ? 'visible' : 'hidden'
   }
 
-  /** Announces this node's links and channels, and whether it is a hidden page. */
+  /**
+   * Announces this node's links, its open channels (`streams`), and whether it is a hidden page.
+   * This replaces the previous announcement. The defaults are those of a replica, which has no
+   * channels.
+   */
   announce(streams: readonly Stream[] = [], hidden = false): void {
     const own = {
       node: this.self,
@@ -167,11 +172,15 @@ export class Router {
     if (this.#links.get(way)?.push(sender, bytes) === true) this.ready.add(way)
   }
 
+  /** True if the sender's queue on the link to `way` is below the high-water mark. */
   hasRoom(way: NodeId, sender: NodeId): boolean {
     return (this.#links.get(way)?.bytesOf(sender) ?? 0) < QUEUE_BYTES_HIGH
   }
 
-  /** True if a paused sender may resume. */
+  /**
+   * True if a paused sender may resume: it has nothing queued, or its shortest queue is below the
+   * high-water mark.
+   */
   hasRoomFor(sender: NodeId): boolean {
     const used = [...this.#links.values()].map((link) => link.bytesOf(sender)).filter((bytes) => bytes > 0)
     return used.length === 0 || Math.min(...used) < QUEUE_BYTES_HIGH

@@ -17,8 +17,8 @@ export class EventBuffer<T> extends Opaque implements AsyncIterableIterator<T, u
   /** Calls of `next` that wait for an event. */
   readonly #pendingReads: ((result: Result<T> | Promise<Result<T>>) => void)[] = []
   /**
-   * Null until the iteration ends. Then the read after the last event rejects with `error`, or
-   * returns `done` if `error` is null.
+   * Null until the iteration ends. After that, and once the buffer is empty, `next` rejects with
+   * `error`, or returns `done` if `error` is null.
    */
   #end: { readonly error: unknown } | null = null
 

@@ -90,9 +90,10 @@ export class Sessions {
       try {
         return await call(client)
       } catch (error) {
-        // Retry only if the call was certainly not applied, and was made after the session's expiry
-        // (`overSince`, which is −Infinity if only the server knew of it). Never retry a write if
-        // the session may have had ephemeral nodes.
+        // Retry only if the call was certainly not applied, and was made after the client gave up
+        // the session. If the client only learned of the expiry from the server, `overSince` is
+        // −Infinity, so every call qualifies. Never retry a write if the session may have had
+        // ephemeral nodes.
         const isOver = client.state === 'lost' && hasCode(error, 'SessionExpired') && error.outcome !== 'unknown'
         if (!isOver || madeAt < client.overSince || (isWrite && client.mayOwnNodes)) throw error
         // Wait one microtask, so that `#renew` runs first.

@@ -18,8 +18,9 @@ import type { Chroot } from './chroot.ts'
 import { checkOptions } from './known-options.ts'
 
 /**
- * Builds the request for a `create`. `kind` is its opcode, except for the modes that have their
- * own. In a `multi`, `at` is the prefix for error messages, such as `ops[2].`. Throws BadArguments.
+ * Builds the request for a `create`. `kind` is the request kind to use, unless the mode is a
+ * container or TTL mode, which have their own kinds. In a `multi`, `at` is the prefix for error
+ * messages, such as `ops[2].`. Throws BadArguments.
  */
 export function createOp<K extends 'create' | 'create2'>(
   path: string,

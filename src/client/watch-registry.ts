@@ -12,8 +12,9 @@ export type RemovedKind = 'data' | 'children' | 'persistent'
 type Paths<L> = Map<string, Set<L>>
 
 /**
- * The watches of a client, by server path. `L` is a listener, compared by identity: it is called
- * once for each change, however many of its watches match. ZooKeeper: ZKWatchManager.
+ * The watches of a client, by their path at the server (including any chroot). `L` is the type of a
+ * listener. The same listener object is called only once for each change, however many of its
+ * watches match. ZooKeeper: ZKWatchManager.
  */
 export class WatchRegistry<L extends object> {
   readonly #oneShot: Readonly<Record<OneShotKind, Paths<L>>> = {

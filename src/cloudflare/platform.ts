@@ -9,7 +9,10 @@ export interface WorkerEnvironment {
   readonly ENSEMBLES: {
     /** Returns the id of the Durable Object with this name. */
     idFromName(name: string): unknown
-    /** Returns a stub of that Durable Object. */
+    /**
+     * Returns a stub of the Durable Object with this id. The type `never` makes Cloudflare's own
+     * `get`, with its own id type, assignable to this method.
+     */
     get(id: never): {
       /** Passes a request to the Durable Object. */
       fetch(url: string, init: object): Promise<unknown>

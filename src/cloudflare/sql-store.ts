@@ -45,8 +45,8 @@ export class SqlStore extends BatchingStore {
   }
 
   /**
-   * Deletes the database if it is empty. Otherwise nothing is needed, because SQLite reuses free
-   * pages.
+   * Deletes the database if it is empty. If it is not, there is no space to reclaim, because SQLite
+   * reuses free pages.
    */
   async purge(): Promise<void> {
     if (!this.#hasTable || this.#rows('SELECT 1 FROM tabkeeper LIMIT 1').length > 0) return

@@ -32,7 +32,7 @@ export async function copyIntoStore(
     const digests = new Uint8Array(count * DIGEST_BYTES)
     const read = (i: number): Promise<Bytes> => {
       const bytes = readSlice(content, pieceSpan(size, i)[0], pieceSpan(size, i + READ_TOGETHER - 1)[1])
-      // A read-ahead is never awaited if an earlier step throws.
+      // Avoid an unhandled rejection: a read-ahead is never awaited if an earlier step throws.
       bytes.catch(() => undefined)
       return bytes
     }

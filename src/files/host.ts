@@ -330,8 +330,9 @@ export class FileHost implements FileKeeper {
           best = peers
           transfer.wake()
         }
-        // While the replica is disconnected, the holders cannot be looked up. So fall back on the
-        // linked browsers, which may have the file.
+        // While the replica is disconnected, the holders cannot be looked up. So after a timeout,
+        // start without preferred sources: for an empty list, `links.all` returns all linked
+        // browsers, and one of them may have the file.
         const stop = clock.after(BEST_SOURCE_WITHIN, () => choose(best ?? []))
         // This only rejects when the transfer is over.
         if (from === undefined) this.#seek(file, transfer, choose, done.signal).catch(() => undefined)
@@ -368,8 +369,9 @@ export class FileHost implements FileKeeper {
     const reach = (peer: FilePeer): void => void links.reach(peer, signal).catch(() => undefined)
     let holders = await findHolders()
     const isPassedOn = size > PASSED_ON_ABOVE && holders.length > 0
-    // Browsers that fetch a large file relay it to each other in a tree, and `parent` is this
-    // browser's source in it. If joining the tree fails, fetch from the holders directly.
+    // Browsers that fetch a large file pass it on to each other in a tree (`isPassedOn`), and
+    // `parent` is this browser's source in that tree. If joining the tree fails, fetch from the
+    // holders directly.
     const parent = isPassedOn && (await joinTree(this.#session(), id, this.#parts, holders).catch(() => undefined))
     const first = parent ? [parent] : []
     const best = [...first, ...holders].find(({ browser }) => !links.isGone(browser))

@@ -11,7 +11,9 @@ import { Writer } from './writer.ts'
  * docs/protocol.md describes each version.
  */
 export const ADDITIONS_VERSION = 3
-/** The version of the previous release. Clients and servers refuse a lower one. */
+/**
+ * The lowest version that clients and servers accept. It is the one that the previous release uses.
+ */
 export const ADDITIONS_VERSION_MIN = 3
 
 /**
@@ -21,14 +23,15 @@ export const ADDITIONS_VERSION_MIN = 3
 export interface Offer {
   readonly version: number
   /**
-   * Identifies the client's *numbering*, its sequence of request numbers across reconnects, by
-   * which a resent write is recognized and not executed twice (tree/replies.ts). Each client object
-   * generates it once: a random number below 2^48, never 0.
+   * Identifies the client's *numbering*: its sequence of request numbers, which continues across
+   * reconnects. The server uses it to recognize a resent write, and does not execute that twice
+   * (tree/replies.ts). Each client object generates the id once: a random number below 2^48, never
+   * 0.
    */
   readonly numberingId: number
   /**
-   * The zxid at which the numbering began, from the last grant; 0 if not known yet. Absent if the
-   * last server did not send one, and in older versions.
+   * The zxid at which the numbering began, as reported in the server's last Grant; 0 if not known
+   * yet. Absent if that Grant had none, and in older versions.
    */
   readonly since?: number
 }
@@ -137,8 +140,9 @@ export const readRequestHeader = (reader: Reader): RequestHeader => ({ xid: read
 export interface ReplyHeader {
   readonly xid: number
   /**
-   * In a reply: the last zxid that the server had processed. In a watch event: that of the change;
-   * 0 if the server reports missed changes in no order, −1 from ZooKeeper before 3.9.
+   * In a reply, the last zxid that the server had processed. In a watch event, the zxid of the
+   * change. It is 0 in events that report missed changes in no particular order, and −1 in events
+   * from ZooKeeper before 3.9.
    */
   readonly zxid: number
   /** One of ERROR_CODES. Unless it is 0, no record follows. */
@@ -159,7 +163,10 @@ export interface BroughtNode {
   readonly stat: Stat
 }
 
-/** Follows a reply header with the xid −1. Numbers as in EVENT_TYPES and KEEPER_STATES. */
+/**
+ * A watch event, which follows a reply header with the xid −1. `type` is one of EVENT_TYPES, and
+ * `state` one of KEEPER_STATES.
+ */
 export interface WatcherEvent {
   readonly type: number
   readonly state: number

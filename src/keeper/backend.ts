@@ -31,7 +31,10 @@ export interface Backend {
   readonly connect: Connector
   /** Answers reads from this page's own tree while there is no connection. */
   readonly askOffline?: AskOffline
-  /** Copies of data that the ensemble continued without. Absent if this page has no replica. */
+  /**
+   * Saved copies of this browser's tree, from when the ensemble continued without some of its data,
+   * as after a restore from a backup. Absent if this page has no replica.
+   */
   readonly copies?: SetAsideCopies
   /** True if this browser held data of the ensemble when the page opened it. */
   readonly holdsData?: boolean
@@ -55,8 +58,8 @@ export interface Backend {
    */
   readonly connectRelay?: (session: SessionId, ticked: () => void) => Promise<RelayPort>
   /**
-   * Overrides `GONE_AFTER`, the milliseconds for which channels wait for a departed page's last
-   * messages. It is set where no message can be in flight.
+   * How many milliseconds channels wait for the last messages of a page that has left, instead of
+   * the default `GONE_AFTER`. Only a backend in which no message can be in flight sets it.
    */
   readonly goneAfter?: number
   /** Announces this page to the ensemble. Call it once, before the client connects. */
@@ -77,9 +80,10 @@ export interface Backend {
   /** Implements `Keeper.stepDown`. */
   stepDown(): Promise<void>
   /**
-   * Checks that `Keeper.recover` may fork this page's ensemble, and resolves with the ensemble's
-   * id. It waits 8 s for a quorum. Rejects with `StillRunning` if there is one, or if other pages
-   * of this browser have the ensemble open, and with `Unsupported` if the page has no replica.
+   * Checks that `Keeper.recover` may start a new ensemble (a fork) from this page's data, and
+   * resolves with the id of the old ensemble. It first waits 8 s to see whether the old one has a
+   * quorum. Rejects with `StillRunning` if it has, or if other pages of this browser have it open.
+   * Rejects with `Unsupported` if the page has no replica.
    */
   ensembleToFork(): Promise<EnsembleId>
   /**

@@ -1,5 +1,6 @@
 // Validates the options of `Keeper.open`. The `WrongNames` tables list each valid option with names
-// that users may write by mistake, so that the message can suggest the right one.
+// that users may write by mistake, so that the message can suggest the right one. The tables for
+// two methods of Keeper are at the end.
 import type { EnsembleId } from '../base/ids.ts'
 import { TIMES } from '../base/limits.ts'
 import { checkIceServerList, refuse } from '../client/arguments.ts'
@@ -161,6 +162,6 @@ export function checkServer(server: unknown): asserts server is string {
   if (!isSocketAddress(server)) throw refuse('server', 'must be a ws: or wss: address without #')
 }
 
-/** The options of `election` and `ids`. */
+/** The options of `keeper.election` and `keeper.ids`. */
 export const ELECTION: WrongNames<{ readonly id?: string }> = { id: 'name candidate' }
 export const IDS: WrongNames<{ block?: number }> = { block: 'blockSize size batch' }

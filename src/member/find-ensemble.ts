@@ -19,7 +19,10 @@ export interface FindTerms {
   /** How long to search, in milliseconds. */
   readonly ms: number
   readonly signal?: AbortSignal | undefined
-  /** The preferred ensemble. Any other ensemble is returned only after the timeout. */
+  /**
+   * The preferred ensemble. If only another ensemble answers, its id is returned when the search
+   * ends.
+   */
   readonly own?: EnsembleId
   /** Ends the search early. Resolves when every member that could answer has had time to do so. */
   readonly enough?: Promise<void> | undefined
@@ -41,7 +44,8 @@ export async function findEnsemble(setup: SignalingSetup, { ms, signal, own, eno
   const ask = (): void => signaling.send(question)
   /** The result if the search ends without an answer from the wanted ensemble. */
   let otherwise: Found = null
-  // Processes with another secret use another topic, so they are detected on a shared one.
+  // Processes with another secret use another topic and cannot answer `seek`. They are detected on
+  // a topic that depends only on the name.
   const detector = detectMismatch(setup, self, () => {
     otherwise ??= 'otherSecret'
   })
@@ -78,8 +82,8 @@ export async function findEnsemble(setup: SignalingSetup, { ms, signal, own, eno
 
 /**
  * Finds the ensemble with this name and returns its id, or else creates one. After each search
- * without an answer it calls `create`, which returns either what it created, or the number of
- * milliseconds to search before it is called again.
+ * without an answer it calls `create`. If that returns an object, this function returns it. If it
+ * returns a number, this function searches for that many milliseconds and then calls it again.
  *
  * Rejects as `findEnsemble` and `create` do, and with WrongSecret if only processes with another
  * secret answer. If those are searching too, both sides reject, because one of the two secrets is
@@ -93,8 +97,8 @@ export async function findOrCreate<T extends object>(
   let terms: FindTerms = { ms: TIMES.foundWait, signal, enough }
   for (;;) {
     const found = await findEnsemble(setup, terms)
-    // After a change of the secret, a removed device may be the only process that answers. So check
-    // whether a signaling server stores a log under our secret.
+    // After a change of the secret, the only process that answers may be a device that still has
+    // the old one. So check whether a signaling server stores a log under our secret.
     const ensemble = found === 'otherSecret' ? ((await setup.storedEnsemble?.().catch(() => null)) ?? found) : found
     if (ensemble === 'otherSecret')
       throw new KeeperError('WrongSecret', `Others use the name "${setup.name}" with another secret, or without one.`)

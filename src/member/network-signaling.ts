@@ -44,6 +44,9 @@ export interface SecretSetup extends SignalingSetup {
  * Sets up signaling for an ensemble that has a secret, or that may span several browsers. It
  * derives the keys, connects to the signaling servers, and combines all transports into one, which
  * is encrypted if there is a secret. Deriving keys from a password takes some tenths of a second.
+ *
+ * With both servers and a secret, the result also has functions for the copy of the ensemble's log
+ * that a signaling server may store.
  */
 export async function setUpNetworkSignaling(
   options: NetworkSignalingOptions & { readonly secret: string | Uint8Array },
@@ -90,8 +93,8 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
           vote: (...page) => new PageVote(servers, ...page),
           replicator: (ensemble, replica) => new LogReplicator({ servers, key, ensemble, replica, now }),
           storedEnsemble: async () => {
-            // On a slow network, the server may not have reported yet whether it stores logs.
-            // `servers.keepers` lists those that do.
+            // On a slow network, a server may not have reported yet whether it stores logs
+            // (`servers.greeting`). `servers.keepers` lists the addresses of those that do.
             if (servers.greeting) await new Promise((resolve) => setTimeout(resolve, servers.roundTrip))
             const [url] = servers.keepers
             if (url === undefined) return null
@@ -99,6 +102,7 @@ export async function setUpNetworkSignaling(options: NetworkSignalingOptions): P
             const over = AbortSignal.timeout(Math.ceil(ANSWER_WITHIN + ANSWER_ROUND_TRIPS * servers.roundTrip))
             const log = { key: key.log, topic: key.topic, ensemble: null }
             const found = await storedEnsemble({ ...log, socket: servers.socket(url), over })
+            // The log could be decrypted, which proves that this page has the ensemble's secret.
             isProven ||= found !== null
             return found
           },

@@ -23,8 +23,9 @@ export function channelPipe(channel: RTCDataChannel, packetBytesMax: number = LI
   /** For each frame that has not been sent completely, how many of its bytes still wait. */
   const left: number[] = []
   /**
-   * The channel's `bufferedAmount` at the last check. A long buffer shrinks only if the other side
-   * is receiving, whereas a short one drains in any case.
+   * The channel's `bufferedAmount` at the last check. If it was above LOW_WATER and has shrunk
+   * since, the other side must be receiving. A smaller amount drains even if the other side is
+   * gone.
    */
   let buffered = 0
   let open = true
@@ -72,8 +73,8 @@ export function channelPipe(channel: RTCDataChannel, packetBytesMax: number = LI
   const pipe: FramePipe = {
     send(frame) {
       if (!open || frame.length === 0) return
-      // The frame being sent does not count towards the limit. It may hold the replies to many
-      // requests, and take longer than the time to the next ping.
+      // The frame that is being sent does not count towards the limit. It may hold the replies to
+      // many requests, and still be in progress when the next ping must be queued.
       if (waitingBytes - (left[0] ?? 0) > LIMITS.linkQueueBytesMax) return end('the other side does not read')
       waitingBytes += frame.length
       left.push(frame.length)

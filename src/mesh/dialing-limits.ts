@@ -6,10 +6,10 @@ export const DIALING = {
   /** How often a member announces itself. */
   announceEvery: 10_000,
   /**
-   * If more members than this are known, an observer that has a leader announces itself less often,
-   * by the square of the ratio. So with a thousand members there are fifty times fewer
-   * announcements. Some observers always stay known, because members choose their links by how many
-   * there are.
+   * If more members than this are known, an observer that has a leader announces itself less often.
+   * Its interval grows by the square of (known members / `knownEnough`), which cuts announcements
+   * fiftyfold with a thousand members. Observers never stop announcing, because members use the
+   * number of known members to decide which links to open.
    */
   knownEnough: 16,
   /**
@@ -17,7 +17,10 @@ export const DIALING = {
    * must be well above ten seconds.
    */
   connectWithin: 20_000,
-  /** An offer without an answer for this long is sent again if there is a sign that it was lost. */
+  /**
+   * A WebRTC offer that is unanswered for this long is sent again, if there is a sign that it was
+   * lost.
+   */
   answerWithin: 2000,
   /**
    * The backoff after the first failure. It doubles with each further one, up to `backoffMax`.
@@ -32,11 +35,17 @@ export const DIALING = {
   steady: 10_000,
   /** A member without a link is forgotten when it has sent no signal for this time. */
   forgetAfter: 60_000,
-  /** How long a request to dial is valid. It is repeated after that. */
+  /**
+   * A member can ask another one to dial it. Such a request is valid for this long, and is then
+   * repeated.
+   */
   askEvery: 2000,
   /** The minimum interval between announcements of an observer that finds no member to follow. */
   seekEvery: 1000,
-  /** How often an observer answers announcements of a member that it does not need. */
+  /**
+   * The minimum interval at which an observer answers the announcements of a member to which it
+   * needs no link.
+   */
   answerEvery: 60_000,
   /** The maximum number of known members, and also of members remembered as gone. */
   peersMax: 256,

@@ -30,15 +30,16 @@ export interface MeshOptions {
 /** The replica for which the mesh makes links, in a page's worker or in the same process. */
 export interface LinkedReplica {
   /**
-   * Receives the channels of a connection attempt, and starts the handshake. It must take them over
-   * synchronously, and rejects if they cannot be taken over.
+   * Receives the data channels of a connection attempt, and starts the handshake. It must take
+   * ownership of the channels before it returns its promise, and rejects if it cannot.
    */
   readonly addLink: (peer: ReplicaId, attempt: number, ends: WorkerEnds) => Promise<void>
   /** Closes a link over MessagePorts. Required if there is an `exchange`. */
   readonly dropLink?: ((peer: ReplicaId, attempt: number) => unknown) | undefined
   /**
-   * Called after `addLink`, once the fingerprints of both ends are known. With a secret, the
-   * handshake waits for this, because it binds its proof to the connection.
+   * Called after `addLink`, once the certificate fingerprints of both ends are known. If the
+   * ensemble has a secret, the handshake waits for this call: its proof of the secret covers the
+   * fingerprints, so that it is valid for this connection only.
    */
   readonly bindLink: (peer: ReplicaId, attempt: number, binding: LinkBinding) => unknown
 }
@@ -48,7 +49,10 @@ export interface MeshListener extends LinkedReplica {
   signalled(signal: Extract<Signal, { kind: 'bye' | 'sessionOpened' | 'sessionEnded' | 'stepDown' }>): void
   /** A member of another ensemble of the same name sent a signal. */
   otherEnsemble(ensemble: EnsembleId): void
-  /** `NoPath` means that both session descriptions were exchanged, but no connection resulted. */
+  /**
+   * Reports a failed connection. `NoPath` means that the WebRTC offer and answer were exchanged,
+   * but no connection resulted.
+   */
   notice(code: 'LinkFailed' | 'NoPath', message: string, peer?: ReplicaId): void
 }
 

@@ -67,6 +67,7 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
   budget.spend()
   const peer = new SimplePeer({ initiator, trickle: true, config })
   const connection = peer._pc
+  // simple-peer has no RTCPeerConnection if the browser refused to create one.
   if (connection === undefined) budget.collectClosed()
   let open = true
   let steps = 0

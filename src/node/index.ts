@@ -1,3 +1,6 @@
+// The package's entry point for Node: the gateway (an always-on replica), the signaling server, and
+// the TCP connector and WebSocket proxy for ZooKeeper servers. `routeOf` hashes an ensemble's name
+// into the key by which a signaling server authorizes connections.
 export { routeOf } from '../member/signaling-setup.ts'
 export type { Authorization } from '../server/access.ts'
 export { type EnsembleOptions, Gateway, type GatewayOptions } from './gateway/gateway.ts'

@@ -241,9 +241,10 @@ export class DoubleBarrier extends Opaque {
   }
 
   /**
-   * The page whose node sorts first stays until all others have left, and the others wait for that
-   * node only. So a page that leaves wakes at most that first one, which wakes all others when it
-   * leaves last. Curator and ZooKeeper's recipe do the same.
+   * Leaves the round, and waits until all others have left. The page whose node sorts first keeps
+   * its node until it is the only one, and meanwhile watches the last node. Every other page
+   * deletes its node, and watches the first one. So a page that leaves wakes at most one other, and
+   * only the final deletion wakes them all. Curator and ZooKeeper's recipe do the same.
    */
   async #leave(round: string, own: string, options: WaitOptions): Promise<void> {
     const { client, clock } = this.#context
@@ -267,7 +268,8 @@ export class DoubleBarrier extends Opaque {
 }
 
 /**
- * True if the round's data lists this node. Older versions write `begun`, which admits everyone.
+ * True if the round's data lists the node `own` as admitted. Older versions write the word `begun`
+ * instead of a list, which admits everyone.
  */
 function admits(data: Uint8Array | null, own: string): boolean {
   const names = data === null ? '' : fromUtf8(data)

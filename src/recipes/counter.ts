@@ -73,9 +73,7 @@ function checkInteger(argument: string, value: number): number {
 export class IdGenerator extends Opaque {
   readonly #counter: Counter
   readonly #block: number
-  /**
-   * The reserved numbers that are still unused: those above `#next`, up to and including `#end`.
-   */
+  /** The reserved numbers that are still unused run from `#next + 1` to `#end`, inclusive. */
   #next = 0
   #end = 0
   readonly #mutex = new AsyncMutex()

@@ -103,14 +103,15 @@ export class PlainQueue extends Opaque {
 
   /**
    * Calls `work` with the first item, removes the item when `work` has resolved, and resolves with
-   * its result. Delivery is at least once: if the page dies, or `work` and so this call rejects,
-   * the item stays for the next consumer. One page works at a time.
+   * its result. If `work` rejects, this call rejects too. Delivery is at least once: if `work`
+   * rejects or the page dies, the item stays for the next consumer. One page works at a time.
    *
-   * The hold's `signal` aborts when the session ends, but not during a mere disconnect. Stop when
-   * it aborts, because another page may be working on the same item.
+   * `work` also receives the hold of the consumers' lock. Its `signal` aborts when the session
+   * ends, but not during a mere disconnect. Stop when it aborts, because another page may be
+   * working on the same item.
    *
-   * @throws `KeeperError` with `Timeout` or `Aborted` while waiting for an item, or `NoNode` if
-   * the item or the lock was gone when `work` finished.
+   * @throws `KeeperError` with `Timeout` or `Aborted` while waiting for an item, or `NoNode` if the
+   * item or the lock was gone when `work` finished.
    */
   async process<T>(work: (item: QueueItem, hold: Hold) => PromiseLike<T> | T, options: WaitOptions = {}): Promise<T> {
     checkCallback(work, 'work')

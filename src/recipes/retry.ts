@@ -61,9 +61,9 @@ export async function untilAnswered<T>(
 
 /**
  * Calls `sync`, with retries. Use it after a write with an unknown outcome, or before a read that
- * must not be stale. Afterwards, a read of this session shows whether the write was applied, and it
- * cannot be applied later. (If the request is still in transit on the old connection, the server
- * refuses it, because the session has moved to the new one.)
+ * must not be stale. Afterwards, a read of this session shows whether the write was applied. If it
+ * was not, it never will be: should the request still be in transit on the old connection, the
+ * server refuses it, because the session has moved to the new one.
  */
 export const settleOutcome = (client: ZnodeClient, path: string, signal?: AbortSignal): Promise<void> =>
   untilAnswered(client, (options) => client.sync(path, options), signal)

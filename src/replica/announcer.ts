@@ -10,8 +10,9 @@ import type { ReplicaListener, StateChange } from './api.ts'
 type State = Pick<StateChange, 'role' | 'leader' | 'parent' | 'wantedBy' | 'relays' | 'serving' | 'heirElsewhere'>
 
 /**
- * Returns the replica's place in the replication tree: whom it follows (`parent`), the leader if
- * that wants to be followed directly (`wantedBy`), and whether it can take another observer.
+ * Returns the replica's place in the replication tree. `parent` is the replica that it follows: the
+ * leader, or a replica that relays the leader's commits. `wantedBy` is the leader if it has asked
+ * this replica to follow it directly. `relays` is true if this replica can serve one more observer.
  */
 export const upstreamOf = (peer: Peer): Pick<StateChange, 'parent' | 'wantedBy' | 'relays'> =>
   peer.role.kind === 'following'
@@ -68,7 +69,8 @@ export class Announcer {
       announced.leads === leads
     )
       return
-    // `present` omits a change of voters that is only prepared, and has no effect yet. So `voters`
+    // A leader with the only vote logs its successor's configuration in advance, without putting it
+    // into effect. `config` includes such a prepared change, and `present` does not. So `voters`
     // are those that vote now, and `electorate` all that may be needed to elect a leader. `joint`
     // is true during a reconfiguration, when a quorum of the old voters is needed too.
     const present = presentConfig(peer)

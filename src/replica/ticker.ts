@@ -3,14 +3,15 @@ import type { Peer } from '../zab/peer.ts'
 import type { Platform } from './api.ts'
 
 /**
- * True if the replica is a caught-up observer ("rests"). It then needs ticks only for heartbeats.
+ * True if the replica *rests*: it is an observer that has caught up, and so needs clock ticks only
+ * for heartbeats.
  */
 const rests = ({ role }: Readonly<Peer>): boolean =>
   role.kind === 'following' && role.mode === 'observer' && role.phase === 'broadcast'
 
 /**
- * True if the worker should forward this tick to its page. A hidden page whose replica rests has no
- * links to open, and gets only every fourth tick.
+ * True if the worker should forward this tick to its page, which uses ticks to open connections. A
+ * hidden page whose replica rests has none to open, and gets only every fourth tick.
  */
 export const wakesPage = (peer: Readonly<Peer>, tick: number): boolean =>
   tick % 4 === 0 || !peer.visibility.hidden || !rests(peer)
@@ -50,8 +51,8 @@ export class Ticker {
   }
 
   /**
-   * Records a tick, and returns how many regular ticks it represents. A sleep counts as one
-   * interval.
+   * Records a tick, and returns how many intervals of `TIMES.tick` it stands for. That is 1 unless
+   * the replica rests. A longer gap, as after a sleep, counts as one heartbeat.
    */
   ticked(now: number): number {
     const passed = Math.min(now - this.#tickedAt, TIMES.heartbeat)

@@ -43,6 +43,7 @@ export const isWrite = ({ kind }: Request): boolean => WRITES.has(kind)
 /** What the answer to a write depends on: its kind or, for a `multi`, those of its operations. */
 export type AskedWrite = Request['kind'] | readonly MultiOp['kind'][]
 
+/** Extracts from a write request what its answer depends on. */
 export const askedBy = (request: Request): AskedWrite =>
   request.kind === 'multi' ? request.ops.map(({ kind }) => kind) : request.kind
 

@@ -31,7 +31,8 @@ export type Pending =
 
 /**
  * The maximum number of key proofs on one connection: signatures by which a client authenticates in
- * the ACL scheme `key`. That many keys would exceed `identitiesBytesMax` anyway.
+ * the ACL scheme `key`. No client needs more, because that many different keys would exceed
+ * `LIMITS.identitiesBytesMax`.
  */
 const PROOFS_MAX = 100
 
@@ -50,8 +51,9 @@ const PATH_BYTES = 32
 const PACKET_BYTES = 256
 
 /**
- * This replica's end of one client's connection: the identities that the client has proved, and its
- * requests without a reply, in the order in which they arrived.
+ * This replica's end of one client's connection. It holds the ACL identities (scheme and id) that
+ * the client has authenticated as, and its requests without a reply, in the order in which they
+ * arrived.
  */
 export class ServerEnd {
   readonly id: ConnectionId
@@ -170,14 +172,15 @@ export class ServerEnd {
 
   /**
    * Returns the reply to the client's offer of protocol extensions, including whether its request
-   * numbers continue from an earlier connection. `since` is the zxid at which its numbering began;
-   * `now` is the zxid of the txn that attached the session to this connection.
+   * numbers continue from an earlier connection. `since` is the zxid at which its sequence of
+   * request numbers began. `now` is the zxid of the txn that attached the session to this
+   * connection, so the two are equal if the sequence begins with this connection.
    */
   grantFor(since: Zxid, now: Zxid): Grant {
     const { additions: version, numberedSince } = this
     if (numberedSince === undefined) return { version, continued: since !== now }
-    // The numbering may have restarted without the client's knowledge, which invalidates its older
-    // request numbers.
+    // If the client remembers a different `since`, the sequence has restarted without its
+    // knowledge, and its older request numbers are invalid.
     return { version, continued: since !== now && since === numberedSince, since }
   }
 

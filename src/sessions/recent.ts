@@ -52,7 +52,8 @@ export class RecentChanges {
       this.#acls.push(acl)
       this.#hold(path, acl)
     }
-    // If one change of a txn is dropped, so are its others: after `#base` nothing may be missing.
+    // Evict until the limits are met. The third condition evicts the rest of a partly evicted txn,
+    // because `#base` already counts that whole txn as dropped.
     while (
       this.#count > this.#max ||
       this.#bytes > LIMITS.changesBytesMax ||

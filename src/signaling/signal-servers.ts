@@ -33,11 +33,17 @@ export interface ServerStatus {
   readonly connecting: boolean
   /** Why the server refuses this page. Null if it accepts it, or has not answered. */
   readonly refused: string | null
-  /** Set if servers with different log stores have answered at this address. */
+  /**
+   * Set if different databases for stored logs have answered at this address, which is a
+   * misconfiguration.
+   */
   readonly hasTwoStores?: true
 }
 
-/** Reports that a server refuses this page for `reason` or, if that is null, has two stores. */
+/**
+ * Reports that a server refuses this page for `reason`. A null reason reports
+ * `ServerStatus.hasTwoStores` instead.
+ */
 export type ServerTrouble = (url: string, reason: string | null) => void
 
 /** Called for each signal, once per server that delivers it. */
@@ -60,8 +66,8 @@ interface Question {
 const ANSWER_WITHIN = 3000
 const RETRY_AFTER_MAX = 60_000
 /**
- * How often the first server is reminded that an ensemble exists. It forgets one after a week
- * without a reminder, and a page may be open for longer.
+ * How often the server that decides on creating ensembles is reminded that an ensemble exists. It
+ * forgets an ensemble after a week without a reminder, and a page may be open for longer.
  */
 const REMIND_EVERY = 3_600_000
 
@@ -186,7 +192,8 @@ export class SignalServers {
   }
 
   /**
-   * Set to true while this page cannot write without a server. It then reconnects within seconds.
+   * Set this to true while this page cannot write without a signaling server. Lost connections are
+   * then retried within seconds.
    */
   set hurry(hurry: boolean) {
     this.#hurry = hurry
@@ -229,9 +236,9 @@ export class SignalServers {
 
   /**
    * Asks one server to retire a topic. `next` is the id of the log that the ensemble has under its
-   * new secret. Resolves with `retired` if the old logs are read-only, `replaced` if they are
-   * deleted, `taken` if another device changed the secret first, or undefined if the request must
-   * be retried.
+   * new secret. Resolves with `retired` if the server has made the topic's logs read-only, or with
+   * `replaced` if it has deleted them. Resolves with `taken` if another device changed the secret
+   * first, and with undefined if the request must be retried.
    */
   async retire(url: string, topic: string, next: string): Promise<Exclude<RetireOutcome, 'failed'> | undefined> {
     const to = this.#connections.find((one) => one.url === url)

@@ -28,11 +28,13 @@ export type MakeFirstLog = (parent: Recovered, child: Identity) => FirstLog
 
 /**
  * Chooses the log that a fork starts from: the log of `ensemble` in this browser with the newest
- * entries. `local` lists all logs here; `lock` is null if another worker holds one. `free` are the
- * readable ones that no other worker holds, and `unread` the unreadable ones.
- * Throws `NoNode` if there is no log, or all are empty. Refuses if another log might hold more:
- * throws `StillRunning` if another worker holds one, and `UpdateNeeded` if a newer version wrote
- * one. Damaged logs are ignored.
+ * entries. `local` lists all logs in this browser, each with a `lock` that is null if another
+ * worker has the log open. `free` lists the logs that this worker has locked and read, and `unread`
+ * those that it could not read.
+ *
+ * Throws `NoNode` if there is no log, or all are empty. It also throws if a log that it cannot read
+ * might have newer entries: `StillRunning` if another worker has that log open, and `UpdateNeeded`
+ * if a newer version wrote it. Damaged logs are ignored.
  */
 export function chooseParent(
   ensemble: EnsembleId,
@@ -56,8 +58,8 @@ export function chooseParent(
 }
 
 /**
- * Writes a fork's first log into an empty database. The identity is written last, because a
- * database without one counts as unfinished and is deleted.
+ * Writes a fork's first log into an empty database. The record with the ensemble and replica ids
+ * (`identity`) is written last, because a database without it counts as unfinished and is deleted.
  */
 export async function writeFork(
   db: Database,

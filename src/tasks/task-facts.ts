@@ -89,10 +89,12 @@ export const awaited = ({ state, attempt, waitsAt = 0, after, waitsFor = after }
 /**
  * True if the task may be prefetched, that is, assigned to a worker before a slot is free.
  *
- * Deduplication, affinity and the choice of another worker after a failure all depend on the moment
- * of the start, so they rule it out. Also, a handler can crash its page before the start is
- * recorded. So a task loses at most `maxCrashes` prefetched leases unstarted, and is never
- * prefetched after a crash.
+ * Deduplication, affinity and the choice of another worker after a failure must all be decided when
+ * the task starts, so they rule prefetching out.
+ *
+ * A prefetched task may also crash its page before its start is recorded. The lease then counts as
+ * `unstarted` and not as a crash. So that such a task cannot crash pages forever, prefetching stops
+ * after `maxCrashes` unstarted leases, or after one counted crash.
  */
 const mayPrefetch = ({ dedup, affinity, fails, crashes, unstarted = 0, maxCrashes }: TaskRecord): boolean =>
   dedup === '' && affinity === '' && fails === 0 && crashes === 0 && unstarted < maxCrashes

@@ -26,7 +26,8 @@ type Fact = () => readonly ServerOrder[]
 const TURNS_IN_MICROTASKS = 5000
 
 /**
- * The real `setTimeout`, captured at load time, because that yield would hang under fake timers.
+ * The real `setTimeout`, captured at load time. With fake timers, the yield described above would
+ * never end.
  */
 const pause = setTimeout
 
@@ -78,9 +79,9 @@ export class MemoryServer {
   }
 
   /**
-   * Registers the task dispatcher's listener for the changes below a path, replacing the previous
-   * listener, which is called with null. It gets each change once it is *prepared*: validated and
-   * given a zxid, but not yet applied.
+   * Registers the task dispatcher's listener for the changes below a path. The listener gets each
+   * change once it is *prepared*: validated and given a zxid, but not yet applied. A previous
+   * listener is called with null, and replaced.
    */
   followPrepared(below: string, listener: PreparedListener): void {
     this.#listener?.(null)
@@ -97,7 +98,8 @@ export class MemoryServer {
   endSession(session: SessionId): Promise<void> {
     this.#enqueue(() => this.#server.endSession(session))
     return new Promise((resolve) => {
-      // The first turn prepares the end of the session, and the next one applies it.
+      // Queue twice, so that the promise resolves after both steps: the first prepares the txn that
+      // ends the session, and the second applies it.
       this.#enqueue(() => {
         this.#enqueue(() => {
           resolve()

@@ -11,8 +11,8 @@ export class TestClock implements Clock {
 
   now(): number {
     const read = performance.now()
-    // Fake timers have their own time origin, so skip the difference when the timers have been
-    // swapped.
+    // Fake timers have their own time origin. So if they were installed or removed since the last
+    // call, the two readings cannot be compared, and the time does not advance.
     if (setTimeout === this.#timers) this.#now += Math.max(0, read - this.#read)
     this.#timers = setTimeout
     this.#read = read

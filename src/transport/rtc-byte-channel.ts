@@ -21,8 +21,9 @@ class RtcByteChannel implements ByteChannel {
   #unsentBytes = 0
   #open = true
   /**
-   * Counts the bytes in flight, which the browser's `bufferedAmount` does not. Each side sends the
-   * other *reports*: text frames with the number of bytes that it has received ("taken").
+   * Counts the bytes that the peer has not received yet. The browser's `bufferedAmount` counts only
+   * those that are not sent yet. For that, each side sends the other *reports*: text frames with
+   * the number of bytes that it has received ("taken").
    */
   readonly #flow = new FlowControl()
 
@@ -34,8 +35,9 @@ class RtcByteChannel implements ByteChannel {
     channel.onmessage = ({ data }: MessageEvent<unknown>) => {
       if (!this.#open || (typeof data === 'string' && this.#takeReport(data))) return
       if (data instanceof ArrayBuffer) this.#report(this.#flow.countTaken(data.byteLength))
-      // Blobs, and text other than flow-control reports, violate the protocol. They become an empty
-      // frame, which is always invalid, so that the link closes and blames the peer.
+      // Blobs, and text other than flow-control reports, violate the protocol. They are passed on
+      // as an empty frame. That is always invalid, so the link closes and reports the peer as
+      // faulty.
       this.onframe?.(data instanceof ArrayBuffer ? new Uint8Array(data) : EMPTY)
     }
     channel.onbufferedamountlow = () => {

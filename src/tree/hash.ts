@@ -2,8 +2,10 @@
  * Computes the 64-bit hash of one item (znode, session or reply) in the tree's digest, the sum of
  * all such hashes. It is two murmur3 hashes of the same input with different seeds. Replicas of all
  * versions compare their digests, so the results must never change.
- * The halves are kept in a typed array. Chromium would heap-allocate most 32-bit numbers that one
- * function returns to another, and one write takes 80 rounds or more.
+ *
+ * The two 32-bit halves are kept in a typed array instead of being returned from each mixing step.
+ * Chromium would heap-allocate most of those return values, and a single write to the tree needs 80
+ * or more steps.
  */
 class Hash {
   readonly #halves = new Int32Array(2)

@@ -20,8 +20,8 @@ const HEAP_BYTES_MAX = 64
 export class RecentData {
   readonly #nodes: ReadonlyMap<string, Znode>
   /**
-   * A ring buffer of these writes; the oldest is at `#first`. It holds only paths and numbers, so
-   * that it does not retain a view that its znode has dropped.
+   * A ring buffer of the writes whose data may still be a view; the oldest is at `#first`. It holds
+   * only paths and numbers, so that it does not retain a view that its znode has dropped.
    */
   readonly #paths: string[] = []
   readonly #zxids = new Float64Array(VIEWS_MAX)

@@ -27,7 +27,8 @@ const END = 0
 export interface SessionFields {
   readonly session: Session
   /**
-   * The replies stored for resent requests. Undefined if the client does not use that extension.
+   * The replies stored for resent requests. Undefined if the client does not use the protocol
+   * extension that makes resent writes idempotent.
    */
   readonly replies: RepliesFields | undefined
 }
@@ -88,6 +89,7 @@ export class SnapshotChunks implements IterableIterator<Uint8Array> {
 }
 
 function writeSession(writer: Writer, { session, replies }: SessionFields): void {
+  // `origin` is the id of the connection that owns the session.
   writer.byte(SESSION).bigLong(session.id).int(session.timeout).buffer(session.password).long(session.origin)
   if (replies !== undefined) writeReplies(writer.byte(REPLIES), session.id, replies)
 }
@@ -96,6 +98,7 @@ function writeZnode(writer: Writer, node: ZnodeFields): void {
   writer.string(node.path).buffer(node.data)
   aclCodec.write(writer, node.acl)
   writer.bigLong(node.owner).long(node.czxid).long(node.mzxid).long(node.pzxid).long(node.ctime).long(node.mtime)
+  // `creates` is the number of children that were ever created: ZooKeeper's stored cversion.
   writer.int(node.version).int(node.creates).int(node.aversion)
 }
 
@@ -149,7 +152,11 @@ function readZnode(state: State, reader: Reader): void {
 /** An outcome's index here is its byte in snapshots, so new kinds must follow the others. */
 const OUTCOME_KINDS = ['create', 'stat', 'done', 'error'] as const satisfies readonly Outcome['kind'][]
 
-/** Writes a session's replies, after the session itself. */
+/**
+ * Writes a session's replies, after the session itself. `numberingId` identifies the client's
+ * sequence of request numbers, and `since` is the zxid at which that sequence began. `forgotten` is
+ * the highest request number whose reply is no longer stored.
+ */
 function writeReplies(writer: Writer, session: SessionId, fields: RepliesFields): void {
   writer.bigLong(session).long(fields.numberingId).long(fields.since).int(fields.forgotten)
   writer.vector(fields.replies, (to, { number, error, outcomes }) => {
@@ -177,6 +184,7 @@ function readReplies(state: State, reader: Reader): void {
       12,
     ),
   }
+  // The session must exist and have no replies yet. A `numberingId` of 0 means "no replies".
   if (session === undefined || session.numberingId !== 0 || fields.numberingId === 0)
     throw new DecodeError('replies without a session')
   state.sessions.restoreReplies(session, fields)

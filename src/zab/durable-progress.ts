@@ -41,9 +41,10 @@ export function furthest(a: DurableProgress, b: DurableProgress): DurableProgres
 }
 
 /**
- * Returns the progress of other replicas from `memory`, the records that replica `self` has stored.
- * Skips records that only list the epochs that a replica led, and the record of `self`, which
- * instead describes an unfinished change of voters (open-change.ts).
+ * Returns the progress of other replicas from `memory`, the records that replica `self` has stored
+ * on disk. It skips two kinds of records that hold no progress. Records with all zeros only list
+ * the epochs that a replica led. The record of `self` describes an unfinished change of voters
+ * (open-change.ts).
  */
 export const readProgress = (memory: readonly PeerProgress[], self: ReplicaId): Map<ReplicaId, DurableProgress> =>
   new Map(

@@ -122,9 +122,9 @@ export function configEntryAt(history: History, zxid: Zxid): Entry | null {
 const EPOCH_ENDS_MAX = 1024
 
 /**
- * The last zxid of each epoch in memory (the newest EPOCH_ENDS_MAX of them), ascending; the base
- * counts if no entry of its epoch follows it. These are enough to find the last zxid that two logs
- * share (see `commonZxid`).
+ * Returns the last zxid of each epoch in memory, ascending, for at most the newest EPOCH_ENDS_MAX
+ * epochs. `base` is included if it is the last zxid of its epoch. These are enough to find the last
+ * zxid that two logs share (see `commonZxid`).
  */
 export function epochEnds(history: History): Zxid[] {
   const ends: Zxid[] = []
@@ -144,9 +144,10 @@ export function epochEnds(history: History): Zxid[] {
 
 /**
  * Returns the last zxid that both logs hold, or null if it precedes what is in memory. `theirs` is
- * the other log's `epochEnds`. Two logs with entries of the same epoch are equal up to the point
- * where that epoch ends first, because one leader proposed those entries, in order, on top of one
- * history.
+ * the other log's `epochEnds`.
+ *
+ * If both logs have entries of one epoch, they are equal up to the lower of their last zxids in
+ * that epoch. That is because one leader proposed those entries, in order, on top of one history.
  */
 export function commonZxid(history: History, theirs: readonly Zxid[]): Zxid | null {
   const mine = new Map(epochEnds(history).map((end) => [epochOf(end), end]))

@@ -3,8 +3,8 @@
  * quorum. If a voter later reports less, it has lost durable state: a browser profile was restored,
  * or a disk did not honour an fsync. See docs/protocol.md, "A store that went backwards".
  *
- * A *promise* is an accepted epoch. `orders` collects commands for the host, the code that does all
- * I/O; `mark` only counts an event for diagnostics.
+ * A *promise* is an accepted epoch. `peer` is this replica's own state. `orders` collects commands
+ * for the host, the code that does all I/O; `mark` only counts an event for diagnostics.
  */
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -36,10 +36,13 @@ export function replaceProgress(peer: Peer, id: ReplicaId, has: DurableProgress)
 }
 
 /**
- * Returns the storage change that persists the records, or none if nothing is new. The same change
- * carries the log's lineage (who led each epoch) and a sole voter's note of an unfinished change of
- * voters. Replicas that no longer vote are dropped to keep it small. `acceptedEpoch` is this
- * replica's accepted epoch after the write.
+ * Returns the storage change that persists the records, or none if nothing is new. Replicas that no
+ * longer vote are dropped to keep it small. `acceptedEpoch` is this replica's accepted epoch after
+ * the write.
+ *
+ * The same change stores two other things. One is the log's *lineage*, which lists who led each
+ * epoch. The other is a *note* that lets the only voter keep committing alone after a restart,
+ * although it had prepared to pass its vote on (open-change.ts).
  */
 export function takeProgressChange(peer: Peer, acceptedEpoch = peer.acceptedEpoch): DurableChange[] {
   if (!peer.progressUnwritten) return []
@@ -75,6 +78,7 @@ export function setLineage(peer: Peer, lineage: Lineage): void {
  */
 export function writeProgress(peer: Peer, orders: Order[]): void {
   const changes = takeProgressChange(peer)
+  // `nothing` means that no protocol step waits for this write.
   if (changes.length > 0) write(peer, changes, { kind: 'nothing' }, orders)
 }
 

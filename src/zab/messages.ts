@@ -81,11 +81,14 @@ export interface Notification {
   readonly established: boolean
   /** The last epoch that the sender itself has promised, durably. */
   readonly accepted: number
-  /** True if the sender is a learner that would accept one more observer as a relay. */
+  /**
+   * True if the sender is a follower or observer that can serve one more observer, as its relay.
+   */
   readonly room: boolean
   /**
-   * The number of voters. If two replicas both lead, each sends it to the other, and the one with
-   * fewer voters steps down.
+   * The number of voters in the sender's configuration. It is sent only when two established
+   * leaders discover each other, as after one was restored from a backup. The leader with fewer
+   * voters steps down.
    */
   readonly voters?: number
 }
@@ -149,7 +152,7 @@ export interface AckEpoch {
  * Leader → learner: how the learner gets to the leader's history. `diff`: keep the whole log.
  * `trunc`: remove the entries after `from`. `snap`: replace the log by the snapshot at `from`,
  * which follows in chunks. In each case the entries that are still missing follow as proposals, and
- * then NewLeader.
+ * then NewLeader. (This message is unrelated to SyncRequest.)
  */
 export interface Sync {
   readonly kind: 'sync'
@@ -265,8 +268,11 @@ export interface Ping {
   /** What the sender has committed. No receiver reads it. */
   readonly committed: Zxid
   /**
-   * The leader needs more observers that can become voters: a relay asks one of its own to move to
-   * the leader. In a relay's ping: the receiver is to move.
+   * Asks for an observer to stop following its relay and follow the leader directly, so that it can
+   * become a voter.
+   *
+   * The leader sets this to ask each relay for one observer. The relay picks one, and sets the flag
+   * only in its ping to that observer, which then switches to the leader.
    */
   readonly wanted: boolean
   /**
@@ -287,7 +293,10 @@ export interface Pong {
   readonly touched: Uint8Array
   /** True if the learner's page is hidden. */
   readonly hidden: boolean
-  /** True if the learner has links to a quorum without the leader. */
+  /**
+   * True if the other voters could continue alone: the learner has links to a quorum that does not
+   * include the leader.
+   */
   readonly alone: boolean
   /** The learner is closing. The leader should first take its vote away, if it has one. */
   readonly leaves: boolean
@@ -300,7 +309,10 @@ export interface Request {
   readonly requests: readonly Uint8Array[]
 }
 
-/** Learner → leader: "up to which zxid must I deliver, to have all that is committed now?" */
+/**
+ * Learner → leader, for a client's `sync` call: "up to which zxid must I deliver, to have all that
+ * is committed now?"
+ */
 export interface SyncRequest {
   readonly kind: 'syncRequest'
   readonly nonce: number
@@ -346,15 +358,19 @@ export interface Refuse {
 export interface Regressed extends DurableProgress {
   readonly kind: 'regressed'
   /**
-   * True if the sender is a learner of the receiver, has committed entries that the receiver lacks,
-   * and offers to lead until the receiver has caught up.
+   * True if the receiver is a leader that has lost committed entries, and the sender is one of its
+   * learners that still has them. The sender offers to lead until the receiver has caught up.
    */
   readonly standsIn?: boolean
 }
 
 /**
- * Leader → a demoted learner: "a quorum without you has a later record on disk, so what you may
- * have forgotten can do no harm: you count again."
+ * Leader → a demoted learner: "you count in quorums again."
+ *
+ * The danger of a demoted learner is that it may have forgotten a promise to another would-be
+ * leader. So the leader first proposes a no-op log entry, and sends this message once a quorum
+ * without the learner has that entry on disk. Any quorum of the other would-be leader then includes
+ * a voter whose log is more recent than its own, which makes it step down.
  */
 export interface Readmit {
   readonly kind: 'readmit'

@@ -82,9 +82,9 @@ export function step(peer: Peer, fact: Fact): Order[] {
       onReceived(peer, fact.from, fact.link, fact.message, orders)
       break
     case 'stored':
-      // Writes are durable. Take the steps that waited for them; then acknowledge or commit
-      // entries, send a sole voter's record that passes on its vote, and vote in an election,
-      // whichever is due.
+      // Some writes have become durable, so take the steps that waited for them. Then, where it
+      // applies: acknowledge or commit entries; send the record by which a closing sole voter
+      // passes its vote on (its "goodbye"); and vote in an election.
       for (const then of stored(peer, fact.write, orders)) afterWrite(peer, then, orders)
       onAppendStored(peer, orders)
       goodbyeOnStored(peer, orders)
@@ -133,8 +133,8 @@ export function step(peer: Peer, fact: Fact): Order[] {
 }
 
 /**
- * Reports the replica's role to the host if it has changed. `notLeading` comes first, so that the
- * host stops preparing requests.
+ * Reports the replica's role to the host if it has changed. If it has stopped leading, `notLeading`
+ * is reported first, so that the host stops turning requests into txns.
  */
 function reportRole(peer: Peer, before: Peer['role'], orders: Order[]): void {
   const role = peer.role
@@ -186,8 +186,9 @@ function onReceived(peer: Peer, from: ReplicaId, link: LinkId, message: Message,
     case 'followerInfo':
       if (role.kind === 'leading') return leaderOnFollowerInfo(peer, role, from, link, message, orders)
       if (role.kind === 'following') return relayOnFollowerInfo(peer, role, from, link, message, orders)
-      // This replica is still in an election. Keep the request until that ends, and count it as a
-      // vote, unless one of the two has lost durable state (`demoted`) and may not vote.
+      // This replica is still in an election. Keep the FollowerInfo until the election ends, and
+      // count it as a vote for this replica. Refuse it instead if either replica has lost durable
+      // state (`demoted`), because such a replica may not vote.
       if (peer.demoted || message.demoted)
         return refuse({ id: from, link, nonce: message.nonce }, 'I look for a leader myself', orders)
       state.earlyInfo = message

@@ -88,8 +88,9 @@ export function leaderSyncLearner(peer: Peer, role: Leading, learner: Learner, o
   const { history } = peer
   const last = observer ? peer.committed : lastZxid(history)
   const plan = planSync(history, learner, last, peer.delivered)
-  // Other replicas agree on a different tree than this leader's. So the leader sends no snapshot of
-  // its own tree, unless it still needs the learner in order to become established.
+  // `diverged` means that the other replicas agree on a different tree than this leader's. Such a
+  // leader sends no snapshot of its tree, unless it is not established yet and may need this
+  // learner for its quorum.
   if (plan.mode === 'snap' && peer.diverged && role.phase === 'broadcast') return mark(orders, 'diverged-gives-no-snap')
   mark(orders, `sync-${plan.mode}`)
   sendHistory(peer, learner, plan, last, role.epoch, orders)
@@ -140,11 +141,11 @@ export function learnerOnSync(peer: Peer, role: Following, sync: Sync, orders: O
   }
   if (epochOf(sync.from) > role.epoch || (sync.config !== null && !isConfigAt(sync.config, sync.from)))
     return stepDown(peer, 'Sync: an impossible snapshot', orders)
-  // Compare the *lineages*, which list who led each epoch. They reveal a leader that was restored
-  // from a backup; `partsFromLeader` then ends this attempt.
+  // Compare the *lineages* of the two logs, which list who led each epoch. A conflict reveals that
+  // one side was restored from a backup; `partsFromLeader` then ends this attempt to follow.
   if (partsFromLeader(peer, role, sync, orders)) return
-  // Refuse a plan that would remove committed entries. A snapshot may end before what this replica
-  // knows to be committed, because entries follow it. `learnerOnNewLeader` checks where those end.
+  // Refuse a plan that would remove committed entries. A snapshot is exempt here, because the
+  // entries that follow it may make up the difference. `learnerOnNewLeader` checks that they do.
   if (sync.mode !== 'snap' && sync.from < peer.committed) return refuseTakingBack(peer, role, orders)
   role.progressAt = peer.now
   // Take the mode from the leader, because this replica's own configuration may be outdated or
@@ -205,15 +206,17 @@ export function learnerOnNewLeader(peer: Peer, role: Following, message: NewLead
     changes.push({ kind: 'truncate', zxid: staged.from })
   }
   if (staged.entries.length > 0) changes.push({ kind: 'append', entries: staged.entries })
-  // This log becomes the leader's, so it takes over the lineage, which `takeProgressChange` stores.
+  // This log is now a copy of the leader's, so it gets the leader's lineage too.
+  // `takeProgressChange` stores the lineage in the same write.
   setLineage(peer, staged.lineage)
   changes.push({ kind: 'currentEpoch', epoch: role.epoch }, ...takeProgressChange(peer))
   role.phase = 'awaitingUpToDate'
   role.staged = null
   role.progressAt = peer.now
   // Restart the timer after which even a replica without a vote stands for election
-  // (`isLastResort`). The voters get the same log, so if this leader has no vote and steps down,
-  // one of them must lead next, not another observer that has waited as long.
+  // (`isLastResort`). This leader may itself have been elected that way, and will then step down
+  // once the voters have its log. One of the voters must lead next, so this replica must not stand
+  // for election at that moment.
   peer.servedAt = peer.now
   write(
     peer,

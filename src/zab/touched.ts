@@ -12,8 +12,8 @@ import { type Following, type Peer, sendToLeader } from './peer.ts'
 import { makePong } from './visibility.ts'
 
 /**
- * Handles live sessions of this replica's clients. A leader passes them to its host immediately; a
- * learner queues them for its next pong.
+ * Handles the report of which of this replica's own clients are alive. A leader passes it to its
+ * host immediately. A learner queues it for its next pong, the reply to a ping.
  */
 export function onTouched(peer: Peer, sessions: Uint8Array, orders: Order[]): void {
   const { role } = peer
@@ -22,8 +22,9 @@ export function onTouched(peer: Peer, sessions: Uint8Array, orders: Order[]): vo
 }
 
 /**
- * Handles sessions reported by an observer of this *relay* (a learner that serves observers). Only
- * a relay that follows the leader directly queues them, so that no report waits more than twice,
+ * Handles a report from an observer of this *relay* (a learner that serves observers). A relay that
+ * follows the leader directly queues the report for its next pong. Other relays forward it
+ * immediately. So a report waits for a ping at most twice, at its origin and at the last relay,
  * however many relays it passes.
  */
 export function relayTouched(peer: Peer, role: Following, sessions: Uint8Array, orders: Order[]): void {

@@ -44,13 +44,15 @@ export async function forget(given: KeeperOpenOptions & { readonly force?: boole
   if (options.server !== undefined || options.role === 'client')
     throw new KeeperError('Unsupported', 'A page without a replica holds nothing of its ensemble.')
   checkPlatform('member', false)
-  // Without a stored log, only the record of `Keeper.openGroup` in localStorage may be left.
+  // This browser stores no log. At most the entry that `Keeper.openGroup` writes to localStorage is
+  // left, and `forgetGroup` removes it.
   if ((await ensemblesHere(name)).size === 0) return forgetGroup(name)
   const keeper = given.force === true ? null : await openHere(options, open)
   try {
     const needsHeirs = keeper !== null && !(await votesAtServer(keeper))
     if (needsHeirs && !mayHaveMembersElsewhere(options))
       throw refuse('Without `signaling` no other browser can take over, so this one may have the only copy.')
+    // `theEnd` builds the error that explains that no other browser can take over.
     if (needsHeirs && (await untilHeirs(keeper, signal)).length === 0) throw await theEnd(keeper)
     await endOthers(name, keeper)
     if (needsHeirs) await giveVotes(keeper, signal)
@@ -73,6 +75,7 @@ async function openHere(options: CheckedOptions, open: Open): Promise<Keeper> {
     attempt(() => options.onNotice?.(notice))
   }
   try {
+    // `heldHere` opens only what this browser has stored, without searching for the ensemble.
     return await open({ ...options, create: 'never', heldHere: true, signal, onNotice })
   } catch (error) {
     if (!late.aborted || options.signal?.aborted) throw error

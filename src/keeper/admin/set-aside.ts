@@ -14,8 +14,9 @@ import type { OwnCopy } from '../api.ts'
 export type SetAsideCopies = Pick<ReplicaService, 'copies' | 'answerFromCopy' | 'removeCopy'>
 
 /**
- * Calls `offer` for each copy that this browser has set aside, newest first. It skips the ids in
- * `offered`, and adds the new ones to that set.
+ * Calls `offer` for each copy that this browser has set aside, newest first. `held` gives access to
+ * the copies, which the worker holds. Ids in `offered` are skipped, and new ones are added to that
+ * set.
  */
 export async function offerCopies(
   held: SetAsideCopies,
@@ -53,8 +54,10 @@ function readsOf(id: string, held: SetAsideCopies): Omit<OwnCopy, 'setAside'> {
         const answered = (): void => {
           if (!call.done) reject(why)
         }
-        // `OfflineReads` passes a call to `answer` instead of a server. If it finishes without
-        // settling the call, `answer` has failed, and `why` is its error.
+        // `OfflineReads` sends the call to `answer` instead of a server. The next two arguments say
+        // that there is never a connection, and that no reply is too old. It calls `answered` when
+        // it is done. If the call is still unsettled then, `answer` has failed with the error
+        // `why`.
         new OfflineReads(
           answer,
           () => true,

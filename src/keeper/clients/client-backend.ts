@@ -8,8 +8,9 @@ import type { Inspection } from '../api.ts'
 import type { Backend } from '../backend.ts'
 
 /**
- * The base class of the backends of pages without a replica. It rejects the operations that need a
- * replica with `Unsupported`.
+ * The base class of the backends of pages without a replica. A backend connects a keeper to
+ * whatever serves its session. This one rejects the operations that need a replica with
+ * `Unsupported`.
  */
 export abstract class ClientBackend implements Backend {
   readonly id: string

@@ -27,7 +27,7 @@ type SignalingOptions = Pick<CheckedOptions, 'ensemble' | 'secret' | 'signaling'
 
 /**
  * The signaling topic on which members and thin clients (pages without a replica) find each other.
- * It serves one identity at a time.
+ * `signaling` supports only one subscriber at a time: a second `join` replaces the first.
  */
 export interface ClientTopic {
   readonly topic: string
@@ -58,8 +58,9 @@ export async function setUpPageSignaling(
   const clients = await clientTopic(setup.key?.client ?? null, name, setup.openMedium())
   return {
     ...{ ...setup, end, clients },
+    // Explains why the page has no connection to other browsers, if a cause is known.
     failedStep: (links: LinkStatus) => failedStep(setup.servers, links),
-    // True if this browser has ever begun to change the ensemble's secret.
+    // Resolves with true if this browser has ever begun to change the ensemble's secret.
     hasChanges: async () => setup.servers !== null && hasChanges(name),
   }
 }
@@ -98,6 +99,7 @@ export async function setUpNetworkClient(
 
 /** The signaling and ICE servers through which a guest and the page that serves it connect. */
 export interface GuestMedia {
+  /** Returns the topic for one invitation link, given the link's id and its key. */
   readonly topicOf: (link: string, key: Uint8Array) => Promise<ClientTopic>
   readonly iceServers: () => ReturnType<IceSource['servers']> | readonly RTCIceServer[]
   readonly end: () => void
@@ -148,7 +150,7 @@ function watchServers(servers: SignalServers | null, tell: (message: string) => 
 
 /**
  * Derives the clients' topic and its encrypted signaling. `clientKey` is derived from the
- * ensemble's secret, or comes from a guest's link.
+ * ensemble's secret, or comes from a guest's invitation link. If it is null, nothing is encrypted.
  */
 async function clientTopic(clientKey: Uint8Array | null, name: string, medium: Signaling): Promise<ClientTopic> {
   const key = clientKey === null ? null : await deriveClientKeys(new Uint8Array(clientKey), name, crypto.subtle)

@@ -39,8 +39,8 @@ export async function setUpSignaling(
   // Create the exchange first, so that its SharedWorker starts in parallel with the replica's
   // worker.
   const exchange = new PortExchange(() => performance.now())
-  // Prefetch the WebRTC code, which links to other browsers need, as do all links if there is no
-  // SharedWorker. If loading fails, each connection attempt retries it.
+  // Prefetch the WebRTC code. Links to other browsers need it, and without SharedWorker so do links
+  // within this browser. If loading fails, each connection attempt retries it.
   if (mayHaveMembersElsewhere(options) || typeof SharedWorker === 'undefined') backgroundChunk().catch(() => undefined)
   const iceServers = await iceServersOf(options, (message) => notice('LinkFailed', message))
   const setup = isLocal(options)
@@ -62,6 +62,7 @@ export async function setUpClientSignaling(
   notice: (code: SignalingNotice, message: string) => void = () => undefined,
 ): Promise<ClientSignaling> {
   const iceServers = await iceServersOf(options, (message) => notice('LinkFailed', message))
+  // `isOpen` means that the ensemble has no secret, so the signaling needs no encryption.
   const isOpen = isLocal(options) && options.clientKey === undefined
   const setup = isOpen
     ? await setUpLocalSignaling(options.ensemble)

@@ -2,7 +2,7 @@ import { wait } from '../page/clock.ts'
 import type { Servers } from './blocked-servers.ts'
 
 // Detects that the browser's "Local network access" permission blocks a connection to a server. The
-// check runs only after the page has waited for a server.
+// check starts only if a server has not connected promptly.
 
 /**
  * When to check the permission, in milliseconds after the start. It is checked repeatedly because
@@ -45,9 +45,13 @@ export async function reportPermission(
       const { protocol, host, hostname, pathname } = new URL(url)
       const isPrivate = LOOPBACK.test(hostname) || PRIVATE.test(hostname)
       const state = open ? null : await permissionFor(hostname)
-      // A page that is itself served from a private address needs no permission, but its host name
-      // may resolve to either kind of address. A hanging connection is the hint then: a server that
-      // is down refuses immediately, whereas a permission prompt leaves the connection pending.
+      // The state `prompt` only means that the user has not decided yet. `isAsked` guesses whether
+      // the browser is really prompting, which it does only for a page from a public address.
+      //
+      // If the page's host name is public, assume that it is. If the name looks private, such as
+      // `intranet`, it may still resolve to a public address. Then assume a prompt only if the
+      // connection is still pending: a prompt leaves it pending, whereas a server that is down
+      // refuses it immediately. A page on localhost is never prompted.
       const isPublicPage = !LOOPBACK.test(location.hostname) && !PRIVATE.test(location.hostname)
       const isAsked =
         state === 'prompt' && isPrivate && (isPublicPage || (connecting && !LOOPBACK.test(location.hostname)))

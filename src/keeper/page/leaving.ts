@@ -6,9 +6,9 @@
 const STAYS_AFTER = 15_000
 
 /**
- * Detects that the page is about to be unloaded. In a navigation, `beforeunload` fires first, then
- * Firefox and Safari abort the page's requests, and the page is unloaded only when the next one
- * arrives.
+ * Detects that the page is about to be unloaded. In a navigation, `beforeunload` fires first, and
+ * then Firefox and Safari abort the page's requests. The page itself is unloaded only when the new
+ * page has arrived.
  *
  * The returned function returns null if no navigation is in progress. Otherwise it returns a
  * promise that resolves if the page turns out to stay.
@@ -27,9 +27,10 @@ export function watchLeaving(signal: AbortSignal): () => Promise<void> | null {
 }
 
 /**
- * True if the browser suspends a page's workers, with all their Web Locks, as soon as the page
- * enters the back/forward cache. WebKit does. Chromium fires `freeze` on such a page, and evicts it
- * when another page requests its locks. Firefox does not cache a page that holds locks.
+ * True if the browser may suspend a page's workers, with all their Web Locks, as soon as the page
+ * enters the back/forward cache. WebKit does that. Chromium, which is recognized by its `freeze`
+ * event, instead evicts such a page when another page requests its locks. The result is true in
+ * Firefox too, but has no effect there, because Firefox does not cache a page that holds locks.
  */
 export const suspendsWorkers = (): boolean => !('onfreeze' in document)
 

@@ -14,7 +14,8 @@ const NEEDED = {
  */
 export function checkPlatform(role: keyof typeof NEEDED, acrossBrowsers: boolean): void {
   if ('WorkerGlobalScope' in globalThis) {
-    // Do not suggest `server` in a service worker, which may not import the lazy chunk of clients.
+    // Do not suggest the option `server` in a service worker, which cannot use `import()` to load
+    // the code for it.
     const server =
       'registration' in globalThis ? '' : '; or open it here with `server`, as a client of ZooKeeper servers'
     throw new KeeperError(

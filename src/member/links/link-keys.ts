@@ -11,8 +11,9 @@ export interface Description {
 }
 
 /**
- * Formats a description like SDP, with the public key as the fingerprint. The link's handshake
- * binds its proof of the secret to both fingerprints, so it authenticates both keys.
+ * Formats a description like WebRTC's SDP, with the public key in place of the certificate
+ * fingerprint. In the link's handshake, each end proves that it knows the ensemble's secret. That
+ * proof covers both fingerprints, so it authenticates both public keys.
  */
 export const writeDescription = ({ key, link }: Description): string =>
   `a=fingerprint:p-256 ${toHex(key).toUpperCase()}\r\n${link === null ? '' : `a=link:${link}\r\n`}`

@@ -78,7 +78,8 @@ export function recordsOf(parts: readonly Part[]): ServerLogRecord[] {
   const records: ServerLogRecord[] = []
   let pieces: Uint8Array[] | null = null
   for (const { begins, ends, snapshot, end, content } of parts) {
-    // This drops an incomplete previous record, whose page closed while writing it.
+    // A new record discards an incomplete previous one, which a page left when it closed while
+    // writing.
     if (begins) pieces = []
     pieces?.push(content)
     if (!ends || pieces === null) continue
@@ -103,8 +104,8 @@ export class BlockSealer {
 
   /**
    * Encrypts a part as the block with this number. `after` is the previous block's tag. The block
-   * is `after`, a nonce, and the ciphertext of: flags, the two-byte length of `end`, `end`,
-   * content.
+   * consists of `after`, a nonce and the ciphertext. The plaintext consists of the flags, the
+   * length of `end` in two bytes, `end` itself, and the content.
    */
   async seal(number: number, after: Uint8Array, { begins, ends, snapshot, end, content }: Part): Promise<Uint8Array> {
     const flags = (begins ? BEGINS : 0) | (ends ? ENDS : 0) | (snapshot ? SNAPSHOT : 0)

@@ -17,12 +17,18 @@ export interface CompactorParts {
   readonly snapshots: SnapshotSource
   readonly slot: UploadSlot
   readonly now: () => number
-  /** A snapshot that frees fewer bytes is only made near the quota. Default: 1 MiB. */
+  /**
+   * A snapshot must free at least this many bytes, unless the log is near its quota. Default: 1
+   * MiB.
+   */
   readonly gainBytes?: number | undefined
 }
 
 const GAIN_BYTES = 1024 * 1024
-/** Above this fraction of the quota, a snapshot is made if it frees `PRESSED_GAIN` of the quota. */
+/**
+ * Once the log exceeds this fraction of its quota, a snapshot only needs to free the fraction
+ * `PRESSED_GAIN` of the quota.
+ */
 const PRESSED = 0.75
 const PRESSED_GAIN = 0.1
 /** How often the tree's size is estimated, in milliseconds. Fast log growth also triggers it. */
@@ -56,9 +62,9 @@ export class Compactor {
   }
 
   /**
-   * True if the server is so full that its log must stop being a voter, and a page must take the
-   * vote. A running compaction may still free space, so it defers this until the quota itself is
-   * reached.
+   * True if the server is too full for its log to count as a voter, so that a page must take over
+   * the vote. While a compaction is running, the log may still shrink, so a nearly reached quota of
+   * this ensemble does not count as full.
    */
   get isFull(): boolean {
     const { status, bytes, summary } = this.#log
@@ -77,14 +83,18 @@ export class Compactor {
   /**
    * Starts a compaction if one is due, and resolves with the new end of the log. The caller must
    * not append until then. `end` is the end position (JSON with the epoch and zxid) of the last
-   * record passed to the log. `mayExtend` allows appending committed entries first; it must be
-   * false while the log is a voter, because only that voter may then add entries.
+   * record passed to the log.
+   *
+   * If the log is behind the replica's tree, `mayExtend` allows appending the missing committed
+   * entries before the snapshot. It must be false while the log counts as a voter, because only
+   * that voter may then add entries.
    */
   async check(end: string, mayExtend: boolean): Promise<string> {
     const log = this.#log
     const { snapshots, slot, now } = this.#parts
     if (this.#state !== 'idle' || (now() < this.#due.at && log.bytes < this.#due.bytes)) return end
-    // If even an empty snapshot would not pay, skip the call that estimates the real size.
+    // If even an empty snapshot would not free enough space, skip the call that estimates the real
+    // size.
     if (!this.#isWorth(0)) return end
     this.#due = { at: now() + CHECK_EVERY_MS, bytes: log.bytes + Math.min(this.#gainBytes, this.#quota / 32) }
     if (!this.#isWorth(await snapshots.snapshotBytes())) return end
@@ -161,7 +171,8 @@ export class Compactor {
     const snapshot = await log.life.within(pending.snapshot)
     // Check again with the actual size, because the first check used an estimate.
     const isWorth = this.#isWorth(sizeOf(snapshot))
-    // The snapshot's blocks need the numbers just before the mark, and there may be too few.
+    // The snapshot's blocks take the block numbers just before the mark, so it cannot have more
+    // blocks than precede the mark.
     const fits = log.fitsBefore(pending.mark, snapshot)
     if (isWorth && fits && !(await log.upload(pending.mark, snapshot))) this.#pause(REFUSED_PAUSE_MS)
     forget()

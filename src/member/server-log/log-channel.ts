@@ -6,8 +6,9 @@ import type { ServerSocket } from '../../signaling/server-connection.ts'
 // This file belongs to the lazy chunk that is loaded if a signaling server stores logs.
 
 /**
- * A request to a server log has failed. `reason` is the signaling server's refusal (see `Refusal`),
- * `closed` if the connection has ended, or a problem that the page has found itself.
+ * A request to a server log, the copy of an ensemble's log at a signaling server, has failed.
+ * `reason` is the signaling server's refusal (see `Refusal`), `closed` if the connection has ended,
+ * or a problem that the page has found itself.
  */
 export class NotKept extends Error {
   override readonly name = 'NotKept'
@@ -68,7 +69,10 @@ export class LogChannel {
   status: LogStatus = {}
   /** The shortest time that an answer has taken, in milliseconds. */
   roundTrip: number = Number.POSITIVE_INFINITY
-  /** Ends with NotKept when the connection closes. */
+  /**
+   * Ends when the connection closes. Waits that are wrapped in `life.within` then reject with
+   * NotKept.
+   */
   readonly life: Lifetime = new Lifetime()
 
   /** Aborting `over` closes the connection. */
@@ -137,7 +141,8 @@ export class LogChannel {
       this.#unanswered += 1
       this.#activity.waitsSince ??= this.#now()
     })
-    // The request may fail while its caller still awaits an earlier one.
+    // Avoid an unhandled rejection: this request may fail while its caller still awaits an earlier
+    // one.
     answer.catch(() => undefined)
     return answer as Promise<Answer & Fields>
   }

@@ -8,9 +8,10 @@ const MOST = 128
 const QUEUE_MS = 200
 
 /**
- * A congestion window for one transfer to a server log: it limits the blocks in flight. The limit
- * adapts to the queueing delay, so that a large transfer uses the full bandwidth, while small
- * writes and lease renewals still get through in time.
+ * A congestion window for one transfer to a server log, the copy of the ensemble's log at a
+ * signaling server. It limits the blocks in flight. The limit adapts to the queueing delay, so that
+ * a large transfer uses the full bandwidth, while small writes and lease renewals still get through
+ * in time.
  */
 export class SendWindow {
   readonly #channel: Pick<LogChannel, 'roundTrip'>

@@ -8,11 +8,14 @@ import type { LogReplicatorParts, RecordedReplica } from './replicator.ts'
 import { SealedLog, type SealedLogParts } from './sealed-log.ts'
 import { voterOf, voteWith } from './server-vote.ts'
 
-// The entry of the lazy chunk that is loaded if a signaling server stores logs. LogReplicator calls
-// it for each connection: a leader runs `writeLog`, and a replica without a leader runs `readLog`.
-// Either may then use the server's vote, that is, run the witness: a voter whose log is this server
-// log, and whose logic runs in the page. The log consists of records, each a snapshot or a batch of
-// entries, plus the log's position after it (`end`).
+// The entry of the lazy chunk that is loaded if a signaling server stores a copy of the ensemble's
+// log (the *server log*). LogReplicator calls it for each connection: a leader runs `writeLog`, and
+// a replica without a leader runs `readLog`.
+//
+// The log consists of *records*. Each is a snapshot or a batch of entries, plus the log's position
+// after it (`end`). The server log can also count as a voter, the *witness*, whose logic runs in a
+// page. To *use the server's vote* is to run the witness. NotKept is the error for any failed
+// request to the server log.
 
 /** How long a leader that has lost its followers may keep leading, in milliseconds. */
 const CUT_OFF_MS = 10_000
@@ -50,7 +53,7 @@ export interface WriteTerms {
 export interface ReadTerms {
   /** The witness without which the ensemble has no quorum, or null. */
   readonly needed: ReplicaId | null
-  /** True if the replica may also catch up from a log that has no vote. */
+  /** True if the replica may also catch up from a server log that does not belong to a witness. */
   readonly mayTake: boolean
   readonly slot: UploadSlot
 }
@@ -91,21 +94,25 @@ export async function writeLog(
   const vote = offersVote === false ? undefined : replica.vote
   const { room = Number.POSITIVE_INFINITY } = log.summary
   let needsSnapshot = fromSnapshot
-  /** True between the wait and the backup that precede an overwriting record (see below). */
+  /**
+   * True after the wait that precedes an overwriting record, until the local copy is saved (see
+   * `record.replaces` below).
+   */
   let waited = false
   let offerAt = 0
   /** The pending request for a record. It stays pending while the vote is offered again. */
   let next: Promise<ServerLogRecord | null> | null = null
   try {
     let end = await log.wholeEnd()
-    // This device was restored from a backup made before the vote moved to the server, and no other
-    // page follows it. It must catch up instead of writing.
+    // A witness wrote this log, and the leader lacks some of it. So this device was restored from a
+    // backup made before the witness got the vote. It must catch up instead of writing.
     if (end !== null && voterOf(end) !== undefined && (await replica.lacksRecords(end)))
       return await takeLog(log, replica)
     if (needsSnapshot && log.sealedSize(await replica.snapshotBytes()) > room) throw new NotKept('too large')
     const compactor = new Compactor(log, { snapshots: replica, slot, now, gainBytes })
     for (;;) {
-      // Another browser has used this log, so the vote may move to the server.
+      // Another browser has used this log. Remember that the ensemble spans several browsers, which
+      // is a reason to give the vote to the server.
       if (log.status.others) replica.vote?.expectOthers()
       if (vote !== undefined && end !== null && !needsSnapshot && now() >= offerAt) {
         if (offersVote === 'ifRoom' && log.status.full !== undefined) await log.refresh()
@@ -131,8 +138,10 @@ export async function writeLog(
       if (record === null) return
       if (record.snapshot && log.sealedSize(sizeOf(record)) > room) throw new NotKept('too large')
       if (record.replaces === true) {
-        // This record would overwrite data that the leader lacks. First wait until a partitioned
-        // leader would have stepped down, then save a local copy of the server's log.
+        // This record would overwrite data that the leader lacks. On the first pass, wait and fetch
+        // the record again: if this leader was merely cut off from the others, it has stepped down
+        // by then. On the second pass, save a local copy of the server's log, and then
+        // overwrite it.
         if (waited) await replica.setRecordsAside(await log.read())
         else await log.life.within(wait(CUT_OFF_MS))
         waited = !waited
@@ -143,8 +152,8 @@ export async function writeLog(
       needsSnapshot = false
     }
   } catch (error) {
-    // Only a server that does not report its free space can be sent an oversized snapshot
-    // repeatedly.
+    // The snapshot was sent and refused. That happens with a server that does not report its free
+    // space, because the size cannot be checked beforehand.
     const isInVain = needsSnapshot && log.summary.room === undefined && (error as NotKept).reason === 'full'
     throw isInVain ? new NotKept('sent in vain') : error
   } finally {
@@ -153,9 +162,9 @@ export async function writeLog(
 }
 
 /**
- * For a replica without a leader: catches up from the server log if the replica is behind it, or
- * else uses the server's vote if it has one. If another page holds the vote, there is a leader, and
- * the replica is left unchanged. Rejects with NotKept.
+ * For a replica without a leader: catches up from the server log if the replica is behind it.
+ * Otherwise it uses the server's vote, if the log belongs to a witness. If another page is running
+ * the witness, that page leads, and this replica is left unchanged. Rejects with NotKept.
  */
 export async function readLog(
   log: SealedLog,
@@ -172,7 +181,8 @@ export async function readLog(
     // `hold` takes the write lease, and rejects if another page has it.
     if (voter !== undefined && needed !== null) await log.hold()
     if (end !== null && (await replica.lacksRecords(end))) await takeLog(log, replica)
-    // The server was wiped, or restored from a backup made before it had this vote.
+    // The ensemble needs a witness that this log does not belong to. So the server was wiped, or
+    // restored from a backup made before it got the vote.
     else if (needed !== null && voter !== needed) vote?.lost()
     else if (end !== null && voter !== undefined && vote !== undefined) {
       if (needed === null) await log.hold()

@@ -15,13 +15,15 @@ export interface VotingReplica {
   /** Starts the witness from the log's end position. Returns false if it is of no use now. */
   runWitness(end: string | null, roundTrip: number): Promise<boolean>
   /**
-   * Waits for the witness's next write, or returns null once it has ended. `room` asks for a
-   * snapshot (`long`), or to give the vote to a page (`full`).
+   * Waits for the witness's next write, or resolves with null once the witness has ended. Writes
+   * are numbered, and `stored` is the last one that has completed. `room` reports a lack of space:
+   * `long` asks for a snapshot, and `full` asks the witness to give its vote to a page.
    */
   nextWrite(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null>
   /**
-   * Reports that the writes up to the number `stored` are complete, and that the witness's lease
-   * checks up to the number `asked` have succeeded. Returns the number of the latest check.
+   * Reports that the writes up to the number `stored` are complete. The witness also makes numbered
+   * checks that this page still holds the log's lease; those up to the number `asked` have
+   * succeeded. Returns the number of the newest check, which may still be pending.
    */
   witnessHeard(asked: number, stored?: number): Promise<number>
   endWitness(reason: string): Promise<unknown>
@@ -48,7 +50,7 @@ export async function voteWith(
   if (!(await replica.runWitness(from, log.roundTrip))) return false
   let why = 'this page does not need it'
   let end = from
-  /** Ends with the first write that fails. */
+  /** Ends when the first write fails. Waits that are wrapped in `within` then reject. */
   const voting = new Lifetime()
   const inFlight: Promise<unknown>[] = []
   try {

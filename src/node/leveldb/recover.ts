@@ -63,9 +63,8 @@ export async function holdsReplica({ db, directory }: LevelStore): Promise<boole
 
 /**
  * Returns true if `tag`, the hash of a secret, matches the one stored when the log was created. If
- * none is stored (older versions and standalone gateways write none), every secret is accepted. The
- * tag is not stored afterwards either, because a mistyped secret would then lock out the correct
- * one.
+ * none is stored (older versions and standalone gateways write none), every secret is accepted. A
+ * missing tag is never added later, because a mistyped secret would then lock out the correct one.
  */
 export async function knowsSecret(store: LevelStore, tag: string): Promise<boolean> {
   const kept = await store.db.get(SECRET)
@@ -106,7 +105,8 @@ export async function claim(store: LevelStore, demandReadable: DemandReadable): 
   const [kept, stateBytes, lineage] = await Promise.all([db.get(IDENTITY), db.get(STATE), db.get(LINEAGE)])
   if (kept === undefined || stateBytes === undefined) throw storageFailed('the directory holds no replica')
   const before = decodeIdentity(kept)
-  // The lineage, which replica led each epoch, is a part of the state with a key of its own.
+  // The lineage lists which replica led each epoch. It is part of the state, but is stored under
+  // its own key.
   const state = withLineage(decodeState(stateBytes), lineage)
   // Validate before writing anything: a log in a newer format must stay untouched.
   await readLog(db, before, state, [], demandReadable)
@@ -160,7 +160,7 @@ async function readLog(
   const entries: Entry[] = []
   const batches: Batch[] = []
   let { committed } = state
-  // The first record follows `logFrom`, which may lie before the snapshot.
+  // `logFrom` is the zxid just before the first stored record. It may lie before the snapshot.
   let previous = state.logFrom
   for await (const [key, value] of db.iterator({ gte: logKey(0 as Zxid), lt: LOG_END })) {
     const record = readLogRecord(key, value, () => demandReadable({ baseConfig, entries }))

@@ -12,8 +12,9 @@ export type Level = ClassicLevel<string, Uint8Array>
 export const IDENTITY = 'identity'
 export const STATE = 'state'
 /**
- * The key of the record of which replica led each epoch of the log. It is separate from `STATE`,
- * because older versions cannot read a longer state record. They leave this record untouched.
+ * The key of the *lineage*, which lists the replica that led each epoch of the log. It is separate
+ * from `STATE`, because older versions could not read a state record with more fields. They ignore
+ * this key.
  */
 export const LINEAGE = 'lineage'
 /**
@@ -48,8 +49,9 @@ const openHere = new Set<string>()
  * The LevelDB database in one directory. LevelDB's file lock keeps other processes out. Within this
  * process, `inTurn` serializes the work.
  *
- * Each time a replica claims the log for writing, it gets a higher incarnation number. Only the
- * newest claim may write, so a log compares its own number with `incarnation` before each write.
+ * Each time a replica opens ("claims") the log for writing, it gets a higher *incarnation* number,
+ * which works as a fencing token. Before each write, it checks that its number still equals
+ * `incarnation`.
  */
 export class LevelStore {
   readonly directory: string

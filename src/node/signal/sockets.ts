@@ -22,8 +22,8 @@ export interface SocketOptions extends Pick<SignalOptions, 'authorize' | 'addres
 
 const HEARTBEAT = 30_000
 /**
- * The most refused pages that may concurrently get a WebSocket only to receive the reason. Further
- * ones get an HTTP error.
+ * A refused page gets a short-lived WebSocket, only to learn the reason (see `#refuse`). This is
+ * the maximum number of such sockets at one time. Further refused pages get an HTTP error.
  */
 const DISMISSING_MAX = 100
 
@@ -58,8 +58,9 @@ export class SignalSockets {
     this.#options = options
     this.#server = new WebSocketServer({
       noServer: true,
-      // Log blocks need the default size, so the hub enforces a lower limit itself, and only for
-      // signaling messages.
+      // Blocks of stored logs can be as large as the default limit, so the socket always allows
+      // that size. If the configured limit is lower, the hub enforces it for signaling messages
+      // only.
       maxPayload: Math.max(options.limits.messageBytesMax, DEFAULT_LIMITS.messageBytesMax),
       perMessageDeflate: false,
       clientTracking: false,

@@ -40,8 +40,9 @@ export class LinkAcceptor {
   readonly #opened: (link: IntroducingLink) => void
   readonly #post: (event: WorkerEvent) => void
   /**
-   * The highest incarnation seen of each replica. The number grows whenever a worker claims the
-   * replica, so a lower one belongs to a superseded worker, and is refused.
+   * The highest incarnation seen of each replica. An incarnation is a number that grows whenever a
+   * worker starts the replica. A lower one therefore belongs to a superseded worker, and is
+   * refused.
    */
   readonly #incarnations = new Map<ReplicaId, number>()
   readonly #secret: LinkSecrets | null
@@ -157,8 +158,9 @@ export class LinkAcceptor {
   }
 
   /**
-   * Supplies the fingerprints that identify this attempt's connection. The proofs of the secret are
-   * bound to them, so the handshake has been waiting since `add`. Without a secret, nothing waits.
+   * Supplies the certificate fingerprints of this attempt's connection. The handshake that `add`
+   * started waits for them, because its proofs of the ensemble's secret cover the fingerprints. If
+   * the ensemble has no secret, this does nothing.
    */
   bind(peer: ReplicaId, attempt: number, binding: LinkBinding): void {
     const unbound = this.#unbound.get(peer)

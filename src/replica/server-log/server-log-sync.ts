@@ -27,17 +27,22 @@ import {
 } from './records.ts'
 import { type BegunSnapshot, SnapshotEncoder, type SnapshotSource } from './snapshot-source.ts'
 
-/** The calls by which a member reads and writes its replica's log, for the server log. */
+/**
+ * The calls by which a page or gateway copies data between its replica's log and the *server log*,
+ * the copy at a signaling server. A *record* is one append to the server log: a snapshot or a batch
+ * of entries. An *end position* is JSON with the last epoch and zxid after a record.
+ */
 export interface ServerLogReplica extends SnapshotSource {
   /**
-   * Returns the next record to append to a server log, and waits until something is committed that
-   * it lacks. `end` is that log's end position, or null if it is empty. `fromSnapshot` forces a
+   * Returns the next record to append to a server log. If that log is up to date, it waits for the
+   * next commit. `end` is that log's end position, or null if it is empty. `fromSnapshot` forces a
    * snapshot. Resolves with null if this replica does not lead.
    */
   nextRecord(end: string | null, fromSnapshot: boolean): Promise<ServerLogRecord | null>
   /**
-   * Saves a local copy of a server log's tree before the leader's log overwrites it. The two
-   * diverge if either was restored from a backup. `ReplicaService.copies` lists the copy.
+   * Saves a local copy of the tree in these records, before the leader overwrites the server log.
+   * That is needed if the leader's log and the server log have diverged, because one was restored
+   * from a backup. `ReplicaService.copies` lists the copy.
    */
   setRecordsAside(records: readonly ServerLogRecord[]): Promise<void>
   /** True if this replica should catch up from a server log with this end position. */
@@ -48,10 +53,11 @@ export interface ServerLogReplica extends SnapshotSource {
   findKnownRecord(ends: readonly string[]): Promise<number>
   /**
    * Catches up from a server log. The records start with a snapshot, or with the record that
-   * `findKnownRecord` has selected. On success this replica ends, as if the browser had closed its
-   * database, and its successor starts from the new log. Returns false if this replica has a
-   * leader, or has data that the server lacks. Returns `needsAll` if it needs all records from the
-   * snapshot on.
+   * `findKnownRecord` has selected.
+   *
+   * Returns true on success. This replica has then written the new log and ended, and the page
+   * restarts it. Returns false if this replica has a leader, or has data that the server lacks.
+   * Returns `needsAll` if the call must be repeated with all records from the snapshot on.
    */
   takeRecords(records: readonly ServerLogRecord[]): Promise<boolean | 'needsAll'>
 }
@@ -132,7 +138,11 @@ export class ServerLogSync {
     for (const goOn of this.#waiting.splice(0)) goOn()
   }
 
-  /** Starts a snapshot of the applied tree that can replace the server log ending at `from`. */
+  /**
+   * Starts a snapshot of the applied tree that can replace the server log ending at `from`. If that
+   * log is behind the tree, `mayExtend` allows records that append the missing entries first.
+   * Returns null if no such snapshot is possible now.
+   */
   #beginSnapshot(from: string, mayExtend: boolean): BegunSnapshot | null {
     const { peer } = this.#replica
     const { history, delivered } = peer
@@ -158,7 +168,7 @@ export class ServerLogSync {
       chunks: this.#server.snapshot(),
       entries: entriesBetween(history, delivered, last),
     })
-    // `follower` is an empty record, which will be the first one after the snapshot.
+    // `follower` is not a replica here: it is an empty record that will follow the snapshot.
     return { id, before, follower: entriesRecord(history, last, end) }
   }
 
@@ -235,8 +245,8 @@ export function nextRecord(
   const end: ServerLogEnd = { ensemble, epoch, led, last: delivered }
   const theirs = kept === null ? null : readEnd(kept)
   if (!fromSnapshot && theirs?.witness !== undefined && !mayReplace(peer, theirs, theirs.witness)) return null
-  // `part`: the server log is a prefix that entries can extend. Otherwise it needs a snapshot,
-  // which is flagged if it overwrites data that the leader lacks (`other`).
+  // If the server log is a prefix of the leader's (`part`), new entries can extend it. Otherwise it
+  // needs a snapshot, which is flagged if it overwrites data that the leader lacks (`other`).
   const relation = theirs === null ? 'older' : relationOf(peer, theirs, ensemble)
   if (!fromSnapshot && theirs !== null && relation === 'part') {
     const begun = lineage.filter((one) => one.epoch > theirs.epoch)
@@ -249,9 +259,10 @@ export function nextRecord(
 }
 
 /**
- * True if the leader may write to a log that a witness wrote. While a witness is a voter, only it
- * may write its log. It may be a voter by this leader's configuration, or by its own if this leader
- * was restored from an older backup.
+ * True if the leader may write to a server log that a witness wrote. While the witness is a voter,
+ * only the witness may write its log. The witness counts as a voter in two cases. Either the
+ * leader's configuration lists it. Or its own log lists it as the only voter and has data that the
+ * leader lacks, because the leader was restored from an older backup.
  */
 const mayReplace = (peer: Readonly<Peer>, kept: ServerLogEnd, witness: StoredWitness): boolean =>
   witness.replica !== witnessOf(configOf(peer.history)) && (!isNeeded(witness) || isPart(peer, kept))
@@ -279,16 +290,19 @@ function relationOf(peer: Readonly<Peer>, end: ServerLogEnd, own: EnsembleId) {
   const isHeld = holdsZxid(history, end.last)
   if (end.ensemble !== own) return 'other'
   if (isPart(peer, end)) return isHeld ? 'part' : 'older'
-  // The lineage covers neither epochs before an older version wrote the log, nor more than the last
-  // 256. For those, only the zxids can be compared.
+  // The lineage lists at most the last 256 epochs, and none from before this library version began
+  // to record it. For an epoch that is not listed, only the zxids can be compared.
   const isUnknown = end.epoch < (lineage[0]?.epoch ?? currentEpoch + 1)
   return isUnknown && (isHeld || end.last <= history.base) ? 'older' : 'other'
 }
 
 /**
- * True if the replica has no leader, and a server log with this end is ahead of it. If that log's
- * witness is the only voter, no other log can continue. Then this is also true for a leader that
- * was restored from a backup made before the vote moved.
+ * True if the replica should catch up from the server log. Normally that means that it has no
+ * leader, and the server log is ahead of it.
+ *
+ * If the server log's witness is the only voter, that log is authoritative. Then even a leader must
+ * catch up if it lacks any of that log, as when it was restored from a backup made before the
+ * witness got the vote.
  */
 export function lacks(peer: Readonly<Peer>, own: EnsembleId, kept: ServerLogEnd): boolean {
   const { role, committed, currentEpoch, history } = peer
@@ -355,9 +369,10 @@ function changesToJoin(peer: Readonly<Peer>, kept: ServerLogHistory): Taken {
 }
 
 /**
- * Returns the zxid up to which a page may expose a witness's log to reads before it leads. The
- * witness may have entries that its leader has not committed yet. That leader may still be serving
- * reads, because it loses the witness's vote only once this page writes to the server log.
+ * Returns the zxid up to which a page that has caught up may serve reads before it leads. The
+ * witness's log may end with entries that the previous leader has not committed yet. That leader
+ * may still be serving reads without them, because it loses the witness's vote only once this page
+ * writes to the server log.
  */
 const shownBy = (peer: Readonly<Peer>, { base, chunks, end }: ServerLogHistory): Zxid =>
   Math.max(chunks === null ? peer.committed : base, end.witness?.committed ?? end.last) as Zxid
@@ -365,8 +380,8 @@ const shownBy = (peer: Readonly<Peer>, { base, chunks, end }: ServerLogHistory):
 /** Returns the disk changes that enter `epoch` and store this lineage. */
 function entering(peer: Readonly<Peer>, epoch: number, lineage: Lineage): readonly DurableChange[] {
   const accepted = Math.max(peer.acceptedEpoch, epoch)
-  // The lineage is stored with the records of other voters' progress, so force their write. The
-  // copy leaves the running replica unchanged.
+  // The lineage is stored in the same write as what is known of other voters' progress, so force
+  // that write. `next` is a copy, so that the running replica stays unchanged.
   const next = { ...peer, lineage, knownProgress: new Map(peer.knownProgress), progressUnwritten: true }
   return [
     { kind: 'acceptedEpoch', epoch: accepted },
@@ -376,9 +391,9 @@ function entering(peer: Readonly<Peer>, epoch: number, lineage: Lineage): readon
 }
 
 /**
- * True if the replica can reach this log, which came without its snapshot, by truncating and
- * extending its own. It cannot if it would have to drop committed entries, as after one of the two
- * was restored.
+ * True if the replica can make its log equal to `kept` without that log's snapshot, just by
+ * truncating and appending. It cannot if it would have to drop committed entries, as after one of
+ * the two logs was restored from a backup.
  */
 function canExtend(peer: Readonly<Peer>, kept: ServerLogHistory): boolean {
   const common = commonWith(peer, kept)
@@ -402,10 +417,11 @@ function replacement(peer: Readonly<Peer>, kept: ServerLogHistory): readonly Dur
 }
 
 /**
- * Returns the disk changes by which a replica without a leader catches up from a server log. They
- * equal a synchronization with the leader that wrote the log, whose followers had accepted its
- * epoch and had all of these entries. So a voter may vote with the result. Returns null if the
- * replica has committed entries that the server log lacks; it then keeps its own log.
+ * Returns the disk changes by which a replica without a leader catches up from a server log. The
+ * result is the same as if it had synchronized with the leader that wrote that log, so it is safe
+ * for a voter to vote afterwards. (That leader's followers had accepted its epoch, and had all of
+ * these entries.) Returns null if the replica has committed entries that the server log lacks; it
+ * then keeps its own log.
  */
 function changesToTake(peer: Readonly<Peer>, kept: ServerLogHistory): Taken | null {
   const { epoch, last } = kept.end

@@ -71,8 +71,9 @@ const emptyBatch = (from: Zxid): Batch => ({
 })
 
 /**
- * Converts a lineage to the form in which a log stores it: inside the records of other voters'
- * progress, here with no progress (NOTHING).
+ * Converts a lineage (the leader and start of each epoch) to the form in which a log stores it. A
+ * log's `memory` is a durable list with one item for each other replica: what that replica has
+ * acknowledged (here NOTHING), and the epochs that it `led`.
  */
 const memoryOf = (lineage: Lineage): readonly PeerProgress[] =>
   [...storedLineage(lineage)].map(([id, led]) => ({ id, ...NOTHING, led }))
@@ -82,9 +83,10 @@ const memoryOf = (lineage: Lineage): readonly PeerProgress[] =>
  * signaling server. The page pulls records with `next`, sends them to the server, and reports them
  * stored with `heard`. Another page may take the witness over, so `confirm` checks that none has.
  *
- * All writes since the last `next` become one record, so a crash preserves a prefix of the writes.
- * The `end` of each record holds the witness's durable state. It omits the full lineage (the leader
- * and start of each epoch), because the page knows that.
+ * A *record* is one atomic append to the server's log. All writes since the last `next` become one
+ * record, so a crash preserves a prefix of the writes. The `end` of each record holds the witness's
+ * durable state. It omits the full *lineage* (the leader and start of each epoch), because the page
+ * knows that.
  */
 export class WitnessLog implements TxnLog {
   readonly #start: WitnessStart
@@ -171,9 +173,10 @@ export class WitnessLog implements TxnLog {
   }
 
   /**
-   * Handles an acknowledgment from the server. It completes the batches up to the number `stored`,
-   * and the `confirm` calls up to the number `asked` or made before those batches were sent.
-   * Returns the number of the latest `confirm` call.
+   * Handles an acknowledgment from the server. It completes the batches up to the number `stored`.
+   * It also completes the `confirm` calls up to the number `asked`, and those that were made before
+   * a completed batch was sent. Returns the number of the newest `confirm` call, which may still be
+   * pending.
    */
   heard(asked: number, stored = 0): number {
     let answered = asked
@@ -235,6 +238,7 @@ export class WitnessLog implements TxnLog {
     return Promise.resolve(0)
   }
 
+  /** Does nothing, because the witness has no tree to back up. */
   keepCopy(): Promise<void> {
     return Promise.resolve()
   }
@@ -298,8 +302,8 @@ export class WitnessLog implements TxnLog {
         this.#demoted = change.demoted
         return
       case 'setAside':
-        // The page compares the logs before it runs the witness. If they diverge anyway, the
-        // witness ends.
+        // The leader's history conflicts with this log. That should not happen, because the page
+        // compares the logs before it runs the witness. The error ends the witness.
         throw new KeeperError('StorageFailed', 'another history')
     }
   }
@@ -307,8 +311,8 @@ export class WitnessLog implements TxnLog {
   /** Encodes a batch as a record, with the witness's current state in its `end`. */
   #recordOf({ snapshot, after, entries }: Batch): ServerLogRecord {
     const lineage = readLineage(this.#memory, this.#epoch)
-    // `common` is the index of the last epoch that the server knows. The record lists only the
-    // later ones (`begun`), and the current one (`led`).
+    // `common` is the index of the last epoch of the lineage that the server already has. To stay
+    // small, the record lists only the epochs after it (`begun`), and the newest epoch (`led`).
     const common = lineage.findLastIndex((one) => this.#known.some((other) => isSame(one, other)))
     this.#known = lineage
     const config = this.#configs.at(-1) ?? null

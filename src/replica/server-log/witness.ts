@@ -38,8 +38,8 @@ const ELECTED_WITHIN_MS = 4000
 const PAUSE_MS = 3000
 
 /**
- * While no `sync` is pending, only every other heartbeat is confirmed with the server (see
- * `#link`).
+ * While no `sync` is pending, the witness asks the server at most once in this many milliseconds
+ * whether another page has taken it over. That is at every other heartbeat (see `#link`).
  */
 const IDLE_CONFIRM_MS = 1.8 * TIMES.heartbeat
 
@@ -51,7 +51,10 @@ interface Run {
   readonly electedBy: number
   /** True once the page's replica has led with this witness. */
   hasLed: boolean
-  /** `full`: the server has no space left. `leaving`: the witness has asked to give up its vote. */
+  /**
+   * How much space the server has. `full` means none, so the witness must give up its vote.
+   * `leaving` means that it has asked the leader to take the vote away.
+   */
   room: 'enough' | 'full' | 'leaving'
 }
 
@@ -61,9 +64,9 @@ interface Run {
  * worker of the page that needs its vote, linked in memory to that page's replica.
  *
  * To the ensemble it is one replica that moves from page to page with its log. That is safe because
- * the server accepts a record only if it follows the last one: if another page also runs the
- * witness, that page's first record fences this one. See docs/protocol.md, "The vote at the
- * signaling server".
+ * the server accepts a write only if it directly follows the last one stored. So if another page
+ * starts the witness too, that page's first write makes all further writes of this page fail. See
+ * docs/protocol.md, "The vote at the signaling server".
  */
 export class Witness {
   readonly #parts: WitnessParts
@@ -81,8 +84,9 @@ export class Witness {
   }
 
   /**
-   * Starts the witness from the server log's end position `kept`. Returns false if this page cannot
-   * use it now. Implements ReplicaService.runWitness.
+   * Starts the witness. `kept` is JSON with the server log's last epoch and zxid, or null if that
+   * log is empty. Returns false if this page cannot use the witness now. Implements
+   * ReplicaService.runWitness.
    */
   start(kept: string | null, roundTrip = 0): boolean {
     const { main, platform, ensemble } = this.#parts
@@ -101,9 +105,12 @@ export class Witness {
   }
 
   /**
-   * Waits for the next write to send to the server, or null once the witness has ended. `stored` is
-   * the number of the last completed write. `room` asks for a snapshot (`long`), or to move the
-   * vote away (`full`). Implements ReplicaService.nextWrite.
+   * Waits for the next write to send to the server, and resolves with null once the witness has
+   * ended. Writes are numbered, and `stored` is the last one that has completed. Implements
+   * ReplicaService.nextWrite.
+   *
+   * `room` reports a lack of space. With `long`, the log has grown too long and is replaced by a
+   * snapshot. With `full`, the server has no space left, and the witness gives up its vote.
    */
   async next(stored: number, room?: 'long' | 'full'): Promise<WitnessWrite | null> {
     const run = this.#run
@@ -117,15 +124,23 @@ export class Witness {
   }
 
   /**
-   * Passes on the server's acknowledgment of the writes up to the number `stored`, and of the
-   * `confirm` calls up to `asked`. Returns the number of the latest such call. Implements
+   * Passes the server's acknowledgments to the witness's log. Implements
    * ReplicaService.witnessHeard.
+   *
+   * The witness waits for the server in two ways, which are numbered separately: for its writes,
+   * and for its checks that no other page has taken it over (`WitnessLog.confirm`). This call
+   * completes the writes up to the number `stored`, and the checks up to the number `asked`. It
+   * returns the number of the newest check, which may still be pending, so that the caller can pass
+   * it as `asked` after the server's next answer.
    */
   heard(asked: number, stored?: number): number {
     return this.#run?.log.heard(asked, stored) ?? 0
   }
 
-  /** Ends the witness if it is no longer useful here. Called on each role change and each tick. */
+  /**
+   * Checks whether this page still has a use for the witness, and ends it if not. Called on each
+   * role change and each tick.
+   */
   look(): void {
     const { main, platform } = this.#parts
     const run = this.#run
@@ -134,8 +149,8 @@ export class Witness {
     const { kind } = role
     if (kind === 'leading') {
       run.hasLed = true
-      // The vote moves to a page just as when a voter's page closes. That needs an established
-      // leader.
+      // The server is full, so the witness asks the leader to move its vote to a page. The leader
+      // can change the voters only in the phase `broadcast`.
       if (run.room === 'full' && role.phase === 'broadcast') {
         run.room = 'leaving'
         run.replica.leave()
@@ -145,7 +160,8 @@ export class Witness {
       const isOver = witnessOf(configOf(history)) === null && configZxid(history) <= committed
       if (run.room === 'leaving' && isOver) this.end()
     } else if (run.hasLed) {
-      // If other members are linked, let them have the witness first.
+      // This page has lost the leadership. If it has links besides the one to the witness, it
+      // pauses, so that one of those members can start the witness first.
       if (main.peer.links.size > 1) this.#pausedUntil = platform.now() + PAUSE_MS
       this.end()
     } else if (kind === 'following') this.end()
@@ -192,10 +208,12 @@ export class Witness {
     let confirmedAt = Number.NEGATIVE_INFINITY
     const confirm = (): Promise<void> => {
       const { role, now } = main.peer
-      // `late` is set while a leader that has slept waits for a quorum to confirm it.
+      // The leader is idle if nothing urgent waits for a pong: neither a `sync`, nor the check
+      // after a sleep that it still has a quorum (`late`).
       const isIdle = role.kind === 'leading' && role.syncs.length === 0 && role.late === null
-      // Rejecting drops the pong, which is always safe. But a leaving witness announces that in a
-      // pong, so none is dropped then.
+      // An idle leader needs fewer pongs. Rejecting drops this one, which is always safe, and saves
+      // a request to the server. No pong is dropped while the server is full, because the witness
+      // uses a pong to ask that its vote be taken away.
       if (isIdle && now - confirmedAt < IDLE_CONFIRM_MS && this.#run?.room === 'enough') return Promise.reject()
       confirmedAt = now
       return log.confirm()
@@ -203,10 +221,12 @@ export class Witness {
     return localLink(
       {
         id: replica,
-        // `adopted` marks a replica that another page runs, and that should not lead.
+        // The leader never hands leadership over to a replica that is marked `adopted`. The witness
+        // has that mark because it has no tree, and so cannot lead.
         about: { ...both, incarnation, browser: `server ${replica}`, adopted: true },
-        // A pong asserts that this witness still follows this leader. That holds only if no other
-        // page has run the witness since the ping, so the server must confirm it first.
+        // `mayLeave` delays an outgoing message until its promise resolves. A pong asserts that the
+        // witness still follows this leader. That is false if another page has taken the witness
+        // over since the ping, so the pong waits until the server confirms that none has.
         mayLeave: (message) => (message.kind === 'pong' ? confirm() : null),
       },
       { id, about: { ...both, incarnation: own, browser } },
@@ -220,6 +240,7 @@ export class Witness {
   #compact({ log }: Run): void {
     const { main, server } = this.#parts
     const { role, delivered, diverged, history } = main.peer
+    // The snapshot must come from an established leader whose tree is not known to be wrong.
     const isWhole = role.kind === 'leading' && role.phase === 'broadcast' && !diverged
     if (!isWhole || server.applied !== delivered || delivered > log.last) return
     log.replace({
@@ -233,8 +254,8 @@ export class Witness {
 }
 
 /**
- * Derives the witness's initial state from the end of the server log. Returns null if this page
- * cannot use the witness.
+ * Derives the witness's initial state from `kept`, the end of the server log. Returns null if this
+ * page cannot use the witness.
  */
 function startOf(
   peer: Readonly<Peer>,
@@ -247,11 +268,13 @@ function startOf(
   /** The witness's id, if one is a voter according to this page's log. */
   const voter = witnessOf(configOf(history))
   const leads = role.kind === 'leading' && role.phase === 'broadcast'
-  // Only a leader may bring in a witness that does not vote yet. A follower never runs one. The
-  // server log must be that voter's, and a prefix of this page's log (`isPart`).
+  // If the witness is not a voter yet, only an established leader may start it. If it is a voter,
+  // any page but a follower may. The server log must then belong to that voter. It must always be a
+  // prefix of this page's log (`isPart`).
   if (kept.ensemble !== ensemble || (voter === null ? !leads : role.kind === 'following')) return null
   if (voter !== null && voter !== witness?.replica) return null
-  // Do not take the witness without being able to win: that would block a page that can.
+  // Start the witness only if its vote would elect this page. Otherwise this page would keep it
+  // from a page that can win.
   if (voter !== null && role.kind === 'looking' && !wouldWinWith(peer, voter)) return null
   if (!isPart(peer, kept)) return null
   const config = witness === undefined ? configEntryAt(history, last) : configOfWitness(witness)

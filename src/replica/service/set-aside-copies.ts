@@ -27,7 +27,8 @@ export class SetAsideStore {
 
   /**
    * Answers read requests from a copy, like `ReplicaServer.answerOffline`. An answer is null if the
-   * packet is not a read that anyone may make, or if the copy was removed.
+   * request needs a session, if the node's ACL does not let everyone read it, or if the copy was
+   * removed.
    */
   async answer(id: string, packets: readonly Uint8Array[]): Promise<readonly (Uint8Array | null)[]> {
     if (this.#open?.id !== id) this.#open = { id, tree: this.#read(id) }

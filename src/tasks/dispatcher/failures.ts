@@ -6,8 +6,8 @@ import { backoff } from '../../base/backoff.ts'
  */
 const UNLIKELY = 10_000
 /**
- * The lowest failure rate that is assumed, so that one or two failures do not make a worker rest
- * when nothing has failed before.
+ * The lowest failure rate (`share`) that is assumed, so that one or two failures do not make a
+ * worker rest when nothing has failed before.
  */
 const SHARE_MIN = 0.05
 /**

@@ -49,7 +49,8 @@ export class LeadersDispatcher {
     )
     const followPrepared = replica.followPrepared.bind(replica)
     const nodeAt = replica.nodeAt.bind(replica)
-    // `depose` takes over each queue without waiting for the previous dispatcher's session to end.
+    // With `depose`, this dispatcher takes over each queue without waiting for the previous
+    // dispatcher's session to end.
     const dispatcher = new Dispatcher({ ...this.#context, client, followPrepared, nodeAt }, { depose: true })
     const stop = async (): Promise<void> => {
       await dispatcher.stop()

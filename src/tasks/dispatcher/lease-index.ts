@@ -7,7 +7,7 @@ import type { TaskLease } from '../queue-paths.ts'
  */
 export class LeaseIndex {
   readonly #byTask = new Map<string, TaskLease>()
-  /** When each task's lease was first seen, in milliseconds on the leader's clock. */
+  /** When each task's lease was first seen, or `started`, in milliseconds on the leader's clock. */
   readonly #since = new Map<string, number>()
   readonly #byWorker = new Map<string, Set<string>>()
   /**
@@ -16,7 +16,7 @@ export class LeaseIndex {
    */
   readonly #orphans = new Set<string>()
   readonly #stops = new Set<string>()
-  /** Mailboxes of dead workers. */
+  /** The ids of dead workers whose mailbox still exists. */
   readonly #deadMailboxes = new Set<string>()
 
   ofTask(id: string): TaskLease | null {
@@ -28,8 +28,8 @@ export class LeaseIndex {
   }
 
   /**
-   * Returns when the task's lease was first seen, in milliseconds on the leader's clock; 0 if it
-   * has none.
+   * Returns when the task's lease was first seen or, if it was prefetched, started. The time is in
+   * milliseconds on the leader's clock, and 0 if the task has no lease.
    */
   since(id: string): number {
     return this.#since.get(id) ?? 0

@@ -121,7 +121,7 @@ export class QueueDispatcher {
    */
   #dispatchPrepared(term: Term, changes: readonly PreparedChange[]): boolean {
     const { state } = term
-    // True if the wall clock has jumped.
+    // "Set" means that the wall clock was changed: it has jumped since the term began.
     const isClockSet = this.#isClockSet()
     // Advance the time first: the state predicts when workers become free from the times at which
     // their changes arrive.
@@ -200,8 +200,9 @@ export class QueueDispatcher {
   }
 
   /**
-   * Runs for election and, if elected, dispatches for one term. Returns false if it was not
-   * elected.
+   * Runs for election and, if elected, dispatches for one term. Returns false if it was not elected
+   * and should wait before the next try. After `stop` it returns true, so that the caller does not
+   * wait.
    */
   async #tryTerm(): Promise<boolean> {
     try {
@@ -232,8 +233,9 @@ export class QueueDispatcher {
     if (this.#stopping) return null
     this.#changed.clear()
     this.#refused.clear()
-    // In the leader's process, everything prepared before the election is applied by the time the
-    // election is answered, so the reads include it. Later changes are buffered.
+    // Start buffering changes before the election. The election is itself a write, so all earlier
+    // changes are applied when it is answered, and `load` reads them. The buffer covers all later
+    // changes.
     this.#preparedWhileLoading = []
     const { client, random } = this.#context
     const number = await tryElect(client, this.#paths, nonce(random), this.#depose)

@@ -6,8 +6,9 @@ import type { Rate } from '../records/queue-config.ts'
 export const WHOLE_QUEUE = '/'
 
 /**
- * The window `per` is tracked in this many parts, so that a high rate needs no timestamp for each
- * start. Starts within one part are merged, and count at the time of the latest.
+ * A limit allows `limit` starts within a window of `per` milliseconds. The window is tracked in
+ * this many parts, so that a high rate needs no timestamp for each start. Starts within one part
+ * are merged, and count at the time of the latest.
  */
 const PARTS = 16
 
@@ -25,8 +26,9 @@ interface Used {
   /** Recent starts, oldest first. Those that have left the window may be missing. */
   readonly starts: Starts[]
   /**
-   * Older versions store a token bucket instead, which was empty at this time and refills within
-   * `per`. It counts as starts spread evenly over the preceding window. 0 if there is no bucket.
+   * Older versions of the library store a token bucket instead of `starts`. This is the time at
+   * which that bucket was empty; it refills within `per`. It is treated like a full set of starts,
+   * spread evenly over the window before that time. 0 if there is no bucket.
    */
   empty: number
   /** When this entry no longer limits anything and can be dropped. */
@@ -131,9 +133,9 @@ export class RateBook {
 }
 
 /**
- * Encodes usage as a list of numbers. Older versions read only the first two, as the times at which
- * their token bucket was empty and will be full; they see it as emptied by the latest start. Then
- * follow `empty` and, for each start, the time since the previous one and its count.
+ * Encodes usage as a list of numbers: the time of the latest start, `until`, `empty`, and for each
+ * item of `starts` the time since the previous item and its count. Older versions read only the
+ * first two numbers, as the times at which their token bucket was empty and will be full.
  */
 function encode({ starts, empty, until }: Used): readonly number[] {
   const latest = starts.at(-1)?.at ?? empty

@@ -73,8 +73,8 @@ export class ScheduleRunner {
   }
 
   /**
-   * Adds the tasks that are due. The same transaction advances the schedule, so no time adds a task
-   * twice.
+   * Adds the tasks that are due. The same transaction advances the schedule, so each due time adds
+   * at most one task.
    */
   async fire(sid: string): Promise<void> {
     // The state may know changes that reads do not show yet. Wait until they do.
@@ -98,7 +98,8 @@ export class ScheduleRunner {
       const buckets = await this.#createBuckets(tasks)
       await this.#termClient.commit([...buckets, ...this.#writeOps(sid, node.stat.version, after, tasks), ...replaced])
     }
-    // Whether or not the write succeeded, reading the schedule sets its next time in the state.
+    // `commit` does not throw if the transaction is refused, for example because the schedule has
+    // changed. Either way, reading the schedule sets its next time in the state.
     await this.read(sid)
   }
 
@@ -124,6 +125,7 @@ export class ScheduleRunner {
     const path = this.#paths.record(last)
     const node = await this.#termClient.get(path)
     const record = readRecord(node?.data ?? null)
+    // The state `wait` means that the task has not ended. It may be running.
     if (node === null || record?.state !== 'wait') return []
     if (this.#state.isLeased(last) || workersOf(record) === workersOf(template)) return 'skip'
     const data = encodeRecord(cancelledRecord(record, `its schedule has another task now: ${template.name}`))
@@ -141,6 +143,7 @@ export class ScheduleRunner {
       const id = scheduledTaskId(sid, time)
       const known = await this.#termClient.get(this.#paths.record(id))
       if (known === null) ids.push(id)
+      // `inTerm` caps the task's creation time at the start of this term if the task is older.
       else if (!isServed(schedule, time, inTerm(this.#term.start, known.stat).ctime))
         ids.push(`${id}.${this.#termNumber}`)
     }

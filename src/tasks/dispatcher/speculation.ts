@@ -74,7 +74,7 @@ export class Speculations {
     for (const [id, speculation] of this.#active) if (speculation.wid === wid) this.abort(id)
   }
 
-  /** Marks for deletion a speculation znode that a dispatcher of an earlier term left behind. */
+  /** Marks for deletion a speculation znode that an earlier dispatcher left behind. */
   leftOver(speculation: Speculation): void {
     this.#obsolete.push(speculation)
   }
@@ -121,7 +121,8 @@ export class Speculations {
 
   /**
    * Returns one entry for each free slot: the fastest workers first, and those with an unknown pace
-   * last. Stalled workers, which did not start the last task assigned ahead, are left out.
+   * last. Stalled workers are left out. A worker is stalled if it failed to start a task that was
+   * assigned to it in advance, and has finished none since.
    */
   #idleWorkers(): Timeline[] {
     const used = this.byWorker()
@@ -150,8 +151,8 @@ export class Speculations {
 /** Returns when a run counts as late, given the paces of its current worker and of the helper. */
 function lateAt({ startsAt }: ForecastRun, owner: WorkerPace | undefined, helper: WorkerPace, now: number): number {
   const patience = LATE_FACTOR * helper.duration + LATE_SLACK
-  // If the owner's pace is unknown, `startsAt` does not include its lag, so the helper's lag stands
-  // in.
+  // `startsAt` is an estimate that normally includes the owner's lag. If that lag is unknown, use
+  // the helper's instead.
   if (owner === undefined) return startsAt + helper.lag + patience
   // If even at its usual pace the owner would finish well after the helper, do not wait.
   const isKnownSlow = startsAt + owner.duration > now + helper.lag + patience + owner.lag

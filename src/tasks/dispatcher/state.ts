@@ -149,8 +149,8 @@ export class DispatcherState {
   /** Ids of tasks whose lease was deleted, and whose record has not been reported since. */
   readonly #toRead = new Set<string>()
   /**
-   * Finished runs by task id, kept from the deletion of the lease until the record shows the
-   * outcome.
+   * Runs that are over, by task id. Each is kept from the deletion of its lease until the task's
+   * record shows the outcome.
    */
   readonly #overRuns = new Map<string, Run>()
   #config: QueueConfig = {}
@@ -448,8 +448,9 @@ export class DispatcherState {
     // Delete in batches, so that adding one task does not cost another transaction to delete one.
     if (this.#now < this.#collectAt && !this.#hasMoreToDelete) return []
     this.#collectAt = this.#now + COLLECT_EVERY
-    // Tasks that ended before `old` are deleted regardless of `keep`, and those that ended after
-    // `before` always stay.
+    // Tasks that ended before the time `old` are deleted regardless of `keep`. Tasks that ended
+    // after the time `before` always stay. Tasks that ended after the time `recent` stay in
+    // addition to `keep`, up to a total size of `bytes`.
     const all = { old: this.#now - keepFor, before: this.#now - COLLECT_AFTER, bytes: RECENT_BYTES }
     // A configured `keep` is exact: recent tasks are not kept in addition.
     const recent = keep === null ? this.#now - RECENT : this.#now
@@ -550,10 +551,12 @@ export class DispatcherState {
     const search = this.#mayPlanAhead ? this.speculations.search(this.#now) : null
     const prefetchAt = search !== null && this.#tasks.waiting > 0 ? this.#forecast.nextDue : null
     return {
-      // A recall would also end the speculative run.
+      // A lease with a speculative run is not recalled, because deleting the lease would abort that
+      // run too.
       recalls: leases.filter(({ id }) => !this.speculations.has(id)),
       speculations: search?.found ?? [],
       aborts: this.speculations.takeObsolete(),
+      // The `?? 0` never applies, because `recallAt` is always a number, possibly Infinity.
       nextAt:
         soonest(
           recallAt,

@@ -21,6 +21,7 @@ const PART = 'tabkeeper:part'
 export function packInput(input: unknown): Parcel {
   const parts: Binary[] = []
   const take = (content: Binary): SentFile | undefined =>
+    // A SentFile is a placeholder for a part. It counts from 1, unlike the placeholders in results.
     isBlob(content) || content.byteLength >= SEPARATE_BYTES_MIN ? new SentFile(parts.push(content)) : undefined
   return { text: toPageText('input', input, take), parts }
 }
@@ -54,6 +55,7 @@ export function unpackResults({ text, parts }: Parcel): unknown[] {
     const fields = value as Record<string, unknown>
     if (PART in fields) {
       const part = unused.get(fields[PART])
+      // Each part may be used only once, so a second reference to it also counts as missing.
       if (!unused.delete(fields[PART])) throw new Error('a result with a file that is missing')
       return part
     }

@@ -22,7 +22,9 @@ import { NO_VALUE, type Value } from '../values/value.ts'
 
 export const HEAD_NAME = 'tabkeeper:job'
 
-/** The name of the `failure` of a task that waits for a job in its `after`. */
+/**
+ * The error name that is stored in a task's `failure` while the task waits for a whole job to end.
+ */
 export const JOB_OPEN = 'JobOpen'
 
 export interface JobHead {
@@ -38,7 +40,10 @@ export interface JobHead {
 export const headOf = (record: TaskRecord | null): JobHead | null =>
   record?.name === HEAD_NAME && typeof record.progress === 'object' ? (record.progress as JobHead | null) : null
 
-/** Returns the prefix of the ids of a job's tasks. A later job with the same id gets another. */
+/**
+ * Returns the prefix of the ids of a job's tasks. It includes the head's random nonce, so that a
+ * later job with the same id has a different prefix.
+ */
 export const prefixOf = (job: string, head: TaskRecord): string => `${job}:${head.nonce.slice(0, 8)}:`
 
 /** The parent of the writer nodes. A page holds an ephemeral one while it adds a job's inputs. */
@@ -63,7 +68,10 @@ export function parseRange(id: string): ItemRange | null {
   return prefix === undefined ? null : { job, prefix, first: Number(first), count: Number(count) }
 }
 
-/** Returns the items of a task, or null if it is not part of a job, whatever its id looks like. */
+/**
+ * Returns the items of a task. Returns null if the task is not part of a job, even if its id has
+ * the format of one that is.
+ */
 export function rangeOf(id: string, record: TaskRecord): ItemRange | null {
   // All tasks of jobs require this label, which keeps them from workers of the previous release.
   const range = hasRevisionLabel(record.requires) ? parseRange(id) : null
@@ -86,8 +94,9 @@ export const itemTexts = ({ bytes }: Value): readonly ItemText[] => JSON.parse(f
 
 /**
  * Builds the record of a task for these items, which start at the index `first`. `single` is the
- * job's template for a task with one item. A batch gets one extra retry and one extra crash,
- * because its second attempt only splits it.
+ * job's template for a task with one item. A batch is allowed one extra retry and one extra crash.
+ * After a failed first attempt it needs a second one, which runs no items and only splits the batch
+ * into new tasks.
  */
 export function recordOfItems(single: TaskRecord, first: number, texts: readonly ItemText[]): TaskRecord {
   // The job's random nonce, followed by `first`, which orders the tasks within a transaction.

@@ -69,18 +69,21 @@ export async function startJob<Out>(
     typeof inputs === 'object' && inputs !== null && (Symbol.iterator in inputs || Symbol.asyncIterator in inputs)
   if (!isIterable) throw refuse('inputs', 'must be a list, or another iterable or async iterable')
   if (typeof batches !== 'boolean') throw refuse('batches', 'must be true or false')
+  // A random string for this call. It is the default id of the job, and the nonce of its records.
   const series = nonce(context.random)
   const id = options.id === undefined ? series : checkWord('id', options.id)
   if (id.length > ID_LENGTH_MAX) throw refuse('id', `may have at most ${ID_LENGTH_MAX} characters`)
-  // A task record's field `throttle` is its minimum retention.
+  // `keepFor` is stored in the record's field `throttle`, the minimum time for which a task is
+  // kept.
   const throttle = checkNumber('keepFor', keepFor, 0, 3650 * DAY)
   const shared = toOutgoing('shared', options.shared, valueLimit)
   const given = Object.entries({ priority, retry, maxCrashes, timeout, requires, group }).filter(
     ([, value]) => value !== undefined,
   )
   // `single` is the template record for a task with one input. It depends on the head, which keeps
-  // the head from being deleted. Its internal labels (`needs`) keep it from workers of the previous
-  // release and, if `shared` has files, from workers that cannot fetch files.
+  // the head from being deleted. Its internal labels (`needs`) exclude workers of an older library
+  // version that cannot run jobs. If `shared` has files, they also exclude workers that cannot
+  // fetch files. The suffix of its nonce is later replaced by the index of each task's first input.
   const item = newRecord(name, NO_VALUE, series, { ...Object.fromEntries(given), after: [id] })
   const needs = requireRevisionLabel(shared.files.length > 0 ? requireFilesLabel(item.requires) : item.requires)
   const single = { ...item, nonce: `${series}-0`, throttle, requires: needs }
@@ -109,7 +112,7 @@ export async function startJob<Out>(
         await leave()
       }
     }
-    // This promise becomes `job.added`.
+    // Start adding the inputs. `addsBy` exposes this promise as `job.added`.
     if (isWriter) job.addsBy(add())
     return job
   } catch (error) {
@@ -167,6 +170,7 @@ async function untilFound<Out>(
       (await dataOrNull(client, writerPath(paths.name, id), { watch })) === null,
     signal,
   )
-  // `lasting` is a context that continues in later sessions, unlike `context`.
+  // The job must outlive this session, so it gets `parts.lasting`. That context switches to each
+  // new session, whereas `context` is bound to the current one.
   return StoredJob.find(parts.lasting, paths, id)
 }

@@ -55,6 +55,7 @@ export async function deleteQueue(context: QueueContext, paths: QueuePaths): Pro
       await deleteAll(client, nodes)
     }
     const parts = await childrenOf(client, paths.root)
+    // `fixed` are the nodes of the queue's structure, which are empty by now.
     const fixed = [...buckets, ...parts.map((part) => `${paths.root}/${part}`), paths.root]
     try {
       await untilAnswered(client, () => client.multi(fixed.map((path): Op => ({ op: 'delete', path }))))

@@ -87,9 +87,9 @@ export class FileSubmitter {
     const { task, files, steps } = adding
     const uploads = await eachFile(adding, signal, (file) => file.store())
     const workers = await unlessAborted(this.#workersFor(task.record), signal)
-    // Worker slots in this browser allow a head start. Only files without a second copy count
-    // towards `weight`, the cost of the copy. The copy should go to a browser that has a worker for
-    // the task.
+    // A head start is possible only if workers in this browser have slots (`localSlots`). `weight`
+    // is the cost of the copy, and counts only the files that have no second copy yet. `prefer`
+    // lists the browsers with a worker for the task, which are the best places for the copy.
     const here = workers.filter(({ browser }) => browser !== undefined && browser === this.#context.files?.browser)
     const localSlots = mayStartEarly ? here.reduce((sum, { slots }) => sum + slots, 0) : 0
     const weight = weightOf(uploads.reduce((sum, { ref, holders }) => sum + (holders.length > 1 ? 0 : ref.size), 0))
@@ -111,8 +111,8 @@ export class FileSubmitter {
         steps.finish()
         return task.id
       }
-      // The next copy needs a few round trips to start, so release the permit while the last piece
-      // is being sent.
+      // The next task's copy needs a few round trips to start, so release the permit early, while
+      // the last piece of this large copy is being sent.
       steps.onBytesLeft = (bytes) => {
         if (2 * bytes <= LIMITS.filePieceBytes && weight === LARGE_FILE) turn[Symbol.dispose]()
       }
@@ -130,8 +130,8 @@ export class FileSubmitter {
     await unlessAborted(Promise.all(files.map((file) => file.publish())), signal)
     if (signal?.aborted) throw abortError(signal)
     const refs = uploads.map(({ ref }) => ref)
-    // Choose the file that should decide where the task runs. A file that many tasks share is soon
-    // in every browser, so its current location counts for less.
+    // Choose the `main` file, whose location decides where the task should run: the largest one. A
+    // file that many tasks share is soon in every browser, so its size is divided by their number.
     const cost = (at: number): number => (refs[at]?.size ?? 0) / (files[at]?.users ?? 1)
     const main = [...uploads.keys()].reduce((a, b) => (cost(b) > cost(a) ? b : a))
     const record = {
@@ -144,8 +144,8 @@ export class FileSubmitter {
     // The same transaction registers the task as a user of each file, which keeps it from cleanup.
     const also = refs.map(({ id }) => useOp(id, this.#paths.record(task.id)))
     const id = await submitGuarded(this.#context, this.#paths, { ...task, record, also })
-    // If the task has joined an existing one after all, the periodic file maintenance deletes the
-    // unused files.
+    // Mark the files as used by a task. If the task has joined an existing one after all, nothing
+    // uses them, and the periodic file maintenance deletes them.
     for (const file of files) file.named()
     return id
   }

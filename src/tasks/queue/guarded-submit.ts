@@ -21,7 +21,8 @@ export interface GuardedTask {
   readonly record: TaskRecord
   readonly dedup: DedupRule | null
   /**
-   * If a task with the same id and name exists: true returns that task, false makes `add` reject.
+   * Decides what happens if a task with the same id and handler name exists. If true, this task
+   * joins it. If false, `add` rejects.
    */
   readonly joinsSameId: boolean
   /** The operations that register the task as a user of its files. */
@@ -73,8 +74,10 @@ export async function submitGuarded(
   const { id, record, also = [] } = task
   const checks = record.after.map((dependency): Op => ({ op: 'check', path: paths.record(dependency), version: -1 }))
   for (let repairs = 0, isAgain = false; ; isAgain = true) {
-    // Read the deduplication key, if any. The plan is either a task to join, or version-checked
-    // operations on the key and its earlier task, together with the final record.
+    // Read the deduplication key, if any. The resulting plan either names a task to join, or has
+    // the record to write and the operations that update the key and the task that had it before.
+    // Those operations are version-checked, so they fail if either node has changed since this
+    // read.
     const plan =
       task.dedup === null ? { ops: [], record } : await unlessAborted(planKey(context, paths, task, task.dedup), signal)
     if ('join' in plan) return plan.join
@@ -103,8 +106,9 @@ export async function submitGuarded(
     const { index, code } = failed
     if (index < checks.length && code === 'NoNode') throw noDependency(record.after[index] ?? '')
     if (index > checks.length + plan.ops.length && code === 'NoNode') throw new FilesGone()
-    // Any other NoNode means that a part of the queue is missing, which is recreated. BadVersion or
-    // NodeExists on a later operation means that the key or its task has changed, so plan again.
+    // Any other NoNode means that some of the queue's own znodes are missing, and they are
+    // recreated. BadVersion or NodeExists in `plan.ops` means that the deduplication key or its
+    // task has changed, so plan again.
     if (index === checks.length && code === 'NodeExists') {
       if (found?.name === record.name && task.joinsSameId) return id
       if (node !== null) throw taken(id)

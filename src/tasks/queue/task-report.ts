@@ -101,8 +101,9 @@ interface TaskConditions {
   readonly due: number
   readonly now: number
   /**
-   * If this page is waiting for the task's result, the ids of the tasks that run in this page. One
-   * of their handlers may be the waiter, and occupy the slot that the task needs.
+   * The ids of the tasks that run in this page, if this page is waiting for the reported task's
+   * result; otherwise empty. One of their handlers may be what is waiting, while it occupies the
+   * slot that the reported task needs.
    */
   readonly awaitedBy: readonly string[]
   /** A file of the task's result that no open browser has. */
@@ -175,8 +176,8 @@ function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaited
   const named = workers.filter(({ names }) => names.includes(record.name))
   if (named.length === 0) return `no worker has a handler for ${record.name}`
   // Narrow the workers down: `named` have the handler, `fitting` also have the application's
-  // labels, and `suitable` also have the library's internal labels. Those mark the ability to
-  // decode non-JSON values, to fetch files, and to use the features of this release.
+  // labels, and `suitable` also have the library's internal labels. The internal labels mark the
+  // ability to decode non-JSON values, to fetch files, and to use the features of this release.
   const requires = ownLabels(record.requires)
   const fitting = named.filter(({ names, labels }) =>
     isSuitable({ names: new Set(names), labels }, { name: record.name, requires }),

@@ -71,8 +71,9 @@ export interface RetryPolicy {
 const DAYS_24: number = 24 * 24 * 3600 * 1000
 
 /**
- * Converts the `retry` option to a policy. `retry: 3` allows three more attempts, and `backoff:
- * 5000` is a delay of 5000 ms. Throws BadArguments with the invalid option.
+ * Converts the `retry` option to a policy. A plain number is the number of retries, and a plain
+ * number for `backoff` is the first delay in milliseconds. Throws BadArguments, which names the
+ * invalid option.
  */
 export function checkRetry(given: RetryOptions | number | undefined): RetryPolicy {
   const options: RetryOptions = typeof given === 'number' ? { max: given } : optionsOf(given, RETRY, 'retry')

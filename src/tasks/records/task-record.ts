@@ -65,7 +65,7 @@ export interface TaskRecord {
   readonly delay: number
   /**
    * The number of the current or next lease, from 0. It is part of the lease's name, so no name is
-   * used twice. Applications see `attemptOf` instead.
+   * used twice. Applications see the result of `attemptOf`, which leaves out `unstarted` leases.
    */
   readonly attempt: number
   /**
@@ -105,9 +105,9 @@ export interface TaskRecord {
   /** The deduplication key, or ''. */
   readonly dedup: string
   /**
-   * The node is kept for at least this many milliseconds after its ctime. That lets later tasks
-   * with the same deduplication key find it, and also a page that repeats the write after a lost
-   * reply.
+   * The minimum retention: the node is kept for at least this many milliseconds after its ctime.
+   * Later tasks with the same deduplication key can then find it, and so can a page that repeats
+   * its `add` after a lost reply.
    */
   readonly throttle: number
   /**
@@ -130,13 +130,13 @@ export interface TaskRecord {
    */
   readonly hasInput?: boolean | undefined
   /**
-   * The browsers that had the input's files when the task was added. The last one added the task.
-   * The dispatcher prefers their workers in this order.
+   * The browsers that had the input's files when the task was added. The browser that added the
+   * task is listed last. The dispatcher prefers the workers of these browsers, in this order.
    */
   readonly near?: readonly string[] | undefined
   /**
-   * Milliseconds that it took to copy the input's files to a second browser, or this task's share
-   * of that time.
+   * The milliseconds that it took to copy the input's files to a second browser. If several tasks
+   * share a file, each gets a share of that time.
    */
   readonly copyTime?: number | undefined
   /**
@@ -156,8 +156,9 @@ export const isTerminal = (record: { readonly state: RecordState }): boolean => 
 export const attemptOf = ({ attempt, unstarted = 0 }: TaskRecord): number => attempt - unstarted
 
 /**
- * Encodes the `input` field for the header. JSON input is stored as readable text, because a file
- * that it refers to is kept only while the record contains the file's id.
+ * Encodes the `input` field for the header. JSON input is stored as plain text rather than base64,
+ * because the cleanup of files searches the record for a file's id, and deletes the file if the id
+ * is missing.
  */
 const inputAsJson = ({ kind, bytes }: Value): object => ({
   kind,
@@ -174,8 +175,8 @@ function readInput(fields: Fields): Value {
  */
 export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
   const { value, after, log } = record
-  // If the input or the checkpoint is not plain JSON, require a label that only workers which can
-  // decode it have.
+  // If the input or the checkpoint is not plain JSON, require a label that marks the workers that
+  // can decode it.
   const isInputBeyond = record.state !== 'done' && isBeyondJson(value)
   const requires = requireValuesLabel(record.requires, isInputBeyond || storedText(record.checkpoint) !== null)
   // Fields are listed one by one, because object spread is much slower. Fields are omitted if every

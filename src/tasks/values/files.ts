@@ -27,7 +27,10 @@ export const storeFor = (context: QueueContext, [first]: readonly UnstoredFile[]
  * and reports their progress as one transfer.
  */
 export class FileSteps {
-  /** Called with the remaining bytes at each progress. The copy counts as the second half. */
+  /**
+   * Called with the remaining bytes whenever there is progress. Storing the files and copying them
+   * each count as half of their size.
+   */
   onBytesLeft: (bytes: number) => void = () => undefined
   readonly #files: readonly UnstoredFile[]
   readonly #progressOf: ReturnType<typeof totalProgress>

@@ -1,7 +1,10 @@
 import type { Clock } from '../../client/clock.ts'
 import type { WorkerPace } from '../records/worker-record.ts'
 
-/** The pace is published again once it has changed by this factor plus CHANGE_MIN milliseconds. */
+/**
+ * The pace is published again once its old and new values differ by more than this factor plus
+ * CHANGE_MIN milliseconds.
+ */
 const CHANGE_FACTOR = 1.25
 const CHANGE_MIN = 2
 /** The least time between two publications, in milliseconds. */

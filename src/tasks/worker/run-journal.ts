@@ -25,6 +25,7 @@ export class RunJournal {
   #checkpoint: unknown
   #log: readonly string[]
   #hasUnwritten = false
+  /** Cancels the scheduled write. Null if none is scheduled. */
   #timer: (() => void) | null = null
   #wroteAt: number
   #writing: Promise<void> = Promise.resolve()
@@ -57,6 +58,7 @@ export class RunJournal {
   }
 
   log(line: string): void {
+    // Keep the last LOG_LINES lines, each cut to LOG_LINE characters.
     this.#log = [...this.#log, textOf(line).slice(0, LOG_LINE).toWellFormed()].slice(-LOG_LINES)
     this.#writeSoon()
   }

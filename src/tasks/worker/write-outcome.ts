@@ -52,7 +52,11 @@ interface EndedRun {
   readonly version: number
   /** The handler's latest progress, checkpoint and log, which are written with the outcome. */
   readonly journal: RunJournal
-  /** Returns the outcome to write if the result is refused, or null to write nothing. */
+  /**
+   * Returns the outcome to write if the result is refused. Returns null for a speculative
+   * (duplicate) run, which must not fail the task: `writeOutcome` then writes nothing, and returns
+   * `lease lost`.
+   */
   readonly failure: (error: unknown) => Outcome | null
   readonly commit: (ops: readonly Op[]) => Promise<void>
   /** True if the run was interrupted because the worker closes, or its page is hidden or frozen. */
@@ -95,9 +99,10 @@ export async function writeOutcome(
       refused = failedOp(error)
       if (refused === null || !hasChanged(refused)) {
         if (sessionIsOver(error)) throw error
-        // The result or one of the handler's operations was refused, which fails the attempt. But
-        // if a result file's *reservation* (the ephemeral znode that protects it until now) has
-        // expired, the task is not at fault and is given back. `also` starts at operation 2.
+        // The result or one of the handler's operations was refused, which normally fails the
+        // attempt. The first case is the exception: NoNode below FILES means that a result file's
+        // *reservation* (the ephemeral znode that protects it from cleanup) has expired. The task
+        // is not at fault then, and is given back. `also` starts at operation 2 of the transaction.
         if (outcome.also[(refused?.index ?? 0) - 2]?.path.startsWith(`${FILES}/`) && refused?.code === 'NoNode') {
           if (run.failure(error) === null) return 'lease lost'
           outcome = GIVEN_BACK
@@ -120,7 +125,7 @@ export async function writeOutcome(
     // The lease is gone. Either another transaction deleted it, or this run's own did and the reply
     // was lost. In both cases nothing is left to write.
     if (refused?.index === 0) return 'lease lost'
-    // The record may have changed, so read it again before the next try.
+    // The record may have changed, so read its current content (`now`) before the next try.
     const task = await readNode(client, paths.record(lease.id))
     const now = readRecord(task?.data ?? null)
     if (task === null || now === null || isTerminal(now)) return 'task ended'
