@@ -13,11 +13,11 @@ export const frameBytesMax = 16 * 1024
 
 /**
  * One reassembled message from a peer, or one response to a client. A batch of proposals always
- * fits: it is closed at `batchBytesMax`, and exceeds that only by a part of its last txn.
+ * fits, because it exceeds `batchBytesMax` by less than one transaction.
  */
 export const messageBytesMax = 8 * 1024 * 1024
 
-/** A batch of proposals is closed once it has this size. */
+/** No further proposal is added to a batch that has reached this size. */
 export const batchBytesMax = 2 * 1024 * 1024
 
 /**
@@ -43,8 +43,9 @@ export const proposalsInFlightMax = 4096
 export const proposalsInFlightBytesMax = 16 * 1024 * 1024
 
 /**
- * The total size of the proposals in flight while a signaling server votes (as the *witness*). That
- * server must store all of them before it can give up its vote, even beyond its quota.
+ * The total size of the proposals in flight while a signaling server acts as a voter (the
+ * *witness*). The limit is low because that server must store all of them, even beyond its quota,
+ * before its vote can move elsewhere.
  */
 export const witnessInFlightBytesMax = 2 * 1024 * 1024
 
@@ -56,20 +57,21 @@ export const witnessInFlightBytesMax = 2 * 1024 * 1024
 export const historyEntriesMax = 20_000
 
 /**
- * The size of the log entries in memory. A DIFF consists of them, and must fit a link's queue.
+ * The total size of the log entries in memory. A DIFF is made of these entries, so they must fit
+ * into a link's send queue.
  */
 export const historyBytesMax = 32 * 1024 * 1024
 
 /**
- * The observers that may follow one leader directly. The leader accepts more if they insist (see
- * `FollowerInfo` in zab/messages.ts), for example because no other replica has capacity. If it has
- * no followers, it accepts all.
+ * The observers that may follow one leader directly. The leader exceeds this limit for an observer
+ * that sets `insists` (see `FollowerInfo` in zab/messages.ts), for example because no other replica
+ * has room for it. A leader without followers accepts all observers.
  */
 export const observersMax = 8
 
 /**
- * Observers that may follow one relay: a learner that serves others (see zab/relay.ts). It sends
- * each write to all of them.
+ * The observers that may follow one *relay*: a learner that forwards each of the leader's writes to
+ * them (see zab/relay.ts).
  */
 export const relayedMax = 32
 
@@ -99,7 +101,8 @@ export const pathLengthMax = 64 * 1024
 export const filePieceBytes = 512 * 1024
 
 /**
- * A file that a task carries. The list of its digests, one for each piece, takes up to 64 KiB.
+ * The size of one file in a task's input or result. At this size, the list of the digests of its
+ * pieces takes 64 KiB.
  */
 export const fileBytesMax = 1024 ** 3
 
@@ -107,8 +110,8 @@ export const fileBytesMax = 1024 ** 3
 export const fileRequestsMax = 32
 
 /**
- * The total size of the identities that one connection has authenticated. Each of its writes
- * carries them.
+ * The total size of the identities (ZooKeeper's `Id`: a scheme and an id) that one connection has
+ * authenticated as. Each write of the connection is sent to the leader together with them.
  */
 export const identitiesBytesMax = 4096
 
@@ -120,14 +123,15 @@ export const identitiesBytesMax = 4096
 export const watchesBytesMax = 256 * 1024 * 1024
 
 /**
- * The replies that are cached for one session, to answer retried writes (see tree/replies.ts). A
- * client keeps its outstanding replies below this size, unless a single reply is larger.
+ * The total size of the replies that are cached for one session, to answer retried writes (see
+ * tree/replies.ts). A client keeps the replies that it has not yet confirmed below this size,
+ * unless a single reply is larger.
  */
 export const repliesBytesMax = 512 * 1024
 
 /**
- * Changes that a replica remembers. When a client connects again, the replica reports those that
- * its watches have missed.
+ * The number of recent znode changes that a replica remembers. When a client reconnects, the
+ * replica uses them to send the watch events that the client has missed.
  */
 export const changesKeptMax = 40_000
 

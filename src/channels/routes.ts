@@ -10,17 +10,18 @@ interface Known {
 }
 
 /**
- * The next hops of a broadcast. The value is true if a visible page behind that hop has the channel
- * open.
+ * The neighbours to which a broadcast is forwarded. A neighbour's value is true if at least one of
+ * the pages that get the broadcast through it is visible.
  */
 type Onward = ReadonlyMap<NodeId, boolean>
 
 const NONE: readonly NodeId[] = []
 
 /**
- * The link-state database of the channel protocol, whose nodes are pages and replicas. Each node
- * announces its links, so all nodes know the same graph, and compute the same shortest-path tree
- * for each sender. A message therefore crosses each link once, and routing needs no leader.
+ * The link-state database of the channel protocol, which carries messages between pages. The nodes
+ * of the graph are pages and replicas. Each node announces its links, so all nodes know the same
+ * graph, and compute the same shortest-path tree for each sender. A message therefore crosses each
+ * link at most once, and routing needs no leader.
  */
 export class Routes {
   readonly #self: NodeId

@@ -21,9 +21,9 @@ type ToOne = Pick<Routed, 'kind' | 'number'> & Partial<Pick<Routed, 'part' | 'co
  * The sending half of a page's channel protocol. It splits messages into numbered parts, applies
  * backpressure, and rate-limits shared values (presence state, such as a cursor).
  *
- * A *stream* is one channel that one page has open: `own` is this page's, and `other` or `to`
- * another page's. Broadcasts have one sequence (`own.last`), and the direct messages to each page
- * have their own (`to.sent`).
+ * A *stream* is one channel that one page has open. `own` is this page's stream, and `other` or
+ * `to` is another page's. Broadcasts share one sequence number (`own.last`). Direct messages have a
+ * separate one for each receiver (`to.sent`).
  */
 export class Sender {
   readonly #router: Router
@@ -49,8 +49,9 @@ export class Sender {
   }
 
   /**
-   * Returns when the next shared value may be sent. The interval grows on a busy machine, and with
-   * the number of pages, so that no page receives more than 1000 values a second.
+   * Returns when the next shared value may be sent. The interval grows on a busy machine. It is
+   * also at least one millisecond for each other page in the channel, so that no page receives more
+   * than 1000 values a second from all senders together.
    */
   #shareAt({ sharedAt, others, late }: LocalStream): number {
     const busy = Math.min(SHARE_EVERY + (late - LATE_USUAL) * SLOWER_BY, SHARE_EVERY_BUSY)
@@ -100,8 +101,8 @@ export class Sender {
   }
 
   /**
-   * Sends the last sequence numbers, so that receivers can detect the loss of the final message,
-   * which leaves no gap.
+   * Sends the latest sequence numbers. A receiver normally detects a loss by a gap in the numbers,
+   * but the loss of the last message leaves no gap.
    */
   check(own: LocalStream): void {
     own.checkAt = Number.POSITIVE_INFINITY
@@ -129,7 +130,10 @@ export class Sender {
     this.#router.push(this.#replica, this.#router.self, bytes)
   }
 
-  /** Queues a broadcast as it is, unless no other page is in the channel. */
+  /**
+   * Queues a broadcast with the number that the caller has chosen. Does nothing if no other page is
+   * in the channel.
+   */
   #toAll(own: LocalStream, message: Pick<Routed, 'kind' | 'number' | 'part' | 'content'>): void {
     if (own.others.size === 0) return
     const bytes = this.#encode({ ...message, to: 0, stream: own.id, target: 0 })
@@ -145,7 +149,8 @@ export class Sender {
    * `to.taken` counts the bytes that the receiver has acknowledged.
    */
   #maySend(to: RemoteStream | null): boolean {
-    // A message for a page that is gone must not block the messages behind it.
+    // Ignore the window of a page that has left (`isListed` is false), so that a message for it
+    // does not block the messages behind it.
     const isTaken = to === null || !to.isListed || (to.sent.bytes - to.taken) >>> 0 < WINDOW_BYTES
     return isTaken && this.#router.hasRoom(this.#replica, this.#router.self)
   }

@@ -41,8 +41,8 @@ function pathFlaw(path: string): string | null {
 }
 
 /**
- * ZooKeeper refuses control characters, surrogates, private use, and the specials at the end of the
- * basic plane.
+ * True for a UTF-16 unit that ZooKeeper forbids in paths: control characters, surrogates, the
+ * private use area, and U+FFF0 to U+FFFF.
  */
 const isForbidden = (unit: number): boolean =>
   unit < 0x20 || (unit > 0x7e && unit < 0xa0) || (unit > 0xd7ff && unit < 0xf900) || unit > 0xffef
@@ -84,8 +84,9 @@ export function checkTtl(ttl: unknown, mode: CreateMode, argument = 'ttl'): numb
 }
 
 /**
- * Throws BadArguments unless the options are an object. ZooKeeper's own clients take a version or a
- * mode in that position, which would otherwise be ignored silently.
+ * Throws BadArguments unless the options are an object. In ZooKeeper's own clients, the argument in
+ * that position is a version or a mode. If a caller passed one here, it would otherwise be ignored
+ * silently.
  */
 export function checkObject<T extends object>(value: T, argument: string): T {
   if (typeof value !== 'object' || value === null) throw refuse(argument, 'must be an object')
@@ -111,7 +112,8 @@ export const isAmount = (value: unknown, min = 0, max: number = Number.POSITIVE_
   Number(value) <= max
 
 /**
- * Checks a number that has a default; undefined and null mean the default. Throws BadArguments.
+ * Throws BadArguments unless an optional number is within the bounds. Undefined and null are
+ * accepted, and stand for the option's default.
  */
 export function checkAmount(value: unknown, argument: string, min = 0, max: number = Number.POSITIVE_INFINITY): void {
   if (value === undefined || value === null || isAmount(value, min, max)) return

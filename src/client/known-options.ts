@@ -10,16 +10,16 @@ export type WrongNames<T> = { readonly [K in keyof T]-?: string }
 /** The unknown keys that were already reported, for each table of options. */
 const warned = new WeakMap<object, Set<string>>()
 /**
- * How many unknown keys are reported for each table. A program may pass a larger object as options,
- * with any number of them.
+ * The most unknown keys that are reported for each table. A program may pass an object with many
+ * unrelated properties as options.
  */
 const WARNINGS_MAX = 20
 
 /**
  * Checks the options of a public call, and returns them. Throws BadArguments unless they are an
  * object. An unknown key causes one console warning, which suggests the option that was probably
- * meant. It is not an error, because that would break programs that pass larger objects. `path`
- * names the object if it is nested in other options.
+ * meant. It is not an error, because programs may pass objects that also have unrelated properties.
+ * `path` names the object if it is nested in other options.
  */
 export function checkOptions<T extends object>(options: T, known: WrongNames<T>, path = ''): T {
   checkObject(options, path || 'options')
@@ -61,8 +61,9 @@ export function warnOnce(message: string): void {
 }
 
 /**
- * Warns about a name that has surrounding whitespace or is not Unicode-normalized, and so looks
- * like a different name. Names are stored, so the library cannot normalize them itself.
+ * Warns about a name that has surrounding whitespace or is not Unicode-normalized. It looks the
+ * same as the trimmed and normalized name, but counts as a different one. The library cannot
+ * normalize names itself, because data may already be stored under them.
  */
 export function warnOfLookalike(argument: string, name: string): void {
   if (name.trim().normalize() !== name)

@@ -25,8 +25,8 @@ export class Requests {
   }
 
   /**
-   * Sends the request, and resolves with the result of `terms.read` for its reply. Throws like
-   * `prepare`.
+   * Sends the request, and resolves with its reply as converted by `terms.read`. Throws the same
+   * errors as `prepare`.
    */
   ask<K extends ResponseKind, T>(request: Request & { readonly kind: K }, terms: AskTerms<K, T>): Promise<T> {
     const call = this.prepare(request, terms)
@@ -35,8 +35,8 @@ export class Requests {
   }
 
   /**
-   * Creates the call without sending it. The connection later writes the xid into the packet.
-   * Throws BadArguments for an invalid `signal`, and TooLarge.
+   * Creates the call without sending it. The packet's xid is 0 until the connection fills it in.
+   * Throws BadArguments for an invalid `signal`, and TooLarge if the packet exceeds the size limit.
    */
   prepare<K extends ResponseKind, T>(request: Request & { readonly kind: K }, terms: AskTerms<K, T>): Call<K, T> {
     const { path, signal, settled } = terms

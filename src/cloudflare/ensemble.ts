@@ -12,11 +12,14 @@ import { ATTACHMENT_HEADER, dismiss } from './worker.ts'
 const CLOSING = 2
 const DAY = 24 * 3_600_000
 /**
- * The sweep interval without `keepDays`. Only the records of ensembles expire then, which is not
- * urgent.
+ * The days between two sweeps for expired data if `keepDays` is not set. Logs never expire then.
+ * Only the marks that record which ensembles exist do, and deleting those is not urgent.
  */
 const SWEEP_DAYS = 30
-/** The runtime answers this without waking the object, and without charge. */
+/**
+ * A page's keepalive message. Cloudflare's runtime answers it without waking the object, and
+ * without charge.
+ */
 const PING = '{"type":"ping","links":true}'
 
 /**
@@ -46,8 +49,9 @@ export class Ensemble {
     const notice = (message: string): void => console.warn(message)
     this.#store.onfailure = (error) => notice(error === null ? 'The store works again.' : `StorageFailed: ${error}`)
     const founding = { ...GRANT_TERMS, topicsMax: limits.foundingTopicsMax }
-    // `founding` governs which page may create an ensemble. `isComplete` means that the store knows
-    // all existing ensembles, so pages need not wait after a start.
+    // `founding` has the limits for deciding which page may create an ensemble. `isComplete` means
+    // that the store knows all existing ensembles. So after a restart, the hub need not wait for
+    // members to report their ensembles before it lets a page create one.
     this.#hub = new Hub({ limits, founding, isComplete: true, keepsLogs: true, notice })
     void this.#state.blockConcurrencyWhile(() => this.#wake())
   }
@@ -58,8 +62,8 @@ export class Ensemble {
       const deleted = await this.#hub.delete(() => true)
       return Response.json(deleted.length)
     }
-    // The Worker attaches a client's address and authorization. Without them, this is a health
-    // check.
+    // The Worker passes a client's address and authorization in this header. A request without it
+    // is a health check.
     const attached = request.headers.get(ATTACHMENT_HEADER)
     if (attached === null) {
       await this.#store.check()
@@ -100,7 +104,7 @@ export class Ensemble {
   /** @internal */
   async alarm(): Promise<void> {
     this.#hasAlarm = false
-    // Delete the expired records of which ensembles exist, and then the expired logs.
+    // Delete the expired marks, which record that an ensemble exists, and then the expired logs.
     await this.#hub.bootstrap.sweep(0)
     await this.#hub.maintain()
     if ((await firstKey(this.#store, ALL_KEYS)) === null) await this.#store.purge()

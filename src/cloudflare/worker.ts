@@ -43,7 +43,9 @@ export interface SignalWorker<Env = WorkerEnvironment> {
  * The header in which the Worker passes a client's address and authorization to the Durable Object.
  */
 export const ATTACHMENT_HEADER = 'x-tabkeeper-attachment'
-/** The rate limits of all addresses are reset when this many addresses are tracked. */
+/**
+ * The most addresses whose connection rate is tracked. At this number, all of them are forgotten.
+ */
 const ADDRESSES_MAX = 10_000
 
 /**
@@ -98,7 +100,8 @@ export function signalWorker<Env extends WorkerEnvironment = WorkerEnvironment>(
 }
 
 /**
- * Deletes the stored logs of all ensembles with this name, and resolves with their number.
+ * Deletes the stored logs of all ensembles with this name, and resolves with the number of deleted
+ * logs.
  *
  * @throws `KeeperError` with the code `BadArguments` if `name` is not a string.
  */

@@ -28,7 +28,9 @@ export type Message =
   | { readonly kind: 'ask'; readonly tag: number; readonly ask: Request }
   | { readonly kind: 'answer'; readonly tag: number; readonly bytes: Uint8Array<ArrayBuffer> }
   | { readonly kind: 'refusal'; readonly tag: number; readonly why: FileRefusal }
-  /** Sent during a `keep`, after each piece and every second. `bytes` are stored so far. */
+  /**
+   * Sent during a `keep`, after each piece and every second. `bytes` counts what is stored so far.
+   */
   | { readonly kind: 'progress'; readonly tag: number; readonly bytes: number }
 
 /**
@@ -49,7 +51,8 @@ const CODES = ['StorageFailed', 'NoNode', 'QuotaExceeded'] as const
 const TEXT_MAX = 1000
 
 export function encodeMessage(sent: Message): Uint8Array<ArrayBuffer> {
-  // The exact length, so that the writer need not copy a piece into a larger buffer.
+  // For an answer, allocate the exact length, so that the buffer never has to grow. Growing would
+  // copy the piece.
   const length = sent.kind === 'answer' ? sent.bytes.length + 9 : 128
   const writer = new Writer(length).byte(MESSAGES.indexOf(sent.kind)).int(sent.tag)
   if (sent.kind === 'answer') return writer.buffer(sent.bytes).finish()

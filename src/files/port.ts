@@ -5,20 +5,24 @@ import type { FileHost, KeptFile } from './host.ts'
 import { decodeRecord, isFileId } from './records.ts'
 
 /*
- * RPC over a MessagePort, by which a page calls the `FileHost` in its worker. Content is sent as a
- * Blob, which copies no bytes.
+ * RPC over a MessagePort, by which a page calls the `FileHost` in its worker. The FileHost stores
+ * and fetches the files of tasks. A file's content is posted as a Blob, so its bytes are not
+ * copied.
  */
 
 /**
- * The calls. A thin client (a page without a replica) may send them to a replica of another
- * release. The previous release knows only `open`, `drop`, and `keep` without `id`, and answers any
- * other call with StorageFailed.
+ * The calls from the page to the worker:
  *
- * - `keep` stores a file in the worker's browser under `id`. Without `id`, the worker chooses one,
- *   and also copies the file, for the task at the path `owner`.
- * - `copy` copies a file to a second browser.
+ * - `keep` stores a file in the worker's browser under `id`. `isFirst` marks the ensemble's first
+ *   file.
+ * - `copy` copies a file to a second browser, if possible to one of those in `prefer`.
  * - `open` returns a file, and fetches it if necessary. `has` checks whether it is stored.
- * - `drop` deletes a new file, unless a task refers to it.
+ * - `drop` deletes a newly stored file, unless a task refers to it.
+ *
+ * A thin client (a page without a replica) calls the worker of another page, which may run a
+ * different release. The previous release knows only `open`, `drop` and an older form of `keep`,
+ * and answers other calls with StorageFailed. The older `keep` has no `id`: the worker chooses one,
+ * and also copies the file. Its `owner` is the path of the task that the file belongs to.
  */
 type Call =
   | {
@@ -109,9 +113,9 @@ export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperEr
       const { isFirst = false } = options
       const kept = await ask<StoredRef | KeptFile>({ kind: 'keep', content, owner: '/', id, isFirst }, options)
       if ('holders' in kept) return kept
-      // The previous release has ignored `id`, and returned znode operations for `owner`. These are
-      // not committed. The last one has the file's metadata, with its holders: the browsers that
-      // store it.
+      // The worker runs the previous release. It has ignored `id`, and returned znode operations
+      // that would attach the file to `owner`. They are never committed. Only the last one is read,
+      // because its data lists the holders: the browsers that store the file.
       const { data } = kept.ops.at(-1) as { readonly data: Uint8Array }
       return { ref: kept.ref, holders: decodeRecord(data)?.holders ?? [] }
     },
@@ -157,7 +161,7 @@ async function carryOut(host: FileHost, call: Call, options: OpenOptions): Promi
   switch (call.kind) {
     case 'keep':
       if (call.id === undefined) return host.keep(call.content, call.owner, options)
-      // The id becomes the name of a file on the disk.
+      // Validate the id, because it becomes the name of a file on the disk.
       if (!isFileId(call.id)) throw new KeeperError('BadArguments', 'Invalid file id.')
       return host.store(call.content, call.id, { ...options, isFirst: call.isFirst === true })
     case 'copy':

@@ -44,7 +44,10 @@ interface FilesLink {
   readonly about: { readonly browser: string }
 }
 
-/** What differs between a browser and a gateway: the store, a lock, and whether it is always on. */
+/**
+ * What differs between a browser and a gateway (a replica in Node): the file store, its lock
+ * (`exclusive`), and whether the host is always on (`lasting`).
+ */
 interface FilesPlatform extends Pick<HostParts, 'store' | 'exclusive' | 'lasting'> {
   readonly clock: Clock
   readonly random: Random
@@ -111,7 +114,8 @@ export class ReplicaFiles {
 
   /**
    * Polls until the ensemble has its first file, and then starts maintenance: the loop that removes
-   * unused files and replaces lost copies. So an ensemble without files needs no session for it.
+   * unused files and replaces lost copies. Maintenance needs a session and polling does not, so an
+   * ensemble without files is spared that session.
    */
   async #await(clock: Clock, replica: Replica): Promise<void> {
     const { signal } = this.#over

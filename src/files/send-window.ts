@@ -2,8 +2,9 @@
 const LEAST = 64 * 1024
 const MOST = 2 * 1024 * 1024
 /**
- * The target queueing delay is half of the round-trip time, within these bounds in milliseconds.
- * Heartbeats and writes suffer the same delay, and a longer queue overflows in many routers.
+ * The bounds of the target queueing delay, in milliseconds. Within them, the target is half of the
+ * round-trip time. The target is kept low, because heartbeats and writes wait in the same network
+ * queues, and because many routers drop packets from a longer queue.
  */
 const TARGET_MIN = 3
 const TARGET_MAX = 40
@@ -19,18 +20,20 @@ export interface DelaySample {
 }
 
 /**
- * A delay-based congestion window: how many bytes may be in flight. SCTP's own window reacts only
- * to loss, from which it takes seconds to recover, so this one backs off before a queue overflows.
- * Once per round trip, it is set to what the path delivers in one round trip plus the target delay.
- * Pure: the caller supplies the times.
+ * A delay-based congestion window: how many bytes may be in flight. WebRTC's transport, SCTP, slows
+ * down only after packet loss, and then takes seconds to recover. This window shrinks as soon as
+ * the delay grows, before packets are lost.
+ *
+ * Once per round trip, the window is set to the bytes that the network delivers within one round
+ * trip plus the target delay. The class reads no clock: the caller supplies the times.
  */
 export class SendWindow {
   #bytes = LEAST
   #roundEndsAt = Number.NEGATIVE_INFINITY
   /**
-   * The best samples of this round: the smallest delay, and the window size that matches the
-   * highest rate. A busy thread or one slow receiver can only make samples worse, so the best ones
-   * describe the path.
+   * The best measurements of this round. `#delay` is the smallest queueing delay. `#fitting` is the
+   * largest window size that a sample has suggested. A busy thread or one slow receiver can only
+   * make samples worse, so the best ones describe the network.
    */
   #delay = Number.POSITIVE_INFINITY
   #fitting = 0
@@ -44,8 +47,8 @@ export class SendWindow {
   }
 
   /**
-   * Halves the window, so that the queue drains and a new link can measure its base round trip. It
-   * is not adjusted again before the time `until`.
+   * Halves the window, so that the network's queues drain and a new link can measure its minimum
+   * round-trip time. The window is not adjusted again before the time `until`.
    */
   drain(until: number): void {
     this.#bytes = Math.max(LEAST, this.#bytes / 2)

@@ -6,8 +6,8 @@ import { release } from './pieces.ts'
 import { SendWindow } from './send-window.ts'
 
 /**
- * A receiver does not acknowledge fewer bytes than this, so such a remainder is not counted as in
- * flight.
+ * A receiver acknowledges only once per this many bytes. A smaller remainder may stay
+ * unacknowledged, so it does not count as in flight.
  */
 const UNACKNOWLEDGED = 32 * 1024
 /**
@@ -19,14 +19,18 @@ const STALLED_AFTER = 1000
  * How often the uplink checks for stalled links while the shared window is full, in milliseconds.
  */
 const LOOK_EVERY = 100
-/** Frames may be sent this many milliseconds ahead of the pacing, because timers are inexact. */
+/**
+ * Frames may be sent this many milliseconds before the pacing allows them, because timers are
+ * inexact.
+ */
 const BURST = 5
 /** Messages up to this size in bytes, such as requests and progress, bypass the shared window. */
 const SMALL = 1024
 /**
- * A link with a round trip below LOCAL milliseconds is local, and a transfer on it is CPU-bound.
- * While the ensemble is applying writes, such a link pauses for PAUSE_SHARE times a frame's round
- * trip, up to PAUSE_MAX milliseconds.
+ * A link with a round trip below LOCAL milliseconds is local. A transfer on it is limited by the
+ * CPU, and would slow down the ensemble's writes. So while the ensemble is applying writes, the
+ * link pauses after an acknowledgement. The pause is PAUSE_SHARE times the measured round trip, and
+ * at most PAUSE_MAX milliseconds.
  */
 const LOCAL = 10
 const PAUSE_SHARE = 3
@@ -117,7 +121,8 @@ export class FrameSender {
   /** The end of this link's pause, which leaves the CPU to the ensemble's writes. */
   pausedUntil = Number.NEGATIVE_INFINITY
   /**
-   * While false, sent frames must not be freed: a connecting channel buffers them without a copy.
+   * False while the channel is connecting. Sent frames must not be freed then, because the channel
+   * buffers them without a copy.
    */
   isConnected = false
   readonly #channel: ByteChannel
@@ -128,8 +133,9 @@ export class FrameSender {
   readonly #window = new SendWindow()
   readonly #unacknowledged: SentFrame[] = []
   /**
-   * Large messages that wait until `#out` is empty, the shortest first. A message cannot interrupt
-   * another, so requests and small files would otherwise wait behind several pieces.
+   * Large messages, sorted with the shortest first. They move to `#out` one at a time, when it is
+   * empty. `#out` is strictly first-in, first-out, so requests and small files would otherwise wait
+   * there behind several pieces.
    */
   readonly #answers: Uint8Array[] = []
   /** The answer that is being cut into frames. */
@@ -150,7 +156,7 @@ export class FrameSender {
     return this.#answers.reduce((sum, { length }) => sum + length, this.#out.bytes)
   }
 
-  /** True if only small messages, such as requests and progress, are next. */
+  /** True if all that is left in `#out` is small, such as a request or a progress message. */
   get isUrgent(): boolean {
     return this.#out.bytes > 0 && this.#out.bytes <= SMALL
   }
@@ -203,11 +209,12 @@ export class FrameSender {
   }
 
   /**
-   * Handles an acknowledgement. The last frame that it covers triggered it, so only that frame's
-   * round trip is sampled.
+   * Handles an acknowledgement, which may cover several frames. Only the round trip of the last of
+   * them is measured, because that frame's arrival triggered the acknowledgement.
    */
   acknowledged(): void {
-    // The number of bytes that the peer has acknowledged. The channel buffers all others.
+    // The number of bytes that the peer has acknowledged. `bufferedBytes` counts all sent bytes
+    // that are still unacknowledged.
     const taken = this.#sent - this.#channel.bufferedBytes
     const count = this.#unacknowledged.findLastIndex(({ end }) => end <= taken) + 1
     const frame = this.#unacknowledged.splice(0, count).at(-1)
@@ -220,8 +227,9 @@ export class FrameSender {
     const { clock, window, isWriting } = this.#uplink
     const now = clock.now()
     const took = now - at
-    // The minimum window causes almost no queueing, so a longer round trip then suggests that the
-    // path itself has become slower. Let the base rise slowly in that case.
+    // `base` is the minimum round trip so far. If both windows are at their minimum, there is
+    // almost no queueing, so a longer round trip suggests that the network itself has become
+    // slower. Let `base` rise slowly in that case.
     const base = Math.min(took, (this.base ?? took) * (this.#window.isLeast && window.isLeast ? 1.02 : 1))
     const isFirst = this.base === null
     this.base = base

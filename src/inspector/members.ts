@@ -75,7 +75,10 @@ export class MembersView implements View {
   /** The line that shows the error of the last read. */
   readonly #complaint = new Complaint()
   readonly #rows: Rows<Member>
-  /** The polling loop. `turn` switches it on or off, and `refresh` makes it read now. */
+  /**
+   * The polling loop. This view's `turn` switches it on or off, and `refresh` makes it poll
+   * immediately.
+   */
   readonly #repeat = new Repeat(() => this.#complaint.during(() => this.#read()))
   #shown = PAGE
 

@@ -54,8 +54,8 @@ export const readMultiOps = (reader: Reader): readonly MultiOp[] => readOps(read
 export const readMultiReadOps = (reader: Reader): readonly MultiReadOp[] => readOps(reader, READS)
 
 /**
- * One result of a `multi` or `multiRead`. Those of a failed `multi` are all `error`, with 0 for the
- * operations before the one that failed.
+ * One result of a `multi` or `multiRead`. If a `multi` fails, all of its results have the kind
+ * `error`. Their `err` is 0 for the operations before the one that failed.
  */
 export type MultiResult =
   | { readonly kind: 'create'; readonly path: string }

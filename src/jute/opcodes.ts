@@ -41,8 +41,8 @@ export const OPCODES = {
 } as const
 
 /**
- * Xids that have a meaning of their own, so that no ordinary request uses them (ClientCnxn).
- * `acknowledge` is not ZooKeeper's.
+ * The reserved xids, which no ordinary request uses (ZooKeeper: ClientCnxn). `acknowledge` is
+ * Tabkeeper's extension.
  */
 export const XIDS = { watchEvent: -1, ping: -2, auth: -4, setWatches: -8, acknowledge: -16 } as const
 

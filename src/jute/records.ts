@@ -19,7 +19,8 @@ export const statCodec: Codec<Stat> = {
     writer.int(stat.dataLength).int(stat.numChildren).long(stat.pzxid)
   },
   read: (reader) =>
-    // `ephemeralOwner` is a BigInt, which JSON.stringify refuses otherwise.
+    // `jsonable` adds a `toJSON` method. Without it, JSON.stringify would throw on
+    // `ephemeralOwner`, which is a BigInt.
     jsonable({
       czxid: reader.long() as Zxid,
       mzxid: reader.long() as Zxid,

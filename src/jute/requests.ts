@@ -10,7 +10,7 @@ interface Create {
   readonly path: string
   readonly data: Uint8Array | null
   readonly acl: readonly AclRecord[]
-  /** One of CREATE_FLAGS, or any other number. */
+  /** One of CREATE_FLAGS. The decoder does not validate it, so it may be any number. */
   readonly flags: number
 }
 interface PathOnly {
@@ -23,7 +23,7 @@ interface Versioned extends PathOnly {
   readonly version: number
 }
 interface TypedPath extends PathOnly {
-  /** One of WATCHER_TYPES, or any other number. */
+  /** One of WATCHER_TYPES. The decoder does not validate it, so it may be any number. */
   readonly type: number
 }
 interface SetData extends Versioned {
@@ -42,7 +42,7 @@ export interface MultiRecords {
   readonly create: Create
   readonly create2: Create
   readonly createContainer: Create
-  /** `ttl` in milliseconds, perhaps out of range. */
+  /** `ttl` is in milliseconds. The decoder does not check its range. */
   readonly createTTL: Create & { readonly ttl: number }
   readonly delete: Versioned
   readonly setData: SetData
@@ -81,7 +81,7 @@ export interface SimpleRecords extends MultiRecords, MultiReadRecords {
   readonly sasl: { readonly token: Uint8Array | null }
   readonly getEphemerals: { readonly prefixPath: string }
   readonly getAllChildrenNumber: PathOnly
-  /** `mode`: one of ADD_WATCH_MODES, or any other number. */
+  /** `mode` is one of ADD_WATCH_MODES. The decoder does not validate it. */
   readonly addWatch: PathOnly & { readonly mode: number }
   readonly whoAmI: Bare
   readonly closeSession: Bare
@@ -92,7 +92,8 @@ export interface SimpleRecords extends MultiRecords, MultiReadRecords {
   readonly acknowledge: { readonly repliesRead: number }
   /**
    * Tabkeeper's extension: like setWatches2, but the replica also replays the events that the
-   * watches have missed. All packets up to the one with `last` form a single request.
+   * watches have missed. The request may be split over several packets; `last` is true in the final
+   * one.
    */
   readonly resumeWatches: SimpleRecords['setWatches2'] & { readonly last: boolean }
 }

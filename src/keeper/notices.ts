@@ -6,7 +6,7 @@ type Notice = KeeperEvents['notice']
 
 const KEPT = 50
 
-/** A notice with the time `at` which it was emitted, in milliseconds since 1970. */
+/** A notice with the time of its emission, `at`, in milliseconds since 1970. */
 export type TimedNotice = Notice & { readonly at: number }
 
 /** The codes of the notices that explain why a page is waiting for its session. */
@@ -16,8 +16,9 @@ const NAMED_WITHIN = 2000
 const NAMES_REPLICA = /replicas? \d/i
 
 /**
- * Delivers a page's notices in order. It replaces replica ids in messages with device names, and
- * emits an `Over` notice for each reported wait once the page is connected.
+ * Delivers a page's notices (status events for the application) in order, and replaces replica ids
+ * in their messages with device names. Some notices report that the page is waiting. Once the page
+ * is connected, each of those is followed by a notice with the code `Over`.
  */
 export class Notices {
   /** Set as soon as there is a client, which is needed to read device names from the tree. */
@@ -41,8 +42,8 @@ export class Notices {
   }
 
   /**
-   * Emits a notice, after looking up device names if it mentions replicas, and after all earlier
-   * notices.
+   * Emits a notice after all earlier ones. If it mentions replicas, their device names are looked
+   * up first.
    */
   readonly say = (notice: Notice): void => {
     if (WAITS.includes(notice.code)) this.#waits.add(notice.code)
@@ -58,8 +59,8 @@ export class Notices {
   }
 
   /**
-   * Emits a generic "still waiting" notice, unless a more specific one with the same code was
-   * emitted already.
+   * Emits a generic "still waiting" notice, unless a notice with the same code has already reported
+   * the current wait.
    */
   readonly late = (notice: Notice): void => {
     if (!this.#waits.has(notice.code)) this.say(notice)

@@ -48,9 +48,11 @@ interface OpenedKeeper extends EventTarget {
  * Starts the backend, constructs the keeper with `make`, and resolves with it once it has a
  * session. Rejects as `Keeper.open` does.
  *
- * It also calls `onCopy` with read-only *copies* of this browser's data: the stored tree if the
- * session is slow to come, and any old tree that was *set aside* because the ensemble continued
- * without it, as after a restore from a backup.
+ * It also passes read-only *copies* of this browser's data to `onCopy`, in two cases:
+ *
+ * - The session is slow to come. The copy is then the tree that this browser has stored.
+ * - The replica has had to replace its tree, because the ensemble continued without that data, as
+ *   after a restore from a backup. The copy is then the old tree, which was *set aside*.
  */
 export async function openKeeper<K extends OpenedKeeper>(
   options: CheckedOptions,
@@ -80,8 +82,9 @@ export async function openKeeper<K extends OpenedKeeper>(
     dispatch('progress', detail)
     if (onProgress !== undefined) attempt(() => onProgress(detail))
   }
-  // Close this page's earlier keepers of this ensemble that have lost a session, which would
-  // otherwise stay active beside the new one.
+  // Close the earlier keepers of this ensemble in this page that have lost a session. Applications
+  // often abandon such a keeper, but it renews its session and would stay active beside the new
+  // one.
   const othersEnded = endRenewed(options)
   const listener: TabListener = { ensemble: (detail) => dispatch('ensemble', detail), notice, progress }
   const backend = await startBackend({ ...options, signal }, listener).catch((error: unknown) => {
@@ -89,14 +92,15 @@ export async function openKeeper<K extends OpenedKeeper>(
   })
   let client: (() => ZnodeClient) | null = null
   let isLate = false
-  // Offers the stored tree, if there is one and `open` still has no session after `LATE_MS`.
+  // Passes the stored tree to `onCopy`, if there is one and `open` still has no session after
+  // `LATE_MS`.
   const offerOwn = (): void => {
     if (!isLate || opened || client === null || backend.holdsData !== true || onCopy === undefined) return
     const copy = copyOf(client())
     attempt(() => onCopy(copy))
   }
-  // Offer the copy again after a restart: the replica may have received newer data from a signaling
-  // server.
+  // Offer the copy again when the replica has restarted, because it may have received newer data
+  // from a signaling server.
   backend.onrenewed = offerOwn
   const cancelLateNotice = pageClock.after(LATE_MS, () => {
     notices.late(backend.lateNotice)
@@ -113,8 +117,9 @@ export async function openKeeper<K extends OpenedKeeper>(
     sessions.onState(({ state }) => {
       if (state !== 'connected') return
       notices.connected()
-      // Offer the copies that were set aside. A replica serves again only after such a copy is on
-      // disk, so this is the time to check. If it fails, the next connection tries again.
+      // Offer the trees that were set aside. The replica accepts connections again only after it
+      // has saved such a tree, so check on each connection. If the check fails, the next connection
+      // repeats it.
       const { copies } = backend
       if (onCopy === undefined || copies === undefined) return
       const offer = (copy: OwnCopy): void => attempt(() => onCopy(copy))
@@ -202,8 +207,9 @@ export async function startMember(options: CheckedOptions, listener: TabListener
 }
 
 /**
- * Starts a worker with a replica, and finds or creates the ensemble. With `known`, it rejects with
- * `NoNode` if this browser has lost its data of the ensemble.
+ * Starts a worker with a replica, and finds or creates the ensemble. `known` means that this
+ * browser is expected to have the ensemble's data. If that data is gone, this rejects with
+ * `NoNode`.
  */
 async function startTab(
   options: CheckedOptions,
@@ -216,8 +222,9 @@ async function startTab(
   const { key, acrossBrowsers } = signaling
   // `linkKey` is the key by which the two ends of a link prove that they know the secret.
   const secret = key === null && !acrossBrowsers ? {} : { linkKey: key?.link ?? null }
-  // Starts one worker. `how` says whether its replica creates or joins an ensemble. `left` aborts
-  // if the page enters the back/forward cache in a browser that would suspend the worker.
+  // Starts one worker. `how` determines whether its replica creates or joins an ensemble. `left`
+  // aborts, and so terminates the worker, if the page enters the back/forward cache in a browser
+  // that would suspend the worker there.
   const startUnless = (left: AbortSignal, ...[how]: Parameters<Start>): ReturnType<Start> => {
     const phone = isPhone(navigator)
     const terms = { ensemble, voters, keepVote, handoverAfterHidden, phone, known, ...secret, ...how }

@@ -1,6 +1,6 @@
-// A *source* is an external store: it runs a function while a component uses it, and that function
-// publishes new state with `show`. Here that function is `follow`. The *scope* is the provider's
-// React context, which leads to the keeper, this page's connection to the ensemble.
+// The base class `Source` is an external store for React. It runs `follow` while a component uses
+// the store, and `show` publishes new state. The *scope* is the provider's React context, which
+// leads to the keeper, this page's connection to the ensemble.
 import type { Keeper, Stat } from '../index.ts'
 import { decode, encode, type Format } from './format.ts'
 import { keepEqual } from './keep-equal.ts'
@@ -9,7 +9,7 @@ import { acrossSessions, followNode, hasCode } from './reading.ts'
 import { asError, Source, type Standing } from './source.ts'
 
 export interface ValueState extends Standing {
-  /** Undefined if there is no value, it is not loaded yet, or the data has another format. */
+  /** Undefined if the node has no value, is not loaded yet, or has data that cannot be decoded. */
   readonly value: unknown
   /** True while this page has changes that are not written yet. */
   readonly isSaving: boolean
@@ -89,8 +89,8 @@ export class SharedValue extends Source<ValueState> {
       try {
         const keeper = await this.#keeper
         const commit = (): Promise<Known> => this.#commit(keeper, changes)
-        // Retry after a lost connection or session, but (`once`) not if the write may have been
-        // applied.
+        // Retry after a lost connection or session. `once` prevents the retry if the write may
+        // already have been applied.
         this.#known = await acrossSessions(keeper, this.#signal, commit, { once: true })
       } catch (error) {
         this.#failure = asError(error)
@@ -98,8 +98,8 @@ export class SharedValue extends Source<ValueState> {
       this.#changes = this.#changes.slice(changes.length)
       this.#render()
     }
-    // Reset this synchronously. In a later microtask, a change made in between would never be
-    // written.
+    // Reset this synchronously, and not in a `finally` of the promise. A `write` in between would
+    // find `#saving` still set, and its change would never be saved.
     this.#saving = null
   }
 
@@ -115,7 +115,8 @@ export class SharedValue extends Source<ValueState> {
       } catch (error) {
         if (!hasCode(error, 'BadVersion', 'NodeExists', 'NoNode')) throw error
       }
-      // Another page's change has won. This page's replica may not have it yet.
+      // Another page has written first. Sync before reading, because this page's replica may not
+      // have that write yet.
       await keeper.sync(this.#path)
       known = await this.#read(keeper)
     }
@@ -155,7 +156,7 @@ export class SharedValue extends Source<ValueState> {
     try {
       value = this.#changes.reduce((current, change) => change(current), known)
     } catch {
-      // `#commit` reports this error.
+      // A change has thrown. `#commit` runs it too, and reports the error.
     }
     this.show({
       value: keepEqual(this.state.value, value),

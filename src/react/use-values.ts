@@ -7,7 +7,10 @@ import { sharedSources, useFollowed } from './use-source.ts'
 export interface NamedValue<T> {
   /** The node's name, without the path. */
   readonly name: string
-  /** The node's value. Undefined if it has no data, or the data has another format. */
+  /**
+   * The node's value. Undefined if it has no data, or if its data cannot be decoded in the
+   * requested format.
+   */
   readonly value: T | undefined
 }
 
@@ -21,8 +24,9 @@ const NONE: Values<never> = Object.freeze({ values: Object.freeze([]), isPending
 
 /**
  * Returns the children of the node at `path` with their values, parsed as JSON unless `as` names
- * another format. An unchanged entry keeps its identity. The page caches the whole subtree below
- * `path`, so give each list its own path. While `path` is null, the hook stays pending.
+ * another format. An entry that has not changed stays the same object between renders. The page
+ * caches the whole subtree below `path`, so do not store unrelated data there. While `path` is
+ * null, the hook stays pending.
  */
 export function useValues(path: string | null, options: FormatOptions<'text'>): Values<string>
 /** Returns the children of the node at `path`, with their values as bytes. */
@@ -45,7 +49,8 @@ export function useValues(path: string | null, options: FormatOptions = {}): Val
     let shown = none.values
     try {
       await cache.ready({ signal })
-      // With a buffer of one event, a burst of changes collapses into a single `resync`.
+      // With a buffer of one event, the cache replaces a burst of changes with a single `resync`
+      // event. So the list is rebuilt only once.
       for await (const { type } of cache.events({ signal, buffer: 1 })) {
         // `stale` only reports a lost connection. After any other event, rebuild the list from the
         // direct children in the cache.

@@ -55,8 +55,8 @@ export interface Leadership extends Leader {
 /** The options of `Election.lead`. */
 export interface LeadOptions {
   /**
-   * Becomes a candidate again after each term, even one that ended with its session, until `signal`
-   * aborts.
+   * If true, the page becomes a candidate again after each term, until `signal` aborts. That
+   * includes a term that ended because its session did.
    *
    * @defaultValue false
    */
@@ -64,7 +64,7 @@ export interface LeadOptions {
   /** Withdraws the candidate, and ends its term if it is the leader. */
   readonly signal?: AbortSignal
   /**
-   * When the leadership's `signal` aborts after the connection is lost.
+   * Decides how soon after a lost connection the leadership's `signal` aborts.
    *
    * @defaultValue `'suspended'`
    */
@@ -98,11 +98,11 @@ export class Election extends Opaque {
 
   /**
    * Waits until this candidate is the leader, then runs `fn`. The term ends when the promise of
-   * `fn` settles, and `fn` should return when the leadership's `signal` aborts. If the session ends
+   * `fn` settles. `fn` should return when the leadership's `signal` aborts. If the session ends
    * while the candidate waits, it enters the election again in the next session.
    *
-   * Resolves with the result of `fn`, or rejects with its error. With `rejoin`, the result is that
-   * of the term during which `signal` aborts.
+   * Resolves with the result of `fn`, or rejects with its error. With `rejoin`, `fn` runs once in
+   * each term, and the result is that of the term during which `options.signal` aborts.
    *
    * @throws `KeeperError` with `Aborted`, `SessionExpired` or `Closed`. Without `rejoin`, also
    * `NoNode` if another client has deleted the waiting candidate's node.
@@ -136,8 +136,8 @@ export class Election extends Opaque {
         if (!rejoin || options.signal?.aborted) return result
       } catch (error) {
         // Retry if the session ended while the candidate waited. With `rejoin`, also retry if
-        // another client deleted the waiting node, or after a lost term, in which `fn` may have
-        // thrown the error of its signal. All other errors go to the caller.
+        // another client deleted the waiting node, or if the term's signal has aborted, because
+        // `fn` may then have thrown the abort reason. All other errors go to the caller.
         const lostSession = term === null && sessionIsOver(error)
         const mayRejoin = rejoin && (term === null ? hasCode(error, 'NoNode') : (term as AbortSignal).aborted)
         if (options.signal?.aborted || !(lostSession || mayRejoin)) throw error
@@ -212,8 +212,9 @@ export class Election extends Opaque {
       value === null
         ? (await this.#watchQueue(client, watch)) === 0
         : (await dataOrNull(client, value.path, { watch })) !== null
-    // Yields the result of `read`, and again whenever it has changed, also in later sessions.
-    // `isCurrent` sets the watch, and returns false if the leader has changed since the read.
+    // `valuesAcrossSessions` yields the value from `read` now and after each change, also in later
+    // sessions. `isCurrent` sets the watch, and returns false if the leader has changed since the
+    // read.
     for await (const first of valuesAcrossSessions(this.#context, read, isCurrent, signal)) yield first?.leader ?? null
   }
 

@@ -117,8 +117,8 @@ export class Group extends Opaque {
     let createdBy = firstClient
     const stop = new AbortController()
     let failure: unknown = null
-    // Runs once in each session. `createWhenFree` waits until no other session has a node at the
-    // path, such as the expired one.
+    // Runs once in each session. `createWhenFree` first waits until the path is free, because the
+    // node of this page's previous session may still exist.
     const stay = async ({ client }: RecipeContext): Promise<void> => {
       if (client !== createdBy) {
         node = new NamedEphemeral(client, path, 'container')
@@ -136,7 +136,8 @@ export class Group extends Opaque {
       if (stop.signal.aborted) throw new KeeperError('NoNode', undefined, { path })
       current = next
       await acrossSessions(this.#context, async ({ client }) => {
-        // In a new session the node may not exist yet. Then it is created with `current`.
+        // In a new session, `stay` may not have created the node yet. That is no error, because it
+        // will create the node with the new data (`current`).
         const isOurs = await writeOwn(client, path, next, stop.signal)
         if (!isOurs && createdBy === client) throw new KeeperError('NoNode', undefined, { path })
       })

@@ -6,7 +6,10 @@ import { sessionEnd, untilAnswered } from './retry.ts'
 /** A one-shot watch: the option `watch` of a read. */
 export type Watch = NonNullable<ReadOptions['watch']>
 
-/** A reusable callback for one-shot watches. Successive waits point `wake` at themselves. */
+/**
+ * A reusable callback for one-shot watches. `onEvent` is the function that is registered as the
+ * watch. Each wait that uses the callback sets `wake` to its own function.
+ */
 export class WatchCallback {
   /** Ends the wait that currently uses the callback. */
   wake: () => void = () => {}
@@ -15,9 +18,9 @@ export class WatchCallback {
 
 /**
  * The pool of unused callbacks of each session. A one-shot watch stays set until its node changes,
- * even after its wait has ended, but a client registers the same callback only once per node. So
- * reusing callbacks keeps short waits from piling up watches. An event for an earlier wait may wake
- * the current one, which only costs a read.
+ * even after its wait has ended, so many short waits could pile up watches. Reusing callbacks
+ * prevents that, because a client registers the same callback only once per node. An event for an
+ * earlier wait may wake the current one, which only costs a read.
  */
 const idle = new WeakMap<ZnodeClient, WatchCallback[]>()
 

@@ -7,8 +7,9 @@ type Digested = Extract<Fact, { kind: 'digested' }>
 
 /**
  * Supplies the tree's digest, a hash by which replicas detect divergence, to the Zab core (the
- * protocol logic without I/O, whose input events are called facts). A leader reports it once per
- * heartbeat; any other replica reports it for a zxid that the core requests.
+ * protocol logic without I/O, whose input events are called facts). On a leader, it supplies the
+ * current digest at most once per heartbeat. On any other replica, it supplies the digest at a zxid
+ * that the core requests.
  */
 export class DigestWatch {
   readonly #server: ReplicaServer
@@ -22,8 +23,8 @@ export class DigestWatch {
   }
 
   /**
-   * Requests the digest at this zxid. `take` returns it once the zxid is applied, unless that was
-   * so long ago that the digest is no longer remembered.
+   * Requests the digest at this zxid. `take` returns it once the zxid is applied. If the zxid was
+   * applied so long ago that its digest is forgotten, the request gets no answer.
    */
   ask(zxid: Zxid): void {
     const isApplied = zxid <= this.#server.applied

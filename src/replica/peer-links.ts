@@ -10,9 +10,9 @@ interface Outgoing {
   /** True if the peer has forwarded client requests since it last got a proposal. */
   hasAsked: boolean
   /**
-   * True if this leader and the peer form a quorum. That is inferred from its last Commit being an
-   * early one: the leader sends that after its own write, without waiting for the peer's ack, and
-   * it takes effect once the peer has written the entry too.
+   * True if this leader and the peer alone form a quorum. That is inferred from the last Commit to
+   * the peer being an *early* one. A leader sends an early Commit right after its own write,
+   * without waiting for the peer's ack. The entry is committed once the peer has written it too.
    */
   decides: boolean
 }
@@ -78,10 +78,11 @@ export class PeerLinks {
   }
 
   /**
-   * Like `flush`, with one optimization. If a follower that sent a request forms a quorum with this
-   * leader, its clients wait for only these two disks. The other follower then gets the proposal
-   * after the leader's write, in one batch with its early Commit. That saves a message, and the
-   * write starts sooner. The caller must call `flushDeferred` before the turn ends.
+   * Like `flush`, with one optimization for a leader. Suppose that a follower has forwarded a
+   * request, and forms a quorum with the leader. Its client then waits only for the disks of these
+   * two. So the proposals for followers that forwarded no request are held back until after the
+   * leader's write, and are sent in one batch with their early Commit. That saves a message, and
+   * the write starts sooner. The caller must call `flushDeferred` before the turn ends.
    */
   flushBeforeWrite(): void {
     const followers = [...this.#links.values()].filter(({ waiting }) => waiting.some(isProposal))
@@ -124,8 +125,9 @@ const END = { value: undefined, done: true } as const
  * Turns a snapshot's chunks into messages. It reads one chunk ahead, because the last message must
  * be flagged as such.
  *
- * It is not a generator, because `return` must close the chunk iterator even if nothing was read
- * yet: the tree retains old node versions until then. An unstarted generator would skip that.
+ * The tree retains old node versions until the chunk iterator is closed, so `return` must close it
+ * even if nothing was read yet. That is why this is a class: a generator that has not started would
+ * skip its cleanup.
  */
 class SnapshotMessages implements IterableIterator<SnapshotChunk, undefined> {
   readonly #nonce: number

@@ -33,15 +33,16 @@ const OLDER_CLIENT =
 type InboxItem = Fact | ClientEvent | { readonly kind: 'sessionGone'; readonly session: SessionId }
 
 /**
- * The event loop of one Zab peer. Each iteration, a *turn*, passes everything in the inbox to the
- * core (`step`, the Zab logic without I/O) and to the server (the tree and its sessions). The core
- * takes *facts* (events), and both return *orders* (commands), which this class executes. Events
- * that arrive between turns queue in the inbox, so batches form naturally. Nothing else calls
- * `step`, and this class makes no protocol decisions.
+ * The event loop of one Zab peer. It drives two parts that do no I/O: the *core* (the Zab logic,
+ * called through `step`) and the *server* (the tree and its sessions). Each iteration, a *turn*,
+ * passes them everything in the inbox. The core's input events are called *facts*. Both parts
+ * return *orders* (commands), which this class executes. Events that arrive between turns queue in
+ * the inbox, so batches form naturally. Nothing else calls `step`, and this class makes no protocol
+ * decisions.
  *
  * The core decides what must be on disk before a message is sent: it orders such a message only
- * after the fact `stored`. This class preserves that by executing orders in sequence, and by
- * reporting a write as stored only when the log has it (see Disk).
+ * after it has received the fact `stored`. To keep that guarantee, this class executes orders in
+ * sequence, and reports `stored` only when the log has completed the write (see Disk).
  */
 export class Replica implements RunningReplica {
   readonly #options: Required<Pick<ReplicaOptions, 'log' | 'listener' | 'snapshotEvery'>>
@@ -59,7 +60,10 @@ export class Replica implements RunningReplica {
   readonly #announcer: Announcer
   readonly #digests: DigestWatch
   readonly #snapshots = new SnapshotMeter()
-  /** Shows the task dispatcher the leader's transactions before they are proposed. */
+  /**
+   * Passes the leader's transactions to the task dispatcher, which assigns tasks to workers, before
+   * they are proposed. The dispatcher can then react without waiting for the commit.
+   */
   readonly #prepared: PreparedFeed
   #inbox: InboxItem[] = []
   /** Client events that are held back while the leader may not serve them (see `#isLate`). */
@@ -161,9 +165,10 @@ export class Replica implements RunningReplica {
   }
 
   /**
-   * Steps down synchronously, for a closing page that may be gone before another task runs. When
-   * this returns, all earlier requests and everything that the others need to continue without this
-   * replica have been sent. Works in any role. `close` also starts with this, and may follow it.
+   * Steps down synchronously, because a closing page may get no chance to run asynchronous code.
+   * When this returns, all earlier requests have been sent, and so has everything that the other
+   * replicas need to continue without this one. It works in any role. `close` may still be called
+   * afterwards.
    */
   leave(): void {
     if (this.#ended) return
@@ -185,16 +190,19 @@ export class Replica implements RunningReplica {
   }
 
   /**
-   * Ends the replica without a handover, and then writes `changes` to its log, committed up to
-   * `committed`, for the next replica to start from. `first` is called once nothing more is
-   * applied. If it rejects, or the disk refuses the changes, the log stays as it was.
+   * Ends the replica without a handover, and then writes `changes` to its log, for the next replica
+   * to start from. The log is marked as committed up to `committed`.
+   *
+   * `first` runs after the replica has stopped applying entries, and before the write. If it
+   * rejects, or the write fails, the log stays as it was.
    */
   async endWith(changes: readonly DurableChange[], committed: Zxid, first = async () => {}): Promise<void> {
     const write = (some: readonly DurableChange[]) => this.#options.log.write(some, { relaxed: false, committed })
     await this.#end(null, async () => {
       await first()
       await write(changes)
-      // A truncation lowers what the log knows to be committed, also within the same write.
+      // A truncation also lowers the committed zxid that this write has stored. An empty write
+      // stores it again.
       if (changes.some(({ kind }) => kind === 'truncate')) await write([])
     })
   }
@@ -219,9 +227,10 @@ export class Replica implements RunningReplica {
   }
 
   /**
-   * Runs one turn. A gap in the clock, as after a sleep, is reported first, so that the core knows
-   * of it before it reads what arrived meanwhile. If `mayWait` is true, the proposal may wait one
-   * more turn for requests of the task dispatcher (see PreparedFeed).
+   * Runs one turn. If much time has passed since the last turn, as after a sleep, the core is told
+   * so before it gets the messages that arrived meanwhile. If `mayWait` is true, proposing this
+   * turn's requests may be put off for one turn, so that the task dispatcher's reaction to them
+   * joins the same batch (see PreparedFeed).
    */
   #turn(mayWait = true): void {
     if (this.#ended) return
@@ -229,7 +238,8 @@ export class Replica implements RunningReplica {
     try {
       const gap = now - this.#turnBeganAt
       if (gap > TIMES.clockGap) {
-        // The leader could not hear any session during the gap, so none may expire because of it.
+        // A leader subtracts the gap from its clock. It could not hear any session during the gap,
+        // so none may expire because of it.
         if (this.#leading) now = this.#clock.leaveOut(gap)
         this.#step({ kind: 'woke', now, gap })
       }
@@ -272,18 +282,20 @@ export class Replica implements RunningReplica {
     const digested = this.#digests.take(this.#leading, now)
     if (digested !== null) this.#step(digested)
     for (let rounds = 2; rounds > 0; rounds--) {
-      // The end of a turn may confirm a sync, and so release the writes that waited for it.
+      // `turnEnded` may complete a client's `sync`, which releases the writes that waited behind
+      // it. Those need another `turnEnded`.
       do {
         this.#hasRequested = false
         this.#step({ kind: 'turnEnded' })
       } while (this.#hasRequested)
-      // Messages are sent before this turn's write starts, so that the followers and this replica
-      // write a proposal concurrently. None of the messages depends on that write: the core orders
-      // those that promise durability only after the fact `stored`. A follower that no client waits
-      // for may get its proposal after the write (see PeerLinks).
+      // Send the messages before this turn's write starts, so that the followers and this replica
+      // write a proposal concurrently. That is safe: a message that promises durability is only
+      // ordered after the fact `stored`. As an optimization, one follower's proposal may be held
+      // back until after the write (see PeerLinks).
       this.#connections.flush()
       this.#links.flushBeforeWrite()
-      // A log with a journal writes synchronously. A second round then finishes what waited for it.
+      // `flush` returns the fact `stored` if the log has written synchronously, and otherwise null.
+      // The second round of this loop then does the work that waited for the write.
       const stored = this.#disk.flush(this.#peer.committed)
       if (stored === null) break
       this.#step(stored)
@@ -338,9 +350,10 @@ export class Replica implements RunningReplica {
   }
 
   /**
-   * If the last chunk of a snapshot has just come over this link, decodes the snapshot, before the
-   * core writes it: a log that begins with an unreadable snapshot could never be opened again. The
-   * server keeps the result for `restore`. Returns what is wrong with the snapshot, or null.
+   * Decodes a snapshot if its last chunk has just arrived on this link. That must happen before the
+   * snapshot is written, because a log that begins with an unreadable snapshot could never be
+   * opened again. The server keeps the result for `restore`. Returns a description of the error if
+   * the snapshot is unreadable, and otherwise null.
    */
   #decodeReceivedSnapshot(link: LinkId): string | null {
     const { role } = this.#peer
@@ -361,9 +374,9 @@ export class Replica implements RunningReplica {
   }
 
   /**
-   * Passes a fact to the core, and carries out its orders. `prepare`, by which the leader's server
-   * turns a request into a transaction, is answered immediately, and the orders that follow from
-   * the answer come after the others.
+   * Passes a fact to the core, and carries out the resulting orders. The order `prepare` asks the
+   * leader's server to turn a request into a transaction. The transaction goes back to the core
+   * immediately, and the core's new orders are appended to the list.
    */
   #step(fact: Fact): void {
     const orders = step(this.#peer, fact)

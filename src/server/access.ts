@@ -2,11 +2,15 @@
  * A result of `authorize` that accepts the connection, like `true`, and sets an owner or a quota.
  */
 export interface Authorization {
-  /** Your id for the user, up to 256 characters. A log belongs to the first owner that uses it. */
+  /**
+   * Your id for the user, up to 256 characters. An ensemble's log, which the signaling server
+   * stores, belongs to the first owner that uses it.
+   */
   readonly owner?: string
   /**
-   * The most bytes that all logs of this owner may use together. Without an owner, it applies to
-   * the one log. It overrides `keepBytesPerEnsemble`, and is stored whenever the owner connects.
+   * The most bytes that all logs of this owner may use together. Without an owner, it limits only
+   * the log that this connection uses. It overrides `keepBytesPerEnsemble`, and the stored quota is
+   * updated whenever the owner connects.
    */
   readonly quota?: number
 }
@@ -44,8 +48,8 @@ export async function decideAccess(
   }
   const routed = route === null ? {} : { route }
   if (answer === true) return routed
-  // An object without these fields is a refusal, because an existing program may return one by
-  // accident.
+  // An object with neither `owner` nor `quota` refuses the connection. A program may return some
+  // unrelated object by accident, and that must not grant access.
   const { owner, quota } = (typeof answer === 'object' ? (answer ?? {}) : {}) as Authorization
   if (owner === undefined && quota === undefined) return null
   const isOwner = owner === undefined || (typeof owner === 'string' && owner.length <= OWNER_LENGTH_MAX)

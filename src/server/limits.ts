@@ -30,7 +30,8 @@ export interface SignalLimits {
    */
   readonly signalBytesPerSecond?: number
   /**
-   * The largest signaling message, in bytes. Messages of links and logs may always have 64 KiB.
+   * The largest signaling message, in bytes. Messages that carry a relayed link's data or a stored
+   * log's data may have 64 KiB even if this limit is lower.
    *
    * @defaultValue 64 KiB
    */
@@ -81,8 +82,8 @@ export interface SignalLimits {
   readonly keepBytes?: number
   /**
    * The most bytes that one ensemble's log may use. While a new snapshot is uploaded, it may use
-   * twice as much. A page may also exceed it by 8 MiB to move the vote from the server back to the
-   * devices.
+   * twice as much. If the server is a voter of the ensemble, the log may also exceed the limit by 8
+   * MiB, for the writes that move the server's vote back to the devices.
    *
    * @defaultValue 256 MiB
    */

@@ -14,7 +14,10 @@ export interface SealParts {
 
 export type Opened =
   | { readonly kind: 'signal'; readonly signal: Signal }
-  /** Sent by this replica, or addressed to another replica or to an earlier page of this one. */
+  /**
+   * Sent by this replica itself, addressed to another replica, or addressed to this replica before
+   * its page was reloaded.
+   */
   | { readonly kind: 'notOurs' }
   /** A duplicate, too old for the replay window, or from an earlier incarnation of its sender. */
   | { readonly kind: 'replayed' }
@@ -25,8 +28,8 @@ export type Opened =
 
 /**
  * The signals that stay true forever: that a replica has shut down, and that a session has ended.
- * They are idempotent, so they have no sequence number (`n` is 0), and can be encrypted long before
- * they are sent.
+ * Replaying them is harmless, so they have no sequence number (`n` is 0). They can therefore be
+ * encrypted long before they are sent.
  */
 const LASTING: ReadonlySet<string> = new Set(['bye', 'sessionEnded'] satisfies Signal['kind'][])
 
@@ -37,8 +40,8 @@ const PEERS_MAX = 4096
 const WINDOW = 512
 
 /**
- * The latest known run of another replica. Its `incarnation` is a counter that grows with each
- * restart, whereas its `life` is random.
+ * The latest known run of another replica. `incarnation` grows with each restart, and so orders the
+ * runs. `life` is the run's random id (see Seal).
  */
 interface PeerRun {
   readonly incarnation: number
@@ -47,12 +50,14 @@ interface PeerRun {
 }
 
 /**
- * Encrypts ("seals") and decrypts ("opens") signals, with AES-256-GCM and a random nonce each.
- * Topic, sender and receiver are authenticated. Against replays, each signal also contains:
- * - `life`, a random id of the sender's current page;
- * - `n`, its sequence number within that `life`, so that no signal is accepted twice;
- * - `toLife`, the receiver's `life` if there is one receiver, so that a signal to an earlier page
- *   of a replica is not accepted by a later one.
+ * Encrypts ("seals") and decrypts ("opens") signals, the messages that replicas exchange to find
+ * and connect to each other. It uses AES-256-GCM with a random nonce for each signal. Topic, sender
+ * and receiver are authenticated. To prevent replays, each signal also contains:
+ *
+ * - `life`, a random id that the sender generates each time it starts;
+ * - `n`, the signal's sequence number within that `life`, so that no signal is accepted twice;
+ * - `toLife`, the receiver's `life` unless the signal is a broadcast, so that a restarted replica
+ *   does not accept signals that were meant for its earlier run.
  */
 export class Seal {
   readonly #parts: SealParts
@@ -66,8 +71,8 @@ export class Seal {
   }
 
   /**
-   * Encrypts a signal. Returns null if no signal of the receiver has arrived yet, because its
-   * `life` is then unknown, and it would reject the signal.
+   * Encrypts a signal. Returns null if the signal is addressed to a replica from which nothing has
+   * arrived yet. That replica's `life` is then unknown, so it would reject the signal.
    */
   async seal(signal: Signal): Promise<SealedSignal | null> {
     const { key, self: from, subtle, random } = this.#parts

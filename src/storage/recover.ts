@@ -1,12 +1,16 @@
 // Reads and validates a replica's log in IndexedDB at startup, and makes the writes that create,
-// claim or repair it. The *incarnation* is a number that grows each time the log is opened. A
-// *demoted* replica may have lost acknowledged entries, and does not vote until a leader readmits
-// it.
+// claim or repair it. The database has four stores:
 //
-// A *record* is one stored batch of entries; it is *torn* if it is the last one and is damaged. In
-// the state record, `base` is the snapshot's zxid, `logFrom` the zxid after which the stored log
-// begins, and `memory` what this replica knows of other voters' progress. A *serial* distinguishes
-// snapshots at the same zxid. The *journal* is a file with the newest entries.
+// - `identity` has the ids of the ensemble and the replica, and the *incarnation*, a number that
+//   grows each time the log is opened.
+// - `state` has the log's metadata. `base` is the snapshot's zxid, `logFrom` the zxid after which
+//   the stored log begins, and `memory` what this replica knows of other voters' progress. A
+//   `demoted` replica may have lost acknowledged entries, and does not vote until a leader readmits
+//   it.
+// - `log` has *records*, each a batch of entries. A damaged last record is called *torn*.
+// - `snapshot` has the snapshot's chunks. A *serial* distinguishes snapshots at the same zxid.
+//
+// The newest entries may instead be in the *journal*, a separate file.
 import type { IDBPObjectStore } from 'idb'
 import { assert } from '../base/assert.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -34,7 +38,10 @@ import { committedOf, type DemandReadable, type Recovered } from './txn-log.ts'
 
 export interface StoredLog {
   readonly recovered: Recovered
-  /** The in-memory model of the database, by which later writes are planned. */
+  /**
+   * An in-memory model of what the database contains. Later writes use it to work out which records
+   * to put or delete.
+   */
   readonly layout: Layout
   /** The key of a damaged last record. Its entries are not in `recovered`. */
   readonly torn: Zxid | null
@@ -85,8 +92,8 @@ export interface ReadOptions {
 }
 
 /**
- * Reads and validates the whole log. Returns null if the database has no complete identity, because
- * the worker that created it crashed or could not write it.
+ * Reads and validates the whole log. Returns null if the database lacks its identity or its state,
+ * because the worker that created it crashed or could not write them.
  *
  * Only the last record may be damaged: it is omitted, and the replica counts as demoted (see
  * `dropTorn`). If any other record is damaged, or entries are missing, this rejects with
@@ -202,7 +209,8 @@ function checkLog(
     previous = record.last
   }
   demandReadable({ baseConfig: state.baseConfig, entries })
-  // If the only record is torn, the log begins at the snapshot, even if the record began before it.
+  // If the only record is torn, no entries remain. The empty log then begins at the snapshot, even
+  // if the torn record began earlier.
   const logFrom = torn !== null && batches.length === 0 ? state.base : state.logFrom
   if (previous < state.base && logFrom < state.base) throw garbled(db, 'its log ends before its snapshot')
   const layoutState = { ...state, logFrom, demoted: state.demoted || torn !== null }
@@ -239,7 +247,10 @@ const garbled = (db: Database, what: string) => storageFailed(`database ${db.nam
 
 const ALL = ['identity', 'state', 'log', 'snapshot'] as const
 
-/** Writes a new identity with its first entries, in one durable transaction. */
+/**
+ * Creates the log of a new replica: writes its identity, its state and its first entries in one
+ * durable transaction.
+ */
 export async function createLog(
   db: Database,
   identity: Pick<IdentityRecord, 'ensemble' | 'replica'>,
@@ -264,10 +275,12 @@ export async function createLog(
 }
 
 /**
- * Makes a higher incarnation durable, before the replica uses it in a handshake. Other replicas
- * refuse links with a lower incarnation, which fences off the log's previous owner. Also deletes
- * the chunks of an unfinished snapshot. The secret's tag (its hash) is stored only at the first
- * opening, because the secret may be mistyped at a later one.
+ * Claims the log by storing a higher incarnation, before the replica uses that number in a
+ * handshake. Other replicas then refuse links with a lower incarnation, which fences off the log's
+ * previous owner. Also deletes the chunks of an unfinished snapshot.
+ *
+ * `secretTag` is a hash of the ensemble's secret. It is stored only when the log is opened for the
+ * first time, so that a mistyped secret cannot overwrite it later.
  */
 export async function raiseIncarnation(db: Database, secretTag: string | null = null): Promise<void> {
   const tx = db.transaction(ALL, 'readwrite', { durability: 'strict' })

@@ -54,7 +54,8 @@ export interface AddOptions {
    */
   readonly priority?: number
   /**
-   * Milliseconds before the first attempt, measured by the dispatcher's clock.
+   * Milliseconds before the first attempt. They are measured by the clock of the dispatcher, which
+   * assigns the queue's tasks to workers.
    *
    * @defaultValue 0
    */
@@ -162,8 +163,8 @@ export interface DedupOptions {
    * Keeps the key taken for this many milliseconds after a task was added, even if that task has
    * ended. For a duplicate of an ended task, every mode except `reject` behaves like `join`.
    *
-   * Pass it with every task of the key: the new task's value decides whether it is a duplicate, and
-   * the earlier task's value decides how long the queue retains that task.
+   * Pass the same value with every task that has this key. The new task's value decides whether it
+   * is a duplicate. The earlier task's value decides how long the queue retains the earlier task.
    *
    * @defaultValue 0
    */
@@ -203,8 +204,8 @@ export interface TaskReport {
   readonly state: TaskState
   /**
    * A human-readable explanation of the state. It is never empty while the task has not ended. If
-   * the task is done, but no open browser has a file of its result, the text reports this and names
-   * the device.
+   * the task is done, but a file of its result is not stored in any open browser, the text reports
+   * this and names the device that has the file.
    */
   readonly reason: string
   /**
@@ -233,9 +234,9 @@ export interface TaskReport {
   /** The labels of `worker` while that worker is open. Otherwise null. */
   readonly workerLabels: Labels | null
   /**
-   * The smallest number of browsers that store any file of the input. If it is 1, the file would be
-   * lost with that browser, and a second copy is made as soon as another browser is online. Null if
-   * the task has no files, or has ended.
+   * How many browsers store the input's files; with several files, the smallest such number. If it
+   * is 1, a file would be lost with that browser, and a second copy is made as soon as another
+   * browser is online. Null if the task has no files, or has ended.
    */
   readonly copies: number | null
 }
@@ -303,9 +304,9 @@ export interface TaskHandle<Out> {
    */
   events(options?: { readonly signal?: AbortSignal }): AsyncGenerator<TaskReport, void, undefined>
   /**
-   * Puts a failed or cancelled task back into the queue, with its full number of retries. This also
-   * works for a task that is done, if no open browser has a file of its result and its report
-   * offers a retry.
+   * Puts a failed or cancelled task back into the queue, with its full number of retries. A task
+   * that is done can be retried too, if a file of its result is not stored in any open browser and
+   * the task still has its input. The `reason` in its report then suggests a retry.
    *
    * The task waits for those of its dependencies (`after`) that have not ended. A failed dependency
    * does not hold it back.
@@ -324,8 +325,8 @@ export interface TaskHandle<Out> {
    */
   runNow(): Promise<boolean>
   /**
-   * Resolves with the input as human-readable text, or with the result once the task is done,
-   * truncated to 2000 characters. Files are shown by name, and are not fetched.
+   * Resolves with a human-readable text of up to 2000 characters. It shows the result if the task
+   * is done, and otherwise the input. Files are shown by name, and are not fetched.
    */
   preview(): Promise<string>
   /**
@@ -348,7 +349,8 @@ export interface TaskHandle<Out> {
 export interface TaskContext {
   /**
    * The task's id. It is the same for all attempts, so other systems can use it as an idempotency
-   * key. A guest gets a different id for each run instead.
+   * key. The exception is a handler in a guest (a page that was invited only to run tasks), which
+   * gets a different id for each run.
    */
   readonly id: string
   /** The number of this attempt, from 0. */
@@ -437,10 +439,10 @@ export interface WorkerOptions {
    */
   readonly slots?: number | 'cores'
   /**
-   * Allows speculative execution: if a task is slow at one such worker, an idle one may run it
-   * concurrently, although nothing has failed. The first result counts, and the other run's signal
-   * aborts. Both runs have the same `attempt`, `token` and `guard()`, so the handlers must be
-   * idempotent.
+   * Allows speculative execution. If a task runs slowly on a worker with this option, an idle
+   * worker with this option may run it too, although nothing has failed. The first result counts,
+   * and the other run's signal aborts. Both runs have the same `attempt`, `token` and `guard()`, so
+   * the handlers must be idempotent.
    *
    * @defaultValue false
    */

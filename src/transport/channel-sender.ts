@@ -3,12 +3,14 @@ import { endStream, FrameQueue } from './framing.ts'
 import { isIntroduction } from './introduction.ts'
 
 /*
- * A link between replicas has two channels, so that large transfers do not delay heartbeats:
- * `control`, and `bulk` for streams (snapshots) and for data beyond CONTROL_BYTES_MAX. A *mark*
- * message on `control` shows where a stream belongs in the order, and a mark on `bulk` shows where
- * it ends. So the receiver can deliver messages in order, as on a single channel. Only heartbeats
- * and introductions (relayed signaling messages) overtake a stream, because their order does not
- * matter.
+ * A link between replicas has two channels, so that large transfers do not delay heartbeats.
+ * `control` carries ordinary messages. `bulk` carries *streams*: either a snapshot, or the overflow
+ * when more than CONTROL_BYTES_MAX would be queued on `control`.
+ *
+ * A *mark* message on `control` tells the receiver to continue with a stream on `bulk`, and a mark
+ * on `bulk` ends that stream. So the receiver can deliver all messages in order, as on a single
+ * channel. Only heartbeats and introductions (relayed signaling messages) overtake a stream,
+ * because their order does not matter.
  */
 
 /**
@@ -35,8 +37,8 @@ export class ChannelSender {
   /** True while a stream is being sent on `bulk`. Messages in `#afterStream` wait for its end. */
   #streaming = false
   /**
-   * True if the current stream consists of overflow from `control`, so further messages may join
-   * it.
+   * True while the current stream is an overflow from `control` whose end mark is not queued yet.
+   * Further messages may then be appended to it.
    */
   #isOpen = false
   /** Messages and streams that must follow the current stream, in order. */
@@ -87,8 +89,9 @@ export class ChannelSender {
   }
 
   /**
-   * Returns the next frame for the bulk channel, or null. When a stream has just ended, null also
-   * means that the messages after it were requeued: call `nextControl`, and then this method again.
+   * Returns the next frame for the bulk channel, or null if there is none. When a stream ends, this
+   * requeues the messages that waited for it, and also returns null. So after null, call
+   * `nextControl`, and then this method again.
    */
   nextBulk(): Uint8Array<ArrayBuffer> | null {
     if (!this.#streaming || this.#bulk === null) return null

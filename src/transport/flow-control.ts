@@ -3,9 +3,11 @@ const REPORT_EVERY_BYTES = 32 * 1024
 
 /**
  * Application-level flow control for a WebRTC data channel. The browser's `bufferedAmount` stops
- * counting bytes once they are on the wire. If more are in flight than the receiving socket can
- * buffer, the rest is lost, and SCTP stalls for seconds. So each side *reports* the total number of
- * bytes that it has received (*taken*), in a text frame. All other frames are binary.
+ * counting bytes once they are on the wire, so it cannot limit the bytes in flight. If those exceed
+ * the receiving socket's buffer, the excess is lost, and the channel stalls for seconds.
+ *
+ * So each side sends *reports*: text frames with the total number of bytes that it has received
+ * (*taken*). All other frames are binary.
  */
 export class FlowControl {
   #sent = 0
@@ -27,7 +29,10 @@ export class FlowControl {
     this.#sent += bytes
   }
 
-  /** Starts reporting. Returns the first report if any bytes were already received. */
+  /**
+   * Starts reporting, once the peer is known to support it. Returns a report to send if any bytes
+   * were already received, and otherwise null.
+   */
   begin(): string | null {
     this.#begun = true
     return this.#taken > 0 ? this.#report() : null

@@ -29,14 +29,18 @@ export type Greeting =
 
 /**
  * Why a link is refused. `BadArguments` means that both sides have the same replica id.
- * `StorageFailed` means that the peer is stale: another worker has since claimed its log.
+ * `StorageFailed` means that the peer is an outdated instance of its replica: a newer instance has
+ * since opened the same log.
  */
 export type RefusalCode = Extract<
   ErrorCode,
   'EnsembleMismatch' | 'UpdateNeeded' | 'BadArguments' | 'StorageFailed' | 'WrongSecret'
 >
 
-/** The first byte of a greeting. All other messages have their version there, which is never 0. */
+/**
+ * The first byte of a greeting. All other messages start with their protocol version, which is
+ * never 0.
+ */
 const GREETING = 0
 const HELLO = 1
 const ACCEPT = 2
@@ -52,14 +56,15 @@ const CODES: readonly RefusalCode[] = [
 ]
 const NAME_LENGTH_MAX = 200
 /**
- * The extension flags of a hello, one byte each, in this order.
+ * The extension flags of a hello. Each takes one byte, in the order of this array.
  *
  * - `adopted`: the replica runs in another tab's worker, because its own tab is dead.
  * - `lasting`: it is a gateway, which runs in Node rather than in a page.
  * - `phone`: its page runs on a phone.
  * - `flowControl`: it reports how many bytes it has received.
- * - `bulk`, `files`, `talk`: it has a separate channel for snapshots, for files, and for messages
- *   between pages.
+ * - `bulk`: it has a separate channel for snapshots.
+ * - `files`: it has a separate channel for files.
+ * - `talk`: it has a separate channel for messages between pages.
  */
 const ADDITIONS = ['adopted', 'bulk', 'lasting', 'phone', 'flowControl', 'files', 'talk'] as const
 
@@ -148,8 +153,8 @@ function shortText(reader: Reader, lengthMax: number): string {
 
 export interface HelloChecks {
   /**
-   * Returns the highest incarnation seen of that replica, or 0 or undefined if none. The
-   * incarnation grows each time a worker claims the replica's log.
+   * Returns the highest known incarnation of that replica, and 0 or undefined if none is known. The
+   * incarnation is a number that grows each time the replica is started from its log.
    */
   readonly knownIncarnation?: (replica: ReplicaId) => number | undefined
 }

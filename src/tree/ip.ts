@@ -32,6 +32,7 @@ function parse(pattern: string): { readonly bytes: readonly number[]; readonly b
 /** True if the pattern is a valid `address` or `address/bits`. */
 export const isIpPattern = (pattern: string): boolean => parse(pattern) !== null
 
+/** True if the address lies in the range `pattern`, which is `address` or `address/bits`. */
 export function ipMatches(address: string, pattern: string): boolean {
   const own = addressBytes(address)
   const wanted = parse(pattern)
@@ -46,6 +47,7 @@ export class IpRanges {
   /** Maps each prefix length, in bits, to the prefixes of that length and their permissions. */
   readonly #byLength = new Map<number, Map<string, number>>()
 
+  /** Grants the permissions in the bit mask `given` to a range. An invalid pattern is ignored. */
   add(pattern: string, given: number): void {
     const range = parse(pattern)
     if (range === null) return
@@ -54,7 +56,7 @@ export class IpRanges {
     this.#byLength.set(range.bits, ranges.set(start, (ranges.get(start) ?? 0) | given))
   }
 
-  /** The permissions of all patterns that match the address. */
+  /** Returns the combined permissions of all ranges that contain the address, as a bit mask. */
   givenTo(address: string): number {
     const bytes = addressBytes(address)
     let given = 0
@@ -64,7 +66,8 @@ export class IpRanges {
 }
 
 /**
- * The leading bits as a key. The length of the address comes first, so that IPv4 and IPv6 differ.
+ * Returns the first `bits` bits of an address as a string, for use as a key. The string starts with
+ * the address's length in bytes, so that an IPv4 prefix never equals an IPv6 prefix.
  */
 function startOf(bytes: readonly number[], bits: number): string {
   let start = String.fromCharCode(bytes.length)

@@ -1,17 +1,18 @@
 /**
- * Detects replicas that have applied the same log differently. With its heartbeat a leader sends
- * the digest of its tree at a zxid. A learner whose tree differs there stops serving clients. If a
- * quorum contradicts the leader, the leader's tree is wrong; otherwise the learner's is.
+ * Detects replicas that have applied the same log differently. With its heartbeat, a leader sends
+ * the *digest* (hash) of its tree at a zxid. A *learner* (a follower or an observer) whose digest
+ * differs at that zxid stops serving clients. If a quorum agrees on a digest other than the
+ * leader's, the leader's tree is wrong. Otherwise the learner's is. A *relay* (a follower that
+ * serves observers) checks its observers in the same way. ZooKeeper's DataTree.compareDigest only
+ * reports a mismatch.
  *
  * The wrong tree is replaced by a snapshot: the logs are equal, so neither DIFF nor TRUNC would
- * help. Because its log is correct, the replica continues to vote and acknowledge, but it leads
- * only if no other replica can. A *relay* (a follower that serves observers) checks its observers
- * in the same way. In ZooKeeper: DataTree.compareDigest, which only reports.
+ * help. The replica with the wrong tree still has a correct log, so it continues to vote and
+ * acknowledge. But it leads only if no other replica can.
  *
- * A *digest* is a hash of the whole tree. A *learner* is a follower or an observer. `treeDiffers`
- * means that a learner's digest differs and the verdict is pending; `peer.diverged` means that this
- * replica's own tree was judged wrong. `orders` collects commands for the host, the code that does
- * all I/O; `mark` only counts an event for diagnostics.
+ * `treeDiffers` means that a learner's digest differs and the verdict is pending. `peer.diverged`
+ * means that this replica's own tree was judged wrong. `orders` collects commands for the host, the
+ * code that does all I/O; `mark` only counts an event for diagnostics.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -114,10 +115,13 @@ export function leaderOnDiverged(peer: Peer, role: Leading, learner: Learner, sa
 }
 
 /**
- * Leader, on each tick: decides whose tree is wrong. A differing learner is wrong if no quorum
- * agrees with it. A leader that a quorum contradicted earlier leads only because no other replica
- * could, so it hands over as soon as a voter has its log. If there is no such voter, or the lead
- * returns to it, no better tree exists, and it serves clients again.
+ * Leader, on each tick: decides whose tree is wrong. A differing learner is wrong if no quorum has
+ * agreed with it in time.
+ *
+ * The leader's own tree may have been judged wrong earlier (`peer.diverged`). It then leads only
+ * because no other replica could, and hands over as soon as another voter has caught up. If no
+ * voter does, or if this replica is elected again after the handover, no better tree exists. It
+ * then accepts its own tree, and serves clients again.
  */
 export function judgeTrees(peer: Peer, role: Leading, orders: Order[]): void {
   const wait = HEARTBEATS_TO_AGREE * peer.options.timing.heartbeat
@@ -155,8 +159,8 @@ export function learnerOnQuarantine(peer: Peer, role: Following, orders: Order[]
   if (!role.treeDiffers) return stepDown(peer, 'Quarantine out of turn', orders)
   distrustTree(peer, 'its tree differs from that of the others', orders)
   mark(orders, 'snapshot-for-the-tree')
-  // Insist on being accepted (the first `true`), and request a snapshot (the second). A full leader
-  // would otherwise redirect this replica to a relay, where it would ask only for the log, which
-  // does not repair the tree.
+  // The first `true` makes the leader accept this replica even beyond its limit of observers, and
+  // the second requests a snapshot. Without the first, the leader might redirect this replica to a
+  // relay. There it would ask only for log entries, which do not repair the tree.
   startFollowing(peer, role.leader, orders, true, true)
 }

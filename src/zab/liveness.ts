@@ -30,7 +30,10 @@ import { touchedOnTick } from './touched.ts'
 import { yieldToRival } from './two-histories.ts'
 import { reachesQuorum } from './visibility.ts'
 
-/** Advances the clock, closes links whose grace period is over, and runs the timers of the role. */
+/**
+ * Advances the clock, and runs the timers of the role. It also closes the links to ended processes
+ * that were kept open briefly for their last messages (`closesAt`).
+ */
 export function onTicked(peer: Peer, now: number, orders: Order[]): void {
   peer.now = Math.max(peer.now, now)
   for (const [id, { link, closesAt }] of peer.links)
@@ -72,9 +75,9 @@ export function resume(peer: Peer, role: Leading, orders: Order[]): void {
 }
 
 /**
- * A late leader waits as long as it would for any silent quorum, because its followers may have
- * started an election meanwhile and may now return. It steps down early if a replica leads in a
- * later epoch.
+ * Decides when a late leader gives up. It waits for the normal silence timeout, because its
+ * followers may have started an election during the gap, and may still return to it. It steps down
+ * earlier if another replica (a `rival`) leads in a later epoch.
  */
 function lateOnTick(peer: Peer, role: Leading, since: number, orders: Order[]): void {
   for (const { rival } of peer.links.values())
@@ -97,7 +100,10 @@ const SILENCE_PATIENCE_MAX = 3
 /** After this many milliseconds without trouble `patience` shrinks by one step. */
 const STEADY_STEP = 20_000
 
-/** The timeout is raised to this multiple of the longest silence from which a peer recovered. */
+/**
+ * When a peer answers again after a silence, the timeout is raised to this multiple of that
+ * silence.
+ */
 const SILENCE_MARGIN = 2
 
 const silenceLimit = (peer: Peer): number => peer.options.timing.silence * Math.min(SILENCE_PATIENCE_MAX, peer.patience)
@@ -114,13 +120,15 @@ export function giveUpWaiting(peer: Peer, reason: string, orders: Order[]): void
 
 /**
  * Raises `patience` when a silence ends before its timeout, since that shows that the links are
- * slow. `silent` is the length of the current silence, in milliseconds.
+ * slow. `silent` is the length of the current silence in milliseconds, and `role.silentFor` is its
+ * length at the last call. A smaller value therefore means that a message has arrived.
  */
 function adaptPatience(peer: Peer, role: Following | Leading, silent: number): void {
   if (silent < role.silentFor) {
     const fitting = patienceFor(peer, role.silentFor)
     peer.patience = Math.max(peer.patience, fitting)
-    // One step less would be too short for these links, so `patience` does not shrink for now.
+    // If `patience` shrank by one step, it would be too low for these links. So restart the wait
+    // after which it shrinks.
     if (peer.patience < fitting * PATIENCE_GROWTH) role.patienceReviewedAt = peer.now
   }
   role.silentFor = silent
@@ -136,7 +144,7 @@ function followingOnTick(peer: Peer, role: Following, orders: Order[]): void {
   const { timing } = peer.options
   if (role.phase !== 'broadcast') {
     // A relay (a follower that serves observers) replies immediately unless its page is frozen. So
-    // use the shorter timeout, and try the next one.
+    // give up on it after the silence timeout, which is shorter than `timing.establish`.
     if (asksRelay(peer, role) && peer.now - role.progressAt > silenceLimit(peer))
       return stepDown(peer, 'the relay does not answer', orders)
     if (peer.now - role.progressAt > timing.establish * peer.patience) {
@@ -166,10 +174,12 @@ function leadingOnTick(peer: Peer, role: Leading, orders: Order[]): void {
   }
   if (peer.now - role.pingedAt >= timing.heartbeat) pingAll(peer, role, orders)
   if (role.late !== null) return lateOnTick(peer, role, role.late.since, orders)
-  // This has its own timer, because syncs also send pings and would keep postponing it.
+  // These steps run once per heartbeat interval. They cannot use `pingedAt` as their timer, because
+  // each client's `sync` also sends pings, which would keep postponing them.
   if (peer.now - role.progressWrittenAt >= timing.heartbeat) {
     role.progressWrittenAt = peer.now
-    // Store what the voters have acknowledged, and step down if a higher-ranked replica also leads.
+    // Store what the voters have acknowledged, drop silent learners, and step down if there is a
+    // second leader that takes precedence.
     writeProgress(peer, orders)
     dropSilentLearners(peer, role, orders)
     yieldToRival(peer, role, orders)
@@ -178,8 +188,8 @@ function leadingOnTick(peer: Peer, role: Leading, orders: Order[]): void {
   leaderCheckQuorum(peer, role, orders)
   if (peer.role !== role) return
   relaxPatience(peer, role)
-  // Settle whose tree is wrong if digests differ, continue a hand-over of the lead, and let the
-  // autopilot adjust the set of voters.
+  // If the replicas' tree hashes differ, decide whose tree is wrong. Then continue a pending
+  // handover to another leader, or else let the autopilot add and remove voters.
   judgeTrees(peer, role, orders)
   if (peer.role !== role) return
   tryHandOver(peer, role, orders)
@@ -189,9 +199,9 @@ function leadingOnTick(peer: Peer, role: Leading, orders: Order[]): void {
 /**
  * Closes the link to a learner that has been silent for `timing.evictAfter`. A data channel may
  * stall in one direction: the learner hears its leader and notices nothing, while its own messages
- * do not arrive. Only a new link helps, which its page then opens. A frozen page is treated the
- * same way. A voter also loses its vote at this point, because it counts as gone since it fell
- * silent.
+ * do not arrive. Closing the link makes the learner's page open a new one. A frozen page is treated
+ * the same way. If the learner is a voter, it is recorded as gone since it fell silent, so the
+ * removal of its vote is due immediately.
  */
 function dropSilentLearners(peer: Peer, role: Leading, orders: Order[]): void {
   for (const { id, link, heardAt } of [...role.learners.values()]) {
@@ -260,8 +270,9 @@ export function onLinkClosed(peer: Peer, id: ReplicaId, link: LinkId, reason: st
     stepDown(peer, `the link to the leader closed: ${reason}`, orders)
   else if (role.kind === 'leading') {
     if (role.learners.delete(id) && !role.goneVoters.has(id)) recordGoneVoter(peer, role, id, 'lost')
-    // Heartbeats begin only once a leader is established. Before that, without links to a quorum,
-    // it would only wait, while the others that come back may choose another leader.
+    // A leader that is not established yet sends no heartbeats. If it has lost its links to a
+    // quorum, it steps down now instead of waiting for its timeout, because the other replicas may
+    // elect another leader when they return.
     if (role.phase !== 'broadcast' && !reachesQuorum(peer)) stepDown(peer, 'no quorum in reach', orders)
     else leaderCheckQuorum(peer, role, orders)
   } else if (role.kind === 'following') role.relay.learners.delete(id)
@@ -275,9 +286,9 @@ export function onLinkClosed(peer: Peer, id: ReplicaId, link: LinkId, reason: st
 }
 
 /**
- * Records since when a voter has been gone. Observers are left out, because any number of them come
- * and go while a leader leads. A voter without a record counts as gone since the leader's role
- * began.
+ * Records the time at which a voter went away. Observers are not recorded, because any number of
+ * them may come and go during one leader's term. A missing voter without such an entry counts as
+ * gone since the term began.
  */
 export function recordGoneVoter(peer: Peer, role: Leading, id: ReplicaId, how: HowGone | 'lost', at = peer.now): void {
   if (isVoter(configOf(peer.history), id)) role.goneVoters.set(id, { at, how })

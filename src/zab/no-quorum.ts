@@ -1,8 +1,9 @@
 /**
- * The notice `NoQuorum`, which tells the user why a replica finds no leader.
+ * Emits the notice `NoQuorum`, an event that tells the application why a replica finds no leader.
  *
- * A *notice* is an event for the application. `recover` is the API call that starts a new ensemble
- * from this browser's data. A *gateway* is a replica in a server process.
+ * The messages mention `recover`, the API call that starts a new ensemble from this browser's data,
+ * and a *gateway*, which is a replica in a server process. `orders` collects commands for the code
+ * that does all I/O; `mark` only counts an event for diagnostics.
  */
 import type { ReplicaId } from '../base/ids.ts'
 import { isResponsive } from './election.ts'
@@ -12,20 +13,23 @@ import { type Looking, mark, type Peer } from './peer.ts'
 import { hasQuorum, quorumConfig } from './quorum.ts'
 
 /**
- * How long a replica looks for a leader before it reports, in milliseconds. This is longer than an
- * election, and longer than a page needs to start the replicas of dead tabs for their votes.
+ * How long a replica looks for a leader before it emits the notice, in milliseconds. This leaves
+ * time for an election. It also leaves time for a page to restart the replicas of dead tabs from
+ * their stored logs, so that they vote again.
  */
 const REPORT_AFTER = 5000
-/** The same for a replica that has met no peer since it started, so neither delay applies. */
+/**
+ * The shorter delay for a replica that has no links and has followed no leader since it started.
+ */
 const REPORT_ALONE_AFTER = 2500
 
 /**
- * Runs on each tick while looking for a leader. Emits the notice if a quorum is unreachable, and
- * then not again until there has been a leader.
+ * Runs on each tick while the replica looks for a leader. Emits the notice if no quorum is
+ * reachable. The notice is emitted only once, until the replica has had a leader again.
  */
 export function reportNoQuorum(peer: Peer, role: Looking, orders: Order[]): void {
   const after = peer.lastFollowed === null && peer.links.size === 0 ? REPORT_ALONE_AFTER : REPORT_AFTER
-  // A `demoted` replica has lost durable state, which has a notice of its own.
+  // A `demoted` replica has lost durable state. A different notice reports that.
   if (peer.noQuorumReported || peer.demoted || peer.now - role.since < after) return
   const config = quorumConfig(peer)
   const isHere = (id: ReplicaId): boolean => id === peer.options.id || isResponsive(peer, id)

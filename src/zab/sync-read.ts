@@ -32,9 +32,9 @@ export function onSyncRequested(peer: Peer, tag: number, orders: Order[]): void 
 }
 
 /**
- * 2. Leader: records the highest zxid that any client can have seen. The reply waits for a round of
- *    pings that starts after this; until then `token` is 0. `learner` is null for a client of the
- *    leader itself.
+ * 2. Leader: records the highest zxid that any client can have seen. The reply must wait for a
+ *    round of pings that starts after this call. The sync's `token` is 0 until that round starts.
+ *    `learner` is null for a client of the leader itself.
  */
 export function leaderOnSync(peer: Peer, role: Leading, tag: number, learner: Learner | null): void {
   const { id: from, link, nonce } = learner ?? { id: peer.options.id, link: null, nonce: 0 }
@@ -49,8 +49,10 @@ function startRound(peer: Peer, role: Leading, orders: Order[]): void {
 }
 
 /**
- * Leader: starts a new round of pings, which is also its heartbeat. A ping may ask relays to send
- * it observers that can become voters: any (`wanted`), or particular ones (`named`).
+ * Leader: starts a new round of pings, which is also its heartbeat.
+ *
+ * Only the leader's direct learners can become voters. So a ping may ask relays to redirect
+ * observers to the leader: any observers (`wanted`), or particular ones (`named`).
  */
 export function pingAll(peer: Peer, role: Leading, orders: Order[]): void {
   role.token++
@@ -84,7 +86,8 @@ export function leaderAnswerSyncs(peer: Peer, role: Leading, orders: Order[]): v
     const confirmed = first.token !== 0 && isAnswered(peer, role, first.token)
     if (!confirmed) return
     if (first.link === null) {
-      // The leader delivers what is committed as soon as its own disk has it.
+      // The client is the leader's own, so the leader itself must first deliver up to that zxid. It
+      // does so as soon as those entries are committed and on its own disk.
       if (peer.delivered < first.zxid) return
       orders.push({ kind: 'synced', tag: first.tag })
     } else {
@@ -98,7 +101,10 @@ export function leaderAnswerSyncs(peer: Peer, role: Leading, orders: Order[]): v
   }
 }
 
-/** 5. Learner: records the zxid that it must deliver first, or forwards an observer's reply. */
+/**
+ * 5. Learner: records the zxid up to which it must deliver before it answers its client. If this
+ *    learner is a relay and an observer asked for the sync, it forwards the reply instead.
+ */
 export function learnerOnSyncReply(role: Following, reply: SyncReply, orders: Order[]): void {
   if (reply.tag >= RELAYED_TAGS) return relaySyncReply(role, reply, orders)
   role.answeredSyncs.push({ tag: reply.tag, zxid: reply.zxid })

@@ -12,10 +12,12 @@ import { append, lastZxid, makeHistory, truncate } from './history.ts'
 import { type AfterWrite, mark, type Peer, type PendingWrite } from './peer.ts'
 
 /**
- * Issues one atomic write, and updates the in-memory state immediately. That is safe, because a
- * crash preserves a prefix of the issued writes. Any message that reports what is on disk must wait
- * for `stored`; `after` names that step. If the changes need a log format that this version does
- * not know, the replica halts and nothing is written.
+ * Issues one atomic write, and updates the in-memory state immediately. That is safe, because
+ * writes become durable in order: a crash can lose only the latest ones.
+ *
+ * A message that reports what is on disk must wait for `stored`. So `after` names the step to take
+ * once this write is durable. If the changes need a log format that this version does not know, the
+ * replica halts and nothing is written.
  */
 export function write(peer: Peer, changes: readonly DurableChange[], after: AfterWrite, orders: Order[]): void {
   if (peer.halted) return
@@ -84,7 +86,10 @@ export function write(peer: Peer, changes: readonly DurableChange[], after: Afte
   orders.push({ kind: 'write', write: id, changes, relaxed })
 }
 
-/** Marks all writes up to `upTo` as durable. Returns the steps that waited for them, in order. */
+/**
+ * Marks all writes with ids up to `upTo` as durable. Returns their `after` steps in order, for the
+ * caller to take.
+ */
 export function stored(peer: Peer, upTo: number, orders: Order[]): AfterWrite[] {
   const next: AfterWrite[] = []
   while (peer.pending.length > 0 && (peer.pending[0] as PendingWrite).write <= upTo) {
@@ -102,8 +107,8 @@ export function stored(peer: Peer, upTo: number, orders: Order[]): AfterWrite[] 
 }
 
 /**
- * True while a snapshot is being written. Nothing may be delivered until it is durable, because the
- * tree is still the old one.
+ * True while a snapshot is being written. No entry may be applied until the snapshot is durable,
+ * because the tree is still the old one.
  */
 export const restoring = (peer: Peer): boolean => peer.pending.some((one) => one.restore !== null)
 

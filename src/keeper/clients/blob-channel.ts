@@ -52,12 +52,15 @@ const parse = (text: string, blobs: readonly unknown[]): FileMessage =>
     return part[BLOB] === undefined ? part : blobs[part[BLOB]]
   }) as FileMessage
 
-/** The size of a piece, in bytes. A page holds no more than this of a file in memory at a time. */
+/**
+ * Blobs are transferred in pieces of this many bytes, so that a page reads only one piece into
+ * memory at a time.
+ */
 const PIECE = LIMITS.filePieceBytes
 const LOW_WATER = LIMITS.linkBufferedBytesMax / 4
 /**
- * The maximum length of a text message, in characters. It only describes files, and does not
- * contain them.
+ * The maximum length of a text message, in characters. It can be small, because text messages only
+ * describe files and do not contain them.
  */
 const TEXT_MAX = 64 * 1024
 
@@ -185,7 +188,8 @@ export class BlobChannel {
 
   /** Delivers an incoming message, after fetching its Blobs if it has any. */
   #take(text: string, blobs: readonly BlobNote[]): void {
-    // A first parse, for the tag. The Blobs' descriptions stand in for them until they are fetched.
+    // Parse the message now to get its tag. It is parsed again with the real Blobs once they are
+    // fetched.
     const message = parse(text, blobs)
     if (blobs.length === 0) return this.#events.received(message)
     const total = blobs.reduce((sum, { size }) => sum + size, 0)

@@ -3,8 +3,9 @@ import type { KeptFile } from '../../files/host.ts'
 import { BlobChannel, type FileMessage, unreadable } from './blob-channel.ts'
 
 /**
- * How long files that no task references yet are kept after a thin client disconnects, in
- * milliseconds. The client may have failed over to another member, and add the task there.
+ * How long to wait after a thin client disconnects before dropping its uploads that no task refers
+ * to, in milliseconds. The client may have failed over to another member, and still add the task
+ * there.
  */
 const KEPT_FOR_MS = 30_000
 
@@ -33,7 +34,10 @@ export function serveThinClientFiles(
   const { port1: files, port2 } = new MessageChannel()
   /** The kind of each pending call, by tag. `keep` uploads a file, and `open` downloads one. */
   const calls = new Map<number, string>()
-  /** The ids of files that this page's worker has reserved for a client of the previous release. */
+  /**
+   * The ids of the files that a client of the previous release has uploaded. For such a client,
+   * this page's worker reserves each file, so this relay must drop them when the client is gone.
+   */
   const kept: string[] = []
   /** The highest tag so far, so that this relay's own calls can use fresh ones. */
   let tag = 0
@@ -61,7 +65,8 @@ export function serveThinClientFiles(
     const call = calls.get(data.tag)
     const { progress } = data
     if (progress !== undefined) {
-      // The transfer between the client and this page counts as half of the total progress.
+      // A file travels in two legs: between the client and this page, and then into the store, or
+      // the reverse for a download. Each leg counts as half of the total progress.
       const { done, total } = progress
       return tell({ ...data, progress: { done: call !== 'open' ? total + done : done, total: 2 * total } })
     }

@@ -30,9 +30,9 @@ export const connectionsBy = ({ iceTransportPolicy }: NetworkOptions): typeof op
 
 /**
  * Accepts connections from guests, which are pages that run tasks without being members. They
- * connect as thin clients do, but on a separate signaling topic for each invitation link. Their
- * messages go to the queue's guest service, and never to the replica. Rejects with Unsupported
- * without WebRTC or signaling servers.
+ * connect by WebRTC, with the code that also accepts thin clients (pages without a replica). But
+ * each invitation link has its own signaling topic, and a guest's messages go to the queue's guest
+ * service, never to the replica. Rejects with Unsupported without WebRTC or signaling servers.
  */
 export async function guestNetwork(
   options: NetworkOptions & Pick<KeeperOpenOptions, 'ensemble'>,
@@ -80,7 +80,8 @@ export async function guestNetwork(
     signal.addEventListener('abort', close)
     // Close the connections explicitly, so that guests notice immediately and not after a timeout.
     addEventListener('pagehide', () => pipes.forEach((pipe) => void pipe.close()), { signal })
-    // The acceptor answers only once it has a role. This one is nominal: guests use no replica.
+    // The acceptor answers nobody until it is told the role of its replica. Guests use no replica,
+    // so this role is only a dummy.
     acceptor.roleChanged('leads')
     await acceptor.join()
   }

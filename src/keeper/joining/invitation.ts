@@ -25,8 +25,9 @@ export interface InvitationOptions extends Partial<GuestTerms> {
    */
   readonly page?: string | URL
   /**
-   * What the invited page becomes. A `member` runs a replica. A `client` is served by a member. A
-   * `worker` is a guest, which only runs the `tasks` of one `queue` (see {@link workFor}).
+   * What the invited page becomes. A `member` runs a replica. A `client` has no replica, and
+   * connects to a member. A `worker` is a guest: it does not join the ensemble, and only runs the
+   * `tasks` of one `queue` (see {@link workFor}).
    *
    * @defaultValue `'member'`
    */
@@ -38,7 +39,10 @@ export interface InvitationOptions extends Partial<GuestTerms> {
   readonly server?: string
 }
 
-/** These two tables list each valid option with names that users may write by mistake. */
+/**
+ * These two tables list the valid options. Each value has wrong names that users may try, for a
+ * "did you mean" warning.
+ */
 const GUEST: WrongNames<GuestTerms> = {
   queue: '',
   tasks: 'task names',
@@ -60,7 +64,8 @@ export function invitationOf(
   id: EnsembleId,
   role: 'member' | 'client',
 ): Invitation {
-  // A member gets the root key of the secret. A client gets a key that does not allow membership.
+  // Both keys are derived from the ensemble's secret. A member gets the root key. A client gets a
+  // weaker key, with which it cannot become a member.
   const secret = (role === 'client' ? key?.client : key?.root) ?? null
   return { ensemble: name, id, role, secret, signaling: urls }
 }
@@ -75,7 +80,7 @@ export async function invite(parts: KeeperParts, options: InvitationOptions): Pr
     if (role !== 'client') throw refuse('server', "is for clients: it needs role: 'client'")
   }
   const linkTo = (text: string): string => (page === undefined ? text : invitationLink(String(page), text))
-  // Validate `page` before a guest's link is stored.
+  // This call throws if `page` is invalid, before anything is written to the tree.
   linkTo('')
   if (role === 'worker') return linkTo(writeInvitation(await inviteGuests(parts, options as GuestTerms)))
   warnOfUnused(options, Object.keys(GUEST), `it needs role: 'worker', and this link makes a ${role}, with all rights`)
@@ -87,8 +92,9 @@ export async function invite(parts: KeeperParts, options: InvitationOptions): Pr
 }
 
 /**
- * Stores a new guest link in the tree, and returns its invitation. For a guest, `ensemble` is the
- * queue's name, and `id` and `secret` belong to the link.
+ * Creates a guest link, which is a znode with its own id and key, and returns the invitation for
+ * it. In a guest's invitation, the field `ensemble` holds the queue's name, and `id` and `secret`
+ * hold the link's id and key.
  */
 async function inviteGuests({ options, context, backend }: KeeperParts, terms: GuestTerms): Promise<Invitation> {
   const route = await (await networkChunk()).routeForGuests(options)
@@ -107,8 +113,8 @@ export async function revoke({ context }: KeeperParts, link: string | URL): Prom
 }
 
 /**
- * Turns an invitation and the options of `Keeper.join` into the options for opening a keeper. Its
- * errors are passed on by `Keeper.join`.
+ * Turns an invitation and the options of `Keeper.join` into the options for opening a keeper.
+ * `Keeper.join` rejects with any error that this function throws.
  */
 export async function joining(text: string | URL, options: Partial<KeeperOpenOptions>): Promise<CheckedOptions> {
   const invitation = readInvitation(text)

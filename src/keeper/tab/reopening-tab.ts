@@ -22,12 +22,12 @@ const NOTICED_MS = 1000
  * replica has to restart. The client waits meanwhile, and resumes its session if that has not
  * expired. There are three causes:
  *
- * - The page returns from the back/forward cache (HTML 7.4.6). Its replica stopped when the page
- *   was left, as that of any page does.
+ * - The page returns from the back/forward cache (HTML 7.4.6). Its replica stopped when the user
+ *   navigated away ("left" the page).
  * - The browser has closed the replica's database without deleting it, as Safari does with
  *   background pages. The replica stopped as in a crash.
- * - The replica has replaced its log with the copy at a signaling server, and stopped in the same
- *   way.
+ * - The replica has replaced its log with the copy at a signaling server, and then stopped without
+ *   a handover, so that a new replica starts from that log.
  */
 export class ReopeningTab implements Backend {
   readonly keptByHost = true
@@ -44,13 +44,14 @@ export class ReopeningTab implements Backend {
   /** The session timeout, in milliseconds. */
   #sessionTimeout = Number.POSITIVE_INFINITY
   /**
-   * Set when the page is left, and resolves once its session is certain to have ended. The client
-   * is told immediately, so that the first calls of a returning page wait for the next session.
+   * Set when the page is left. It resolves only if the session has certainly ended, because another
+   * page ends it or its timeout has passed. `connect` then reports the end without waiting for a
+   * replica, so that the first calls of a returning page wait for the next session.
    */
   #sessionEnded: Promise<void> | null = null
   /**
-   * Resolves when a new replica is running, or has failed to start. Null while a replica is
-   * running.
+   * Null while a replica is running. During a restart, a promise that resolves when the new replica
+   * is running or has failed to start.
    */
   #away: Promise<void> | null = null
   #failure: KeeperError | null = null
@@ -90,8 +91,8 @@ export class ReopeningTab implements Backend {
   }
 
   /**
-   * Connects the page's client, once a replica is running. Throws SessionEndedError, once, if the
-   * session has ended since the page was left.
+   * Connects the page's client as soon as a replica is running. If the session has ended since the
+   * page was left, the first call throws SessionEndedError instead.
    */
   readonly connect = async (): Promise<FramePipe> => {
     const ended = this.#sessionEnded?.then(() => true)
@@ -112,7 +113,7 @@ export class ReopeningTab implements Backend {
     for (;;) {
       const tab = this.#tab
       const replies = await tab.askOffline(packets).catch(() => [])
-      // If the replica has stopped meanwhile, retry with the next one.
+      // If the replica has stopped meanwhile, ask again when its replacement is running.
       if (this.#away === null && tab === this.#tab) return replies
       await this.#back()
     }
@@ -175,8 +176,7 @@ export class ReopeningTab implements Backend {
   }
 
   /**
-   * Runs `act`, and retries it with the next replica if it fails because the current one is
-   * restarting.
+   * Runs `act`. If it fails because the replica is restarting, runs it again with the new replica.
    */
   async #lasting<T>(act: (tab: Tab) => Promise<T>): Promise<T> {
     for (;;) {
@@ -185,8 +185,8 @@ export class ReopeningTab implements Backend {
       try {
         return await act(tab)
       } catch (error) {
-        // The file store may fail a little before the replica notices that its own storage has
-        // failed.
+        // The file store may fail shortly before the replica notices that its own storage is
+        // closed. So wait, to see whether the replica restarts.
         if (hasCode(error, 'StorageFailed')) await wait(NOTICED_MS)
         const isGone = tab !== this.#tab || this.#away !== null
         if (!isGone || !hasCode(error, 'StorageFailed', 'Closed') || this.#over.signal.aborted) throw error

@@ -9,7 +9,8 @@ import type { VotingReplica } from './server-vote.ts'
 const LOST =
   'has lost its log, and with it the only vote: nothing can be written. Call `recover` on the device that has the newest data.'
 /**
- * A store is the folder or database in which a signaling server saves logs. Each has a random id.
+ * The message if a signaling server's address leads to a different *store* than before. A store is
+ * the folder or database in which the server saves logs.
  */
 const ELSEWHERE =
   'has answered with another store, which lacks the vote. Writes continue when this page reaches the first store again. If that is lost permanently, reload the page.'
@@ -50,27 +51,35 @@ const megabytes = (bytes: number): string => (bytes / 1e6).toFixed(1)
 
 /**
  * Tracks a page's attempts to use the vote of a signaling server, and turns them into notices
- * (events for the application) that explain why the page is waiting. A signaling server that stores
- * the ensemble's log can count as a voter, called the witness; often it is the only voter. The
- * server only stores that log: the page that leads runs the voter's logic.
+ * (events for the application) that explain why the page is waiting.
+ *
+ * A signaling server that stores the ensemble's log can count as a voter, called the *witness*.
+ * Often it is the only voter. The server does not run Zab itself: the leading page runs the
+ * witness's replica, and writes that replica's log to the server.
  */
 export class PageVote {
   /** `keepers` has the URLs of the connected servers that store logs. */
   readonly #servers: Pick<SignalServers, 'status' | 'keepers'>
   readonly #ensemble: EnsembleId
   readonly #notice: (notice: Notice) => void
-  /** The callbacks through which LogReplicator reports progress and runs the witness. */
+  /**
+   * The callbacks for LogReplicator, which exchanges the log with the signaling servers. It uses
+   * them to report progress and to run the witness.
+   */
   readonly vote: PageVoter
   #refused: keyof typeof REFUSED | null = null
   #isLost = false
   /**
-   * How far the page has got with the signaling servers. Null if the replica has a leader, or has
-   * not contacted them yet.
+   * The current step of the page's attempt to use the signaling servers, such as `connecting` or
+   * `downloading`. Null if the replica has a leader, or has not contacted the servers yet.
    */
   #step: Step | null = null
-  /** The witness that the replica needs, if any. */
+  /** The replica id of the witness whose vote this page needs, or null. */
   #voter: ReplicaId | null = null
-  /** The replica's own `NoQuorum` notice, which ignores the signaling servers, or null. */
+  /**
+   * The `NoQuorum` notice that the replica has emitted, or null. The replica knows nothing of the
+   * signaling servers, so `#wait` may replace it with a better explanation.
+   */
   #noQuorum: Wait | null = null
   /** The messages emitted during the current wait, so that retries do not repeat them. */
   readonly #told = new Set<string>()
@@ -124,7 +133,8 @@ export class PageVote {
 
   /**
    * Handles the replica's notice that the voter `peer`, or several voters, are missing. That notice
-   * may advise `recover`, so it is withheld while a signaling server may have what this page lacks.
+   * may advise `recover`. So a different notice is emitted instead while a signaling server may
+   * still have the vote or newer data.
    */
   noQuorum(message: string, peer?: ReplicaId): void {
     this.#noQuorum = { code: 'NoQuorum', message, ...(peer === undefined ? {} : { peer }) }
@@ -132,8 +142,8 @@ export class PageVote {
   }
 
   /**
-   * Called when opening takes long. Returns why the page has no session yet. `general` is the
-   * reason if no server is involved.
+   * Called when `Keeper.open` takes long. Returns why the page has no session yet. `general` is the
+   * default reason, for the case that no signaling server is involved.
    */
   late(general: Wait): Wait {
     this.#noQuorum ??= general
@@ -149,8 +159,8 @@ export class PageVote {
   }
 
   /**
-   * Records a step. A download or damage is always reported. Other steps are reported only once the
-   * page has complained that it waits (`#noQuorum`).
+   * Records a step. A download or a damaged log is always reported. Other steps are reported only
+   * after `noQuorum` or `late` has been called.
    */
   #reached(step: Step | null, now: number): void {
     this.#step = step
@@ -166,7 +176,10 @@ export class PageVote {
     } else if (this.#noQuorum !== null || step.name === 'downloading' || step.name === 'damaged') this.#tell(this.#wait)
   }
 
-  /** The best explanation of the current wait, or null if there is none or `lost` has given it. */
+  /**
+   * The best explanation of the current wait. Null if there is none, or if `vote.lost` has already
+   * reported that the vote is lost.
+   */
   get #wait(): Wait | null {
     const step = this.#step ?? { name: this.#servers.keepers.length > 0 ? 'connecting' : 'unreachable' }
     const name = this.#name

@@ -50,7 +50,10 @@ export interface LastAnswer {
 export class ConnectionTraffic {
   readonly latency: Latencies = new Latencies()
   readonly #traffic: Traffic
-  /** Requests without an answer, by xid. Requests with the same xid are answered in their order. */
+  /**
+   * The unanswered requests by xid. Several may share an xid, as pings do. Those are answered in
+   * the order in which they arrived.
+   */
   readonly #unanswered = new Map<number, Unanswered[]>()
   received = 0
   sent = 0
@@ -73,7 +76,7 @@ export class ConnectionTraffic {
       // `acknowledge` and `resumeWatches` are Tabkeeper's extensions. The former is never answered.
       if (!connects && type === OPCODES.acknowledge) continue
       // A `resumeWatches` request may be split over several packets, of which only the last is
-      // answered. The final byte of each packet, `end`, is its flag `last`.
+      // answered. A packet's final byte (`end`) is 0 if more packets follow.
       if (!connects && type === OPCODES.resumeWatches && end === 0) continue
       this.outstanding++
       this.outstandingBytes += bytes

@@ -37,8 +37,9 @@ function recordEnd(log: Buffer, at: number): number | null {
 }
 
 /**
- * Returns the offset of the first damaged record, or null. A record counts as damaged only if a later
- * write is intact. Otherwise a crash may have torn the last write, which was never acknowledged.
+ * Returns the offset of the first damaged record, or null. A bad record counts as damage only if an
+ * intact write follows it. Otherwise it may be the last write, which a crash has interrupted and
+ * which was therefore never acknowledged.
  */
 function damagedAt(log: Buffer): number | null {
   let firstBad: number | null = null
@@ -66,8 +67,8 @@ interface Damage {
 async function findDamage(directory: string): Promise<Damage[]> {
   const found: Damage[] = []
   for (const name of (await readdir(directory)).filter((one) => /^\d+\.log$/.test(one)).sort()) {
-    // Skip an unreadable file. LevelDB reports that itself, as it does a folder that another
-    // process is changing.
+    // Skip a file that cannot be read. LevelDB will report that error itself, and also refuses a
+    // folder that another process is using.
     const log = await readFile(join(directory, name)).catch(() => null)
     const at = log === null ? null : damagedAt(log)
     if (at !== null) found.push({ name, at })

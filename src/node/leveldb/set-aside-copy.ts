@@ -10,8 +10,8 @@ import { encodeChunk, encodeIdentity, encodeState } from './records.ts'
 import { chunkKey, IDENTITY, LevelStore, STATE } from './store.ts'
 
 /**
- * The subfolder of a log's directory that holds the set-aside trees: backup copies that the replica
- * has made of its tree, which outlive the log.
+ * The subfolder of a log's directory that holds the *set-aside* trees. These are backup copies of
+ * the replica's tree, which remain when its log is discarded.
  */
 export const COPIES = 'set-aside'
 

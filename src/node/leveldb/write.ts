@@ -27,13 +27,14 @@ export class WriteBatch {
 
   /**
    * Adds a step:
+   *
    * - `put` appends a record.
    * - `clear` deletes all records.
    * - `forget` deletes the records that start at or before `zxid`.
    * - `chunks` stores a snapshot, which `zxid` and `serial` identify.
-   * - `sweep` deletes all snapshots except that one.
-   * - `cut` truncates the log after `zxid`. `split` is the first zxid of a record that spans the
-   *   cut.
+   * - `sweep` deletes all snapshots except the one with this `zxid` and `serial`.
+   * - `cut` deletes the entries after `zxid`. If a record has entries on both sides of the cut,
+   *   `split` is its first zxid.
    */
   async add(step: Step): Promise<void> {
     switch (step.kind) {

@@ -176,8 +176,8 @@ class Shell {
   }
 
   /**
-   * Prompts for a line, unless the input has ended. In that case `prompt` would resume the input
-   * and keep the process alive, and Node 24.2 and later would throw.
+   * Prompts for a line, unless the input has ended. After the end, readline's `prompt` would resume
+   * the input and keep the process alive. In Node 24.2 and later it would throw.
    */
   #prompt(preserveCursor = false): void {
     if (!this.#over) this.#lines.prompt(preserveCursor)

@@ -23,7 +23,10 @@ const GREETING_WITHIN = 10_000
 interface Contact {
   readonly port: number
   readonly token: string
-  /** The folder's device and inode. A copy of the folder has this file too, and must not match. */
+  /**
+   * The folder's device and inode. A copy of the folder contains this file too, and this field
+   * keeps a command on the copy from reaching the server of the original.
+   */
   readonly folder: string
 }
 
@@ -51,7 +54,8 @@ export async function serveAdmin(
   const server = createServer((socket) => {
     sockets.add(socket)
     socket.on('close', () => sockets.delete(socket)).on('error', () => socket.destroy())
-    // The client reports the failure, because the response ends without its last line.
+    // On an error, just close the socket. The client notices that the response lacks its last line,
+    // and reports the failure.
     answer(socket, token, admin).catch(() => socket.destroy())
   }).unref()
   const file = join(folder, FILE)

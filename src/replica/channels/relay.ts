@@ -57,7 +57,8 @@ export class ChannelRelay {
   /** The pages that are paused by backpressure or by their rate limit. */
   readonly #held = new Set<NodeId>()
   /**
-   * The throttles for shared values (presence state) that visible pages await, and for the rest.
+   * The two throttles for shared values (presence state, such as a cursor). `#often` applies to
+   * values for visible pages, and `#seldom` to values that only hidden pages receive.
    */
   readonly #often: Pace<NodeId>
   readonly #seldom: Pace<NodeId>
@@ -101,8 +102,8 @@ export class ChannelRelay {
   }
 
   /**
-   * Connects the page with this session as soon as it sends any frame. The first frame in reply
-   * carries this replica's id. `isLimited` is true for a thin client.
+   * Serves the page of this session over `link`. The page greets with a frame of any content, and
+   * gets this replica's id in reply. `isLimited` is true for a thin client.
    */
   serve(link: ByteChannel, session: SessionId, isLimited: boolean): void {
     if (isLimited && this.#clients === null) return link.close('nothing here knows what this page may do')
@@ -116,9 +117,9 @@ export class ChannelRelay {
   }
 
   /**
-   * Serves a thin client, and returns the pipe to pass to the replica. The client's session is
-   * taken from the replica's connect response on `client`, so that it cannot impersonate another
-   * page.
+   * Serves a thin client. `client` carries its ZooKeeper packets, and `link` its channel messages.
+   * Returns a wrapper of `client`, to pass to the replica. The wrapper reads the session id from
+   * the replica's connect response, so that the client cannot impersonate another page.
    */
   serveClient(client: ClientPipe, link: ByteChannel): ClientPipe {
     let isServed = false
@@ -198,8 +199,9 @@ export class ChannelRelay {
   }
 
   /**
-   * Validates a page's message. Throws DecodeError if the page speaks for, or forwards for, another
-   * node. Returns false if it announces a channel for which it has no permission.
+   * Validates a page's message. Throws DecodeError if the page sends in the name of another node,
+   * or announces any link besides the one to its replica. Returns false if it announces a channel
+   * for which it has no permission.
    */
   #check(peer: NodeId, page: Served, message: Uint8Array, routed: Routed | null): boolean {
     page.messages += 1
@@ -215,9 +217,9 @@ export class ChannelRelay {
   }
 
   /**
-   * True if the page may take part in these channels. For a thin client, the ACL of
-   * `/tk/channels/<name>` applies if that node exists. The page is sent a refusal, and must close
-   * the refused channel before its announcement is passed on.
+   * True if the page may take part in all of these channels. For a thin client, the ACL of
+   * `/tk/channels/<name>` applies if that znode exists. If a channel is forbidden, the page is sent
+   * a refusal. Its announcements are not passed on until it has closed that channel.
    */
   #admits(peer: NodeId, { isLimited, session }: Served, streams: readonly Stream[]): boolean {
     for (const { id, channel, ended } of isLimited ? streams : []) {
@@ -243,9 +245,10 @@ export class ChannelRelay {
     this.#links.send({
       ready: router.ready,
       next: (peer) => {
-        // `shownFor` tells whether the shared values queued for this peer are for visible or hidden
-        // pages, which selects the throttle. `leave` is true if they may be sent now; otherwise
-        // `shows` schedules them. Queued announcements ("news") use the faster throttle.
+        // Pick the throttle for the shared values that are queued for this peer: `shownFor` returns
+        // whether they are for visible or hidden pages, or null if there are none. `leave` is true
+        // if they may be sent now. `shows` records that they are sent, or else schedules them for
+        // later. Queued announcements ("news") always use the faster throttle.
         const shownFor = router.shownFor(peer)
         const [pace, leave] = shownFor === 'hidden' ? [this.#seldom, isTimeForHidden] : [this.#often, isTime]
         if (shownFor !== null) pace.shows(peer, leave)

@@ -3,8 +3,8 @@ import type { Introduction } from '../../transport/introduction.ts'
 import type { IntroducingLink } from '../../transport/peer-link.ts'
 
 /**
- * How many linked members are asked to forward a signal that is a broadcast, or whose receiver has
- * no known route.
+ * How many linked members are asked to forward a signal, if it is a broadcast or if no route to its
+ * receiver is known.
  */
 const MEMBERS_ASKED_MAX = 2
 /** How many routes are remembered. */
@@ -24,9 +24,10 @@ interface LinkedMember {
 
 /**
  * Forwards signals (announcements and WebRTC negotiation steps), as opaque texts, over this
- * replica's existing links, so that pages without a connection can negotiate one. A signal goes to
- * at most MEMBERS_ASKED_MAX linked members, and one hop further. So a running ensemble needs no
- * signaling server: a page with one link soon has the others.
+ * replica's existing links, so that two pages without a connection can negotiate one. A signal
+ * travels at most two hops: it is sent to at most MEMBERS_ASKED_MAX linked members, which forward
+ * it once. So a running ensemble needs no signaling server: a page that has one link can set up
+ * further links through it.
  */
 export class Introducer {
   readonly #self: ReplicaId
@@ -34,8 +35,8 @@ export class Introducer {
   readonly #deliver: (text: string) => void
   readonly #members = new Map<ReplicaId, LinkedMember>()
   /**
-   * Voters are asked first: they are linked to each other, but an observer may have a link to this
-   * replica only.
+   * The voters. They are preferred for forwarding, because they are linked to each other, whereas
+   * an observer may have no link except the one to this replica.
    */
   #voters: ReadonlySet<ReplicaId> = new Set()
   /** The next hop to each member: the linked peer through which its last signal arrived. */
@@ -54,8 +55,8 @@ export class Introducer {
    */
   linkOpened(link: IntroducingLink): void {
     const member = { link, left: BURST, filledAt: this.#now() }
-    // `say` reads this map from its end, so that the newest link wins ties: it may be the only one
-    // that is alive.
+    // Move the peer to the end of the map. `say` prefers the links at the end, because the newest
+    // link may be the only one that is still alive.
     this.#members.delete(link.peer)
     this.#members.set(link.peer, member)
     link.onintroduction = (introduction) => this.#introduced(member, introduction)

@@ -12,9 +12,10 @@ import { isNeeded, readRecords, type ServerLogRecord } from '../server-log/recor
 type Now = { readonly now: number; readonly wall: number }
 
 /**
- * Builds the initial log of the ensemble that `changeSecret` creates. It starts from the most
- * advanced of this browser's log and the old logs at signaling servers. Sessions are kept and left
- * to expire, because a partitioned page may still believe that it holds a lock.
+ * Builds the initial log of the new ensemble that replaces the old one when its secret is changed
+ * (`changeSecret`). It starts from the most advanced log of the old ensemble: this browser's
+ * (`own`), or one that a signaling server stores (`logs`). Sessions are kept and left to expire,
+ * because a partitioned page may still believe that it holds a lock.
  */
 export function makeMovedLog(
   own: Recovered,
@@ -28,9 +29,10 @@ export function makeMovedLog(
     if (records.length === 0) continue
     // The `true` includes entries that are not known to be committed.
     const { base, config: baseConfig, chunks: snapshot, entries, end } = readRecords(records, true)
-    // A log that a voter stored at a signaling server has `witness` set. Unless that was the only
-    // voter (`isNeeded`), it may have entered an epoch before it had all entries that the epoch's
-    // leader began with (up to `led.after`). That epoch then does not count.
+    // A log may have entered an epoch before it received all entries that the epoch's leader
+    // started with, which end at `led.after`. Such a partial log is ranked by the epoch of its last
+    // entry instead. The exception is the log of a *witness* (a voter whose log is at the signaling
+    // server) that was the only voter (`isNeeded`).
     const isPartial = end.last < (end.led?.after ?? 0) && !(end.witness && isNeeded(end.witness))
     const currentEpoch = isPartial ? epochOf(end.last) : end.epoch
     // Compare as an election does: by epoch, then by last zxid.
@@ -44,13 +46,14 @@ export function makeMovedLog(
 const lastOf = ({ entries, base }: Recovered): Zxid => entries.at(-1)?.zxid ?? base
 
 /**
- * Builds the initial log of a fork: a new ensemble that starts from the log of one that has lost
- * its quorum. It includes all entries, even those not known to be committed, because the last ones
- * may have been acknowledged. Unless `keepsSessions` is set, the parent's sessions are closed as if
- * by a leader of the next epoch, because their pages are not in the new ensemble.
+ * Builds the initial log of a fork: a new ensemble (`child`) that starts from the log of an
+ * ensemble that has lost its quorum (`parent`). It includes all entries, even those not known to be
+ * committed, because the last ones may have been acknowledged. Unless `keepsSessions` is set, the
+ * parent's sessions are closed, because their pages are not in the new ensemble.
  *
- * `child` is the only voter. `server` must be an empty state machine, and is only used to compute
- * the snapshot. `now` is in monotonic milliseconds, and `wall` in milliseconds since 1970.
+ * The replica of `child` is the only voter. `server` must be an empty state machine, and is only
+ * used to compute the snapshot. `now` is in monotonic milliseconds, and `wall` in milliseconds
+ * since 1970.
  */
 export function makeFirstLog(
   parent: Recovered,

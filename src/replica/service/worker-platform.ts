@@ -1,8 +1,8 @@
 import type { Platform } from '../api.ts'
 
 /**
- * The clock, random bytes and scheduling of a worker. Its timers are not throttled when the page is
- * hidden.
+ * Returns the clock, the random source and the scheduler for a replica in a Web Worker. A worker's
+ * timers are not throttled when its page is hidden.
  */
 export function workerPlatform(): Platform {
   const turns: (() => void)[] = []
@@ -15,8 +15,9 @@ export function workerPlatform(): Platform {
     entropy: (length) => crypto.getRandomValues(new Uint8Array(length)),
     every: (ms, tick) =>
       every(ms, () => {
-        // WebKit loses the message for a pending `soon` callback if the process that forwards it
-        // ends. So send another one; an extra message is harmless.
+        // In WebKit, another process forwards the messages of a MessageChannel, and they are lost
+        // if that process ends. So post again while a `soon` callback is pending. An extra message
+        // is harmless.
         if (turns.length > 0) port2.postMessage(null)
         tick()
       }),
@@ -34,7 +35,8 @@ const BEAT_MS = 250
 
 /**
  * Returns an `every` function that coalesces timers, so that the worker wakes once for all of them.
- * Each timer fires on time the first time, and up to BEAT_MS late the second time.
+ * A timer's first tick is on time. Its second tick may be up to BEAT_MS late, because it is aligned
+ * with the shared interval.
  */
 function sharedTimers(): Platform['every'] {
   const listeners = new Set<() => void>()

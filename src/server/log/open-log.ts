@@ -10,16 +10,23 @@ export interface LogUser {
   readonly browser: string | null
   readonly access?: Access
   /**
-   * Set when blocks that the page knows about are deleted or replaced. Its reads are then refused.
+   * Set when blocks of the log are deleted or replaced, which makes the page's view of the log
+   * outdated. The reads of this connection are then refused.
    */
   isStale?: boolean
 }
 
 /** A record of which only some blocks are stored. */
 interface Unfinished {
-  /** The connection that sends it, or null if that belongs to another or an earlier process. */
+  /**
+   * The connection that is sending the record. Null if the record was begun through another server
+   * process, or before a restart.
+   */
   readonly by: LogUser | null
-  /** The tag (the last 16 bytes) of the block before the record. */
+  /**
+   * The tag (the last 16 bytes) of the block before the record. If the record is discarded, this
+   * becomes the tag of the log's end again.
+   */
   readonly after: Uint8Array
   readonly isSnapshot: boolean
 }
@@ -31,14 +38,14 @@ interface Unfinished {
 const layoutOf = (log: StoredLog): string => [log.first, log.boundary, oldestOf(log)].join()
 
 /**
- * The cached head (the metadata) of a log that a signaling server stores, while connections of this
- * process use it. A log is a chain of numbered blocks: a snapshot, followed by records of one or
- * more blocks.
+ * A log that a signaling server stores for an ensemble, while connections of this process use it. A
+ * log is a chain of numbered blocks: a snapshot, followed by records of one or more blocks. This
+ * class caches the log's *head*, its metadata.
  *
- * Every edit is a compare-and-swap against the head that it was based on, so a stale cache does no
- * harm. Edits are pipelined, so the cache runs ahead of the store. If one fails, all later ones
- * fail too, and the head is reloaded. An edit resolves with null when it is durable, with `moved`
- * if the stored head was different, or with `failed` if the store has failed.
+ * Every edit is a compare-and-swap on the stored head, so a stale cache does no harm. An edit
+ * updates the cache immediately, and the next edit need not wait for the store. If one edit fails,
+ * all later ones fail too, and the head is reloaded. An edit resolves with null when it is durable,
+ * with `moved` if the stored head was different, or with `failed` if the store has failed.
  */
 export class OpenLog {
   readonly id: string
@@ -71,8 +78,8 @@ export class OpenLog {
   }
 
   /**
-   * Loads the head unless it is cached. Resolves with false if the store fails. Concurrent callers
-   * resume in order.
+   * Loads the head unless it is cached. Resolves with false if the store fails. Concurrent calls
+   * share one read, and resolve in the order in which they were made.
    */
   async load(): Promise<boolean> {
     if (!this.#isCurrent) this.#loading ??= this.#read()
@@ -134,12 +141,12 @@ export class OpenLog {
       await this.written
       const head = textOf(await this.#store.get(headKey(this.id)))
       const log = head === null ? null : (JSON.parse(head) as StoredLog)
-      // `begun` marks an unfinished record. Its first block starts with the tag that a rollback
-      // needs.
+      // `begun` marks an unfinished record. Its first block starts with the tag of the block before
+      // it, which is needed to discard the record.
       const first = log?.begun && (await this.#store.get(blockKey(this.id, log.begun.at)))
       const [was, is] = [this.#log ?? emptyLog(), log ?? emptyLog()]
-      // Blocks that the connections know may be gone: an unfinished record, a truncated end, or
-      // those that a snapshot has replaced.
+      // Mark the connections as stale if blocks that they know may be gone: an unfinished record
+      // may have been discarded, the log truncated, or old blocks replaced by a snapshot.
       if (was.begun !== null || is.next < was.next || layoutOf(is) !== layoutOf(was)) this.#markUsersStale()
       this.unfinished = first ? { by: null, after: first.subarray(0, TAG_BYTES), isSnapshot: false } : null
       this.#head = head

@@ -9,8 +9,9 @@ import { ReadyTasks } from './ready-tasks.ts'
 /**
  * The state of a task as the dispatcher sees it. A `waiting` task needs only a worker, a `delayed`
  * one waits for its start time, and a `blocked` one for its dependencies. A `running` task has a
- * *lease*, the znode that assigns it to a worker. `unknown` means that its record must be read
- * first. In the stored record (`facts.state`), all five are `wait`.
+ * *lease*, the znode that assigns it to a worker. An `unknown` task's record (the data of its
+ * znode) must be read first. The record does not distinguish these five stages: its state
+ * (`facts.state`) is `wait` until the task has ended.
  */
 type TaskStage = 'waiting' | 'delayed' | 'blocked' | 'running' | 'unknown' | 'done' | 'failed' | 'cancelled'
 
@@ -20,8 +21,8 @@ interface Task {
   /** Incremented with each stage change, which marks the task's older heap entries as stale. */
   stamp: number
   /**
-   * True between two attempts. An *ordered* group (one that runs its tasks strictly one after
-   * another) starts no new task meanwhile.
+   * True if the task has run before, and waits for its next attempt. If its group is *ordered*
+   * (runs its tasks strictly one after another), no other task of the group may start meanwhile.
    */
   isBetween: boolean
   /** For a blocked task, the id of one dependency that has not ended. */
@@ -47,8 +48,8 @@ interface Hopeless {
 }
 
 /**
- * The retention classes of ended tasks. `withFiles` are cancelled tasks that keep their input's
- * files.
+ * The classes of ended tasks. Each class has its own limits on how long its tasks are retained.
+ * `withFiles` are cancelled tasks that keep their input's files.
  */
 type EndedKind = 'failed' | 'withFiles' | 'others'
 
@@ -57,8 +58,8 @@ const COLLECTED_MIN = 2048
 
 /**
  * The dispatcher's index of a queue's tasks by stage. It holds each task's *facts*: its record
- * without input and output. A change of a task costs O(log n), plus the same for each dependent
- * task.
+ * without input and output. Updating a task costs O(log n), plus O(log n) for each task that
+ * depends on it.
  */
 export class TaskIndex {
   /** The `waiting` tasks, in the order in which they should start. */
@@ -119,7 +120,8 @@ export class TaskIndex {
     this.#setStage(task, 'unknown')
     const isRevived = task.facts.state !== 'wait' && facts.state === 'wait'
     task.facts = facts
-    // Register the task's dependencies or, if it has ended, let go of them.
+    // Register the task's dependencies, which keeps them from being deleted. If the task has ended,
+    // unregister them instead.
     this.#release(this.#dependencies.put(facts))
     this.#place(task, hasLease)
     if (facts.state !== 'wait' || isRevived) this.#recheckWaiting(facts.id, isRevived)
@@ -145,16 +147,17 @@ export class TaskIndex {
   }
 
   /**
-   * Re-evaluates the blocked dependents of this task. If the task was retried manually
-   * (`isRevived`), also re-evaluates the dependents that its earlier end had unblocked.
+   * Re-evaluates the blocked tasks that depend on this task. `isRevived` means that this task had
+   * ended and was retried manually. Its waiting and delayed dependents are then re-evaluated too,
+   * because they may have to wait for it again.
    */
   #recheckWaiting(id: string, isRevived = false): void {
     for (const user of [...this.#dependencies.usersOf(id)]) {
       const task = this.#tasks.get(user)
       if (task === undefined) continue
       const { stage } = task
-      // Fast path: while `blockedBy` has not ended, a task with thousands of dependencies need not
-      // be checked after each one.
+      // Fast path: this dependency has succeeded, but another one (`blockedBy`) has not ended, so
+      // the task stays blocked. This avoids checking thousands of dependencies each time one ends.
       const isStillBlocked = this.get(id)?.state === 'done' && this.get(task.blockedBy ?? '')?.state === 'wait'
       if (stage === 'blocked' && isStillBlocked) continue
       const isFree = stage === 'waiting' || stage === 'delayed'
@@ -169,8 +172,8 @@ export class TaskIndex {
   }
 
   /**
-   * Until `put` supplies its record, the task is not assigned and does not count as running. The
-   * statistics count it as waiting.
+   * Marks an unfinished task as `unknown`, until `put` supplies its current record. Meanwhile it is
+   * not assigned and does not count as running. The statistics count it as waiting.
    */
   setUnknown(id: string): void {
     const task = this.#tasks.get(id)
@@ -191,7 +194,8 @@ export class TaskIndex {
     // start.
     if (isBetween && !task.isBetween) this.ready.changeBetween(facts.group, 1)
     if (task.stage === 'running') this.ready.stopped(facts.group)
-    // The stage equals the stored state only for an ended task, which now leaves its collection.
+    // Only for an ended task can the stage equal the stored state. Remove such a task from the
+    // collection of its retention class.
     if (task.stage === facts.state) this.#endedLike(facts).remove(facts)
     this.#count[task.stage]--
     this.#count[stage]++

@@ -9,7 +9,10 @@ interface Worker extends WorkerLoad {
   readonly offers: number
   labels: WorkerRecord['labels']
   names: ReadonlySet<string>
-  /** A counter that the worker increments to retry tasks that it temporarily could not run. */
+  /**
+   * A counter in the worker's znode. The worker increments it to be assigned tasks again that it
+   * temporarily could not run.
+   */
   edition: number
   /** Recent failures by task name. */
   readonly failures: Map<string, Failures>
@@ -17,7 +20,9 @@ interface Worker extends WorkerLoad {
   version: number
   /** The number of tasks assigned to it. */
   used: number
-  /** The sequence number of its latest assignment, which breaks ties between equal workers. */
+  /**
+   * The sequence number of its latest assignment. It breaks ties between equally suitable workers.
+   */
   served: number
   /** Its measured speed: 1 is the mean of all workers, 2 is twice as fast. */
   speed: number
@@ -82,8 +87,9 @@ export class WorkerIndex {
   }
 
   /**
-   * Adds a worker or updates it from its znode, keeping its measurements. An older version is
-   * ignored, and a newer one makes the worker responsive again.
+   * Adds a worker, or updates it from its znode and keeps its measured speed and failures.
+   * `version` is the znode's version: an older one is ignored, and a newer one makes the worker
+   * responsive again. `used` is the number of tasks assigned to the worker.
    */
   put(wid: string, record: WorkerRecord, version: number, used: number): void {
     const known = this.#workers.get(wid)
@@ -159,8 +165,8 @@ export class WorkerIndex {
   failed(wid: string, name: string, now: number): void {
     const worker = this.#workers.get(wid)
     if (worker === undefined) return
-    // Pass on the other workers' failures, which show whether this worker or the tasks are at
-    // fault.
+    // Collect the other workers' failures with tasks of this name. They show whether this worker or
+    // the tasks are at fault.
     const elsewhere: (Failures | undefined)[] = []
     for (const other of this.#workers.values()) {
       if (other !== worker && other.names.has(name)) elsewhere.push(other.failures.get(name))

@@ -20,10 +20,10 @@ const BATCH_TASKS = 64
 const BATCH_BYTES: number = 512 * 1024
 
 /**
- * Adds tasks that have no conditions (such as dependencies or a deduplication key), and batches
- * those that are added together into shared transactions. A task is one znode, whose data is its
- * *record*. Each task has its id and a unique nonce before the first try, so a retry can recognize
- * its own earlier write.
+ * Adds tasks that have no conditions (such as dependencies or a deduplication key). Tasks that are
+ * added together share transactions. A task is one znode, whose data is its *record*. The task's id
+ * and a unique nonce in its record are fixed before the first write. So after a lost reply, a retry
+ * can recognize that its earlier write succeeded.
  */
 export class Submitter {
   readonly #context: Pick<RecipeContext, 'client'>
@@ -71,7 +71,10 @@ export class Submitter {
     cut()
   }
 
-  /** Writes one batch, and settles its promises. Recreates the queue's nodes if one is missing. */
+  /**
+   * Writes one batch, and settles its promises. If a parent znode is missing, it recreates the
+   * queue's znodes and retries.
+   */
   async #send(batch: Submission[]): Promise<void> {
     const { client } = this.#context
     const left = [...batch]
@@ -93,10 +96,13 @@ export class Submitter {
   }
 
   /**
-   * Tries to add all tasks of `left`, and may remove duplicates from it. False means: try again.
+   * Tries to add all tasks of `left` in one transaction. Resolves with true if they are added, and
+   * with false if the caller must try again. A task that turns out to be a duplicate is removed
+   * from `left`.
    */
   async #try(client: ZnodeClient, left: Submission[]): Promise<boolean> {
-    // Creates the missing parent nodes (buckets). These requests are executed before the `multi`.
+    // Create the missing parent nodes (buckets). There is no need to wait, because a session's
+    // requests are executed in order.
     needBuckets(
       client,
       left.map(({ id }) => this.#paths.record(id)),

@@ -51,9 +51,12 @@ export function resultOf(id: string, record: TaskRecord): unknown {
   return fromValue(record.value)
 }
 
-/** The results that an `addAll` batch has saved, by handle, in case the queue deletes the tasks. */
+/**
+ * The results that `addAll` has saved in this page, by handle. `result` falls back to them if the
+ * queue has already deleted the task.
+ */
 export const savedResults = new WeakMap<object, () => unknown>()
-/** The handles whose result the page has already received, and which need no saving. */
+/** The handles whose result the page has already received. `addAll` need not save those results. */
 export const readHandles = new WeakSet<object>()
 
 /**
@@ -168,15 +171,15 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
   }
 
   /**
-   * Retries the task as part of a bulk retry of the tasks `others`. It also waits for its
-   * dependencies among `others`, even if they have ended by now, and fails with them unless its
-   * `onDepFail` is `run`.
+   * Retries the task as part of a bulk retry. `others` has the ids of the tasks that are retried
+   * with it. A dependency among them is never ignored, even if it has already failed again. In that
+   * case this task fails too, unless its `onDepFail` is `run`.
    */
   retryWith(others: ReadonlySet<string>): Promise<boolean> {
     return this.#rewrite(
       async ({ record, stat }) => {
-        // A done task can run again if it has kept its input, and no open browser has a file of its
-        // result.
+        // A done task can run again if it has kept its input, and a file of its result is not
+        // stored in any open browser.
         const isResultLost = record.input !== undefined && (await unreachableFile(this.#context, record.value)) !== null
         return isResultLost || isRetryable(record) ? this.#reviveOps(record, stat.version, others) : null
       },
@@ -187,14 +190,15 @@ export class StoredTask<Out> extends Opaque implements TaskHandle<Out> {
   /** Returns the operations that put the ended task back into the queue. */
   async #reviveOps(record: TaskRecord, version: number, others: ReadonlySet<string>): Promise<readonly Op[]> {
     const { after, dedup } = record
-    // For each dependency: must the retried task wait for it?
+    // True for each dependency that the retried task must wait for.
     const waits: boolean[] = []
     const nodes = after.map((id) => this.#paths.record(id))
     await readNodes(this.#context.client, nodes, (at, node) => {
       const state = readRecord(node?.data ?? null)?.state
       waits[at] = state === 'wait' || (state !== undefined && others.has(after[at] as string))
     })
-    // `withAllAttempts` undoes the ban on further attempts that deduplication may have set.
+    // If a duplicate has replaced this task, its retry limits were set to 0. `withAllAttempts`
+    // restores them.
     const revived = revivedRecord(
       withAllAttempts(record),
       after.filter((_, at) => waits[at]),

@@ -2,7 +2,8 @@ import { KeeperError } from '../../base/errors.ts'
 import { isLabels, type Labels } from '../names.ts'
 
 /**
- * The error for a record that cannot be read, because it is corrupt or a newer version wrote it.
+ * The error for a *record* (the data of one of a queue's znodes) that cannot be read, because it is
+ * corrupt or a newer version wrote it.
  */
 export const malformed = (what: string, cause?: unknown): KeeperError =>
   new KeeperError('MarshallingError', `malformed record in a queue: ${what}`, { cause })
@@ -67,8 +68,8 @@ export class Fields {
   }
 
   /**
-   * False for an omitted field, which either has its default or is unknown to the version that
-   * wrote it.
+   * True if the field is present. A writer omits a field that has its default value, and older
+   * versions omit the fields that they do not know.
    */
   has(key: string): boolean {
     return this.#of[key] !== undefined

@@ -34,7 +34,8 @@ export const isBlob = (value: unknown): value is Blob => {
 }
 
 /**
- * Wraps the buffer in the type that `tagOf` named. Returns null if this platform lacks the type.
+ * The inverse of `tagOf` for binary data: wraps the buffer in the type called `name`, such as
+ * `Uint8Array`. Returns null if this platform lacks that type.
  */
 export const binaryOf = (name: string, buffer: ArrayBuffer): ArrayBuffer | ArrayBufferView | null =>
   name === 'ArrayBuffer' ? buffer : viewOf(name, buffer)

@@ -1,7 +1,10 @@
 import { KeeperError } from '../../base/errors.ts'
 import { copyBinary, isBinary, isBlob, tagOf } from './binary.ts'
 
-/** The parts of an Error that are sent. `structuredClone` would lose custom names and `errors`. */
+/**
+ * The parts of an Error that are sent. They are extracted by hand, because `structuredClone` would
+ * lose a custom `name` and the `errors` of an AggregateError.
+ */
 export interface ErrorParts {
   readonly name: string
   readonly message: string
@@ -30,9 +33,9 @@ export class SentFile {
 export type Binary = Blob | ArrayBuffer | ArrayBufferView
 
 /**
- * Lets the caller extract binary content: returns the placeholder for a Blob or for bytes. If it
- * returns undefined, bytes are copied inline, and a Blob is rejected. `place` returns the path to
- * the content, such as `input.photo`.
+ * A callback that extracts binary content from a value, and returns the placeholder to put into the
+ * copy. If it returns undefined instead, bytes are copied inline, and a Blob is rejected. `place`
+ * returns the path to the content, such as `input.photo`.
  */
 export type TakeBinary = (content: Binary, place: () => string) => unknown
 
@@ -42,15 +45,15 @@ export type TakeBinary = (content: Binary, place: () => string) => unknown
  */
 const ITEMS_MAX = 4_194_304
 /**
- * The placeholder for -0 while JSON is written. `JSON.stringify` would write 0, although
- * `JSON.parse` can read -0.
+ * A string that stands for -0 during `JSON.stringify`, which would otherwise write 0. It is then
+ * replaced in the text with `-0`, which `JSON.parse` reads correctly.
  */
 export const NEGATIVE_ZERO = '\u0000-0'
 
 /**
- * Makes a deep copy of a task's value for serialization, and throws BadArguments with the path to
- * anything that cannot be sent. It also finds out whether JSON can represent the copy. Getters and
- * `toJSON` run only once, here, so copying the copy yields the same value.
+ * Makes a deep copy of a task's value for serialization. If a part cannot be sent, it throws
+ * BadArguments with the path to that part. It also finds out whether JSON can represent the copy.
+ * The value's getters and `toJSON` methods run once, here. The copy holds only their results.
  */
 export class Copier {
   /**
@@ -83,8 +86,8 @@ export class Copier {
   }
 
   /**
-   * Returns the copy. `isPart` is true if it will be embedded in other JSON, which loses the sign
-   * of -0.
+   * Returns the copy. `isPart` is true if the copy will be embedded in other JSON. That JSON is
+   * written with a plain `JSON.stringify`, so a copy with -0 then does not count as JSON.
    */
   copy(value: unknown, isPart: boolean): unknown {
     try {
@@ -120,7 +123,7 @@ export class Copier {
         if (Object.is(value, -0)) this.hasNegativeZero = true
         return value
       case 'string':
-        // A string that contains the placeholder could be mistaken for -0.
+        // A string that contains NEGATIVE_ZERO could be mistaken for -0.
         if (value.includes(NEGATIVE_ZERO)) this.isJson = false
         return value
       case 'object':
@@ -134,8 +137,8 @@ export class Copier {
   }
 
   #copyObject(value: object): unknown {
-    // A cycle. devalue can represent it, but not if it leads back to an Error, whose copy is only
-    // created after its parts.
+    // The value contains itself. devalue can represent such a cycle. But a cycle that leads back to
+    // an Error is refused, because an Error's copy does not exist until its parts are copied.
     if (this.#containers.has(value)) {
       this.isJson = false
       if (!this.#copies.has(value)) this.#refuse('is an error that holds itself: leave out its cause')
@@ -267,7 +270,10 @@ export class Copier {
  * code is still loading. The caller may change the original meanwhile.
  */
 export class CopiedInput {
-  /** The original value, for schemas that expect an instance of a class. */
+  /**
+   * The original value. It is kept for validation, because the task's schema may expect an instance
+   * of a class, and the copy is a plain object.
+   */
   readonly value: unknown
   readonly copy: unknown
 
@@ -284,7 +290,7 @@ function copyOf(value: unknown): unknown {
     const take = (content: unknown): unknown => (isBlob(content) ? content : undefined)
     return value === undefined ? undefined : new Copier('input', false, take).copy(value, false)
   } catch {
-    // The queue will reject the value later, with the same error.
+    // The value cannot be sent. Keep the original, so that the delayed call throws this error.
     return value
   }
 }

@@ -5,7 +5,10 @@ import { REDUCERS } from './page-text.ts'
 /** A serialized value. */
 export interface SentText {
   readonly text: string
-  /** True if the text is JSON, which every version reads. Otherwise it needs `fromText`. */
+  /**
+   * True if the text is JSON, which every version of this library can read. Otherwise it must be
+   * parsed with `fromText`.
+   */
   readonly isJson: boolean
 }
 
@@ -26,12 +29,13 @@ const REVIVERS = { Error: errorFrom }
 
 /**
  * Serializes a value: as JSON if possible, and otherwise with the library devalue. It preserves
- * what `structuredClone` would, except that an object with `toJSON`, such as a Date, becomes the
- * result of that method, and that undefined properties are left out.
+ * what `structuredClone` would, with two exceptions. An object with `toJSON`, such as a Date,
+ * becomes the result of that method, and undefined properties are left out.
  *
- * Throws BadArguments with the path to what cannot be sent: "input.frames[3] is a function". `use`
- * is `part` if the text will be embedded in other JSON, which is parsed and written again, and so
- * loses the sign of -0. `take` extracts binary content: see TakeBinary.
+ * If a part cannot be sent, this throws BadArguments with its path, which starts with `argument`:
+ * "input.frames[3] is a function". `use` is `part` if the text will be embedded in other JSON. That
+ * JSON is parsed and written again, which would turn -0 into 0, so devalue is used for a value with
+ * -0. `take` extracts binary content: see TakeBinary.
  */
 export function toText(argument: string, value: unknown, use: 'whole' | 'part' = 'whole', take?: TakeBinary): SentText {
   if (isPlainJson(value)) return { text: JSON.stringify(value), isJson: true }
@@ -46,8 +50,9 @@ export function toText(argument: string, value: unknown, use: 'whole' | 'part' =
 }
 
 /**
- * Parses the output of `toPageText`, or the non-JSON output of `toText`. `files` replace the
- * SentFile placeholders. Throws if the text is malformed.
+ * Parses devalue's format, as written by `toText` or by `toPageText` (page-text.ts). Each
+ * placeholder for a file (SentFile) is replaced by its entry in `files`. Throws if the text is
+ * malformed.
  */
 export function fromText(text: string, files: readonly unknown[] = []): unknown {
   const fileOf = (number: number): unknown => {

@@ -14,8 +14,9 @@ import { CopiedInput } from './copier.ts'
 import { fromText, type SentText, toText } from './value-text.ts'
 
 /**
- * A task's input or output in its stored form: nothing, raw bytes, or text (`json`). The text is
- * either JSON, or `#` followed by devalue's output for a value that JSON cannot represent.
+ * A task's input or output in its stored form: nothing, raw bytes, or text. Despite its name, the
+ * kind `json` covers all text: either JSON, or `#` followed by devalue's output for a value that
+ * JSON cannot represent.
  */
 export interface Value {
   readonly kind: 'none' | 'json' | 'bytes'
@@ -26,7 +27,9 @@ export const NO_VALUE: Value = { kind: 'none', bytes: EMPTY }
 
 const MARK = '#'
 const MARK_BYTE = 0x23
-/** Follows the mark if the value has files. The output of devalue never starts with this letter. */
+/**
+ * This letter follows the `#` if the value has files. The output of devalue never starts with it.
+ */
 const FILES = 'F'
 const FILES_BYTE = 0x46
 
@@ -60,10 +63,10 @@ function checkedBytes(argument: string, bytes: Uint8Array, limit: number): Uint8
   return bytes
 }
 
-/** False for checkpoints and progress. If these are too large, they can only be shortened. */
+/** False for checkpoints and progress, which cannot contain files. */
 const canHaveFiles = (argument: string): boolean => argument !== 'checkpoint' && argument !== 'progress'
 
-/** Throws TooLarge with the remedy if `size` is over `limit`, both in bytes. */
+/** Throws TooLarge, with advice in its message, if `size` is over `limit`. Both are in bytes. */
 export function checkSize(argument: string, size: number, limit: number): void {
   if (size > limit) throw tooLarge(argument, size, limit)
 }
@@ -106,8 +109,8 @@ export function splitFiles(value: Value): { readonly parts: readonly unknown[]; 
 export function fromValue(value: Value): unknown {
   if (value.kind === 'none') return undefined
   if (hasFiles(value)) return new UnfetchedValue(value)
-  // A copy, because the receiver may write to it or transfer it, and the next attempt needs the
-  // record.
+  // Return a copy. The receiver may modify or transfer the bytes, and the task's next attempt still
+  // needs the original.
   if (value.kind === 'bytes') return new Uint8Array(value.bytes)
   return fromMarkedText(parseStored(() => fromUtf8(value.bytes)))
 }
@@ -125,7 +128,8 @@ function parseStored<T>(parse: () => T): T {
 }
 
 /**
- * A non-JSON value is embedded in JSON as an object with only this key, and its text as the value.
+ * A value that JSON cannot represent is embedded in JSON as `{ [TEXT_KEY]: text }`, where `text` is
+ * devalue's output.
  */
 const TEXT_KEY = 'tabkeeper:value'
 

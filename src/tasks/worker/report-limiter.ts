@@ -5,7 +5,10 @@ import { type FromPool, LOG_LINES, type PoolScope } from './pool-message.ts'
  */
 const BURST = 100
 const MS_PER_MESSAGE = 10
-/** Delayed reports are sent after this many milliseconds, unless the handler blocks the thread. */
+/**
+ * Reports over the rate limit are held back for this many milliseconds, or longer if the handler
+ * blocks the thread.
+ */
 const HELD_MAX = 200
 
 type Report = Extract<FromPool, { readonly kind: 'log' | 'progress' | 'save' }>
@@ -32,8 +35,8 @@ export class ReportLimiter {
   }
 
   report(message: Report): void {
-    // Code that the handler started may report after the run has ended. The page would attribute
-    // that to the next run.
+    // Asynchronous code that the handler started may report after the run has ended. Drop such a
+    // report, because the page would attribute it to the next run.
     if (this.#isClosed) return
     this.count++
     if (message.kind !== 'log') this.#latest.set(message.kind, message)

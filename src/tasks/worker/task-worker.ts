@@ -91,7 +91,8 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
     record: WorkerRecord,
     plan: Omit<WorkerPlan, 'offer'>,
   ): Promise<TaskWorker> {
-    // A worker that shares the machine's cores starts with one slot, until it learns its share.
+    // A worker with `slots: 'cores'` shares the machine's cores with other workers. It starts with
+    // one slot, until it learns its share.
     const offer = new Offer(context.clock, plan.sharesCores ? 1 : record.slots, plan.pool)
     // If a guest (an untrusted remote page) runs the handlers, its connection sets the slots.
     if (plan.guest !== undefined) plan.guest.onresize = (slots) => offer.resize(slots)
@@ -115,10 +116,10 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
   }
 
   /**
-   * How many tasks the worker can currently run concurrently. This is 0 after `close`, while the
-   * worker is paused, while the page is frozen, and while it is hidden unless `whenHidden` is
-   * `keep`. It is reduced while a handler ignores its abort signal, or a Web Worker cannot be
-   * loaded.
+   * How many tasks the worker can run concurrently at the moment. This is 0 after `close`, while
+   * the worker is paused, and while the page is frozen. It is also 0 while the page is hidden,
+   * unless `whenHidden` is `keep`. It is reduced while a handler ignores its abort signal, or a Web
+   * Worker cannot be loaded.
    */
   get slots(): number {
     return this.#worker.slots
@@ -147,9 +148,9 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
    * Shuts the worker down gracefully: takes no more tasks, and resolves when the running ones have
    * ended. Idempotent; a later call can shorten the timeout.
    *
-   * If a task cannot be returned to the queue because of a quota or a missing permission, it is
-   * reassigned, which counts towards its `maxCrashes`, and `ended` rejects with `QuotaExceeded` or
-   * `NoAuth`.
+   * A quota or a missing permission may keep the worker from returning an unfinished task to the
+   * queue. The task is still reassigned, but that counts towards its `maxCrashes`, and `ended`
+   * rejects with `QuotaExceeded` or `NoAuth`.
    *
    * @throws `KeeperError` with `BadArguments` if `timeout` is not a number of 0 or more.
    */
