@@ -53,12 +53,13 @@ export const owned = (bytes: Uint8Array): Uint8Array =>
 const FREED_BYTES_MIN = 2048
 
 /**
- * Frees the buffer of bytes that are no longer needed, which may leave them empty. It does nothing
- * for a view of part of a buffer, or in browsers without `ArrayBuffer.transfer`.
+ * Frees the buffer of bytes that are no longer needed. The caller must not use `bytes` afterwards,
+ * because it may be empty. This does nothing for a view of part of a buffer, or in browsers without
+ * `ArrayBuffer.transfer`.
  *
- * The next allocation then reuses the memory. The garbage collector would instead free thousands of
- * buffers together, Chromium would return them to the system, and each memory page of a new buffer
- * would cost a page fault.
+ * Freeing early lets the next allocation reuse the memory. The garbage collector would instead free
+ * thousands of buffers together, Chromium would return them to the system, and each memory page of
+ * a new buffer would cost a page fault.
  */
 export function free(bytes: Uint8Array): void {
   if (bytes.length < FREED_BYTES_MIN || bytes.length < bytes.buffer.byteLength) return
@@ -69,9 +70,9 @@ export function free(bytes: Uint8Array): void {
 const SLAB_BYTES = 16 * 1024
 
 /**
- * Copies small byte arrays into shared buffers. Allocating and freeing a buffer for each array
- * takes V8 a microsecond, ten times as long as the copy. A buffer is freed only with the last of
- * its arrays, so use a slab for arrays with similar lifetimes.
+ * Copies small byte arrays into shared buffers. Allocating and freeing a separate buffer for each
+ * array takes V8 a microsecond, ten times as long as the copy. A shared buffer stays in memory as
+ * long as any of its arrays does, so use one slab for arrays with similar lifetimes.
  */
 export class Slab {
   #bytes: Uint8Array = EMPTY

@@ -8,11 +8,17 @@
  * server sends a block as its eight-byte number and its content, and everything else as JSON.
  */
 
-/** Requests the blocks from this number on. Content: the browser's fingerprint, or nothing. */
+/**
+ * Requests the blocks from this number on. Content: optionally a fingerprint of the page's browser,
+ * by which the server notices that several browsers use the log.
+ */
 export const READ = 0
 /** Appends a block. Content: the block. The opcode is combined with the `FLAGS` that apply. */
 export const APPEND = 1
-/** Takes or renews the write lease. Content: the tag of the block before this number. */
+/**
+ * Takes or renews the write lease. The number is that of the next block to append. Content: the tag
+ * (see `TAG_BYTES`) of the block before it.
+ */
 export const HOLD = 16
 
 // A page sends the following only to a server that has announced version 2.
@@ -40,15 +46,22 @@ export const FLAGS = {
   snapshot: 2,
   begins: 4,
   ends: 8,
-  /** The record continues in the next block. Servers of version 1 ignore this. */
+  /**
+   * A *record*, one write of the replica, can span several blocks. This flag means that it
+   * continues in the next block. Servers of version 1 ignore it.
+   */
   continues: 32,
 } as const
 
 export const HEADER_BYTES = 9
-/** A block's tag is its last 16 bytes. The next block starts with them, which chains the blocks. */
+/**
+ * A block's *tag* is its last 16 bytes. The next block starts with the same bytes, which chains the
+ * blocks.
+ */
 export const TAG_BYTES = 16
 /**
- * The maximum size of the response to one read, in bytes. Its last block may extend beyond this.
+ * The maximum size of the response to one read, in bytes. Blocks are not split, so the last one may
+ * exceed the limit.
  */
 export const ANSWER_BYTES: number = 1024 * 1024
 
@@ -86,12 +99,16 @@ export interface LogSummary {
   /** The size of the snapshot, and of the whole log, in bytes. */
   readonly snapshot: number
   readonly bytes: number
-  /** The protocol version. Servers of version 1 omit this field and the following ones. */
+  /** The protocol version. Servers of version 1 omit this field and all fields below it. */
   readonly version?: number
-  /** The blocks before this number are an uploaded snapshot. It is `first` if there is none. */
+  /**
+   * The blocks before this number are an uploaded snapshot. If no snapshot was uploaded, this
+   * equals `first`.
+   */
   readonly boundary?: number
   /**
-   * The oldest block that `READ_BACK` can return, which may be one that the snapshot has replaced.
+   * The oldest block that `READ_BACK` can return. It may be a block that the snapshot has already
+   * replaced.
    */
   readonly oldest?: number
   /** The ensemble's quota, and the largest snapshot for which the server has room now, in bytes. */
@@ -101,7 +118,7 @@ export interface LogSummary {
   readonly store?: string
 }
 
-/** The status of the log, which every later response includes. */
+/** The status of the log, which every response after the LogSummary includes. */
 export interface LogStatus {
   /** The quota of this ensemble (`one`), or of the server (`all`), is almost reached. */
   readonly full?: 'one' | 'all'
@@ -118,7 +135,10 @@ export interface LogStatus {
  */
 export interface UploadProgress {
   readonly refused?: Refusal
-  /** The number of the next block, and the tag that it must follow. Left out before the first. */
+  /**
+   * The number of the upload's next block, and the tag with which that block must start. Both are
+   * omitted until the first block has arrived.
+   */
   readonly next?: number
   readonly tag?: string
 }

@@ -10,7 +10,10 @@ export type Zxid = number & { readonly __zxid: never }
 const COUNTERS = 2 ** 32
 /** Epochs stay below 2^21, so that a zxid is a safe integer. */
 export const EPOCH_MAX: number = 2 ** 21 - 1
-/** A full counter forces a new epoch (ZOOKEEPER-1277). */
+/**
+ * The highest counter. When it is reached, the leader steps down to force a new epoch
+ * (ZOOKEEPER-1277).
+ */
 export const COUNTER_MAX: number = COUNTERS - 1
 
 export const ZXID_NONE: Zxid = 0 as Zxid

@@ -3,8 +3,8 @@ import { QUEUE_BYTES_MAX } from './limits.ts'
 import { type NodeId, streamShown } from './messages.ts'
 
 /**
- * The maximum number of streams per sender whose shared values are coalesced. The values of further
- * streams go into the sender's ordinary queue.
+ * For at most this many streams per sender, the queue keeps only the newest shared value. The
+ * values of further streams are queued as ordinary messages.
  */
 const SHOWN_MAX = 64
 
@@ -31,7 +31,7 @@ export class FairQueue {
   readonly #queues = new Map<NodeId, Queue>()
   /** Shared values by sender and stream. */
   readonly #shown = new Map<NodeId, Map<number, Uint8Array>>()
-  /** True if a queued shared value is for a visible page. */
+  /** True if a queued shared value is on its way to a visible page, and so is urgent. */
   #isWatched = false
 
   announce(node: NodeId, announcement: Uint8Array): void {
@@ -84,12 +84,12 @@ export class FairQueue {
     return this.#shown.size > 0
   }
 
-  /** True if a queued shared value is for a visible page. */
+  /** True if a queued shared value is on its way to a visible page, and so is urgent. */
   get isWatched(): boolean {
     return this.#isWatched
   }
 
-  /** Records that the currently queued shared values are for a visible page. */
+  /** Records that the currently queued shared values are on their way to a visible page. */
   watched(): void {
     this.#isWatched = this.hasShown
   }
@@ -100,9 +100,9 @@ export class FairQueue {
   }
 
   /**
-   * Removes and returns the next message, or null. Shared values are included only if `withShown`.
-   * Without `withNews`, announcements are held back, unless something else is sent, which may
-   * depend on them.
+   * Removes and returns the next message, or null. If `withShown` is false, shared values stay
+   * queued. If `withNews` is false, announcements stay queued as long as there is nothing else to
+   * send. They always go before other messages, which may depend on them.
    */
   next(withShown = true, withNews = true): Uint8Array | null {
     const isAlone = this.#queues.size === 0 && !(withShown && this.hasShown)

@@ -12,7 +12,9 @@ export interface StreamListener {
   left(page: SessionId): void
   said(page: SessionId, content: Uint8Array): void
   shared(page: SessionId, content: Uint8Array): void
-  /** The first list of other pages is complete. */
+  /**
+   * Called once, when `joined` has been reported for the pages that were already in the channel.
+   */
   listed(): void
   /**
    * The replica has denied access to the channel, which happens only to a page without a replica of
@@ -33,6 +35,7 @@ interface Outgoing {
 /**
  * A *stream*: the protocol state of a channel that this page has open. It has an outbox, a sequence
  * number, and a shared value (presence state, such as a cursor). `Sender` and `Receiver` update it.
+ * Times are in milliseconds.
  */
 export class LocalStream {
   readonly id: number
@@ -48,13 +51,19 @@ export class LocalStream {
   nextShared: Uint8Array | null = null
   /** When the last shared value was sent. */
   sharedAt = Number.NEGATIVE_INFINITY
-  /** A moving average of how late held-back shared values were sent, in milliseconds. */
+  /**
+   * A moving average of how much later than planned the held-back shared values were sent, in
+   * milliseconds. A high value is a sign of a busy machine.
+   */
   late = 0
   /** When the last message was sent. */
   sentAt = Number.NEGATIVE_INFINITY
-  /** When to send a `check` message with the last sequence numbers. */
+  /**
+   * When to send a `check` message. It repeats the last sequence numbers, so that receivers notice
+   * if the final message was lost.
+   */
   checkAt = Number.POSITIVE_INFINITY
-  /** The deadline for the first list of other pages, or null once that list has been reported. */
+  /** The latest time at which to call `listener.listed`, or null once it has been called. */
   listedAt: number | null
   /** True if the page has closed the channel. The stream ends when its outbox is empty. */
   isClosing = false

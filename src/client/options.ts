@@ -7,8 +7,8 @@ import type { AskOffline } from './offline-reads.ts'
 export interface ClientOptions {
   readonly clock: Clock
   /**
-   * Returns a random number, 0 ≤ x < 1. It is used for the reconnect backoff, and for the id of
-   * this client's request numbering.
+   * Returns a random number, 0 ≤ x < 1. It is used for the reconnect backoff, and for the id by
+   * which the server tells this client's request numbers from those of other clients.
    */
   readonly random: () => number
   /**
@@ -22,9 +22,10 @@ export interface ClientOptions {
    */
   readonly chroot?: string
   /**
-   * True if the replica at the other end of the pipe keeps the session alive itself, even while
-   * this thread sleeps. The client then sends no pings and, once connected, does not treat silence
-   * as a broken connection. The code that created the pipe closes it when the replica dies.
+   * True if the replica at the other end of the connection keeps the session alive itself, even
+   * while this thread sleeps. The client then sends no pings and, once connected, does not treat
+   * silence as a broken connection. So the code that opened the connection must close it when the
+   * replica dies.
    */
   readonly keptByHost?: boolean
   /** Use ZooKeeper's protocol without Tabkeeper's extensions, as ZooKeeper's own clients do. */
@@ -32,20 +33,20 @@ export interface ClientOptions {
   /** Take over this session from a client that is gone, without its watches and credentials. */
   readonly session?: { readonly id: SessionId; readonly password: Uint8Array }
   /**
-   * The preceding client, whose session has ended. The new client takes over its credentials, keys,
-   * one-shot watches and those `watch()` iterators that have the option `lasting`, and reports the
-   * changes that these have missed. If the server no longer has all of those changes, the iterators
-   * get the notice `resync`.
+   * The preceding client, whose session has ended. The new client takes over its credentials, its
+   * key pairs, its one-shot watches, and those `watch()` iterators that have the option `lasting`.
+   * The watches then report the changes that they have missed. If the server no longer has all of
+   * those changes, the iterators yield `resync`.
    */
   readonly previous?: Client
   /**
    * Answers reads that set no watch and need no session (see `isPlainRead`) while there is no
-   * connection. Without it they wait.
+   * connection. Without this option, such reads wait for a connection.
    */
   readonly askOffline?: AskOffline
   /**
-   * The implementation of key authentication. Without it `addKey` rejects. It is injected because
-   * workers need no keys, and should not load that code.
+   * The implementation of authentication by key pair. Without it, `addKey` rejects. It is injected
+   * because Web Workers use no key pairs, and should not load that code.
    */
   readonly keyAuth?: KeyAuth
   /**

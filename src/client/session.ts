@@ -42,12 +42,13 @@ export interface SessionTerms {
   /** Answers reads that need no session and set no watch, while there is no connection. */
   readonly askOffline: AskOffline | undefined
   /**
-   * Returns the packets that restore all watches on a new connection. With `resumes`, the server
-   * also replays the changes after `since`.
+   * Returns the packets that restore all watches on a new connection. If `resumes` is true, they
+   * also ask the server to replay the changes after `since`.
    */
   readonly rewatch: (since: Zxid, resumes: boolean) => readonly Uint8Array[]
   /**
-   * The server has replayed all watch events since the last connection (true), or cannot (false).
+   * Called after a reconnect. `all` is true if the server has replayed all watch events that were
+   * missed, and false if it could not.
    */
   readonly resumed: (all: boolean) => void
   readonly changed: (change: StateChange) => void
@@ -56,8 +57,8 @@ export interface SessionTerms {
 const OLDER_SERVER = 'the page or gateway that serves this client runs an older release: reload or update it'
 const NO_PASSWORD = new Uint8Array(16)
 /**
- * The number of microtasks between a call and the sending of its frame. Callers whose replies
- * arrived together make their next calls within that time, so all of these share one frame.
+ * The number of microtasks between a call and the sending of its frame. When several replies arrive
+ * together, their callers make their next calls within that time, so those calls share one frame.
  */
 const GATHERING_MICROTASKS = 24
 
@@ -84,7 +85,10 @@ export class Session {
   /** Tracks up to which zxid replies and watch events have arrived. */
   readonly #cursor: EventCursor
   readonly #startedAt: number
-  /** False in a successor session until the inherited keys have signed it. */
+  /**
+   * False if this session succeeds another one, until it has made key proofs with the keys that it
+   * inherited.
+   */
   #hasProvenKeys: boolean
   #resumes = false
   #connection: Connection | null = null
@@ -171,8 +175,9 @@ export class Session {
   }
 
   /**
-   * True while there is no connection, if the client had one before or this page has a replica.
-   * Calls then wait at most a session timeout, and the replica answers reads that set no watch.
+   * True while the client is *away*: it has no connection, but it had one before, or this page has
+   * a replica of its own. While the client is away, calls wait for at most a session timeout, and
+   * the page's replica, if any, answers reads that set no watch.
    */
   get #isAway(): boolean {
     const { previous, askOffline } = this.#terms
@@ -223,7 +228,7 @@ export class Session {
 
   /**
    * Ends the session. If there is a connection, it first sends `closeCall`, a closeSession request,
-   * and waits for the reply.
+   * and waits for `answered`, the promise of its reply.
    */
   async close(closeCall: PendingCall, answered: Promise<unknown>, reason: string): Promise<void> {
     if (this.#end !== null || this.#closing) return
@@ -242,7 +247,8 @@ export class Session {
   }
 
   /**
-   * Ends the session, and rejects all pending calls with this error. Later calls have no effect.
+   * Ends the session, and rejects all pending calls with this error. Calling `finish` again has no
+   * effect.
    */
   finish(code: FailureCode, reason: string): void {
     if (this.#end !== null) return
@@ -266,8 +272,8 @@ export class Session {
     } catch (error) {
       const code = error instanceof KeeperError ? error.code : null
       const reason = error instanceof Error ? error.message : String(error)
-      // Retry, unless the connector knows that the session is over, or the servers are full and
-      // this client never had a session.
+      // Retry, except in two cases: the connector knows that the session has expired, or the
+      // servers are full and this client has never had a session.
       if (code === 'SessionExpired') this.finish(code, reason)
       else if (code !== 'TooManySessions' || !this.#endIfNew(reason)) this.#retry()
       return
@@ -321,9 +327,10 @@ export class Session {
   }
 
   /**
-   * The zxid to send in the handshake, normally that of the last reply. A server that is behind it
-   * refuses the connection until it has caught up. If the ensemble was recreated, it never catches
-   * up, so a client that has waited longer than its timeout for a session sends zxid 0.
+   * The zxid to send in the handshake, normally that of the last reply. A server that is behind
+   * this zxid refuses the connection until it has caught up. The servers of a recreated ensemble
+   * would never catch up. So a client that has waited longer than its timeout for a new session
+   * sends 0 instead.
    */
   get #lastZxidSeen(): Zxid {
     const isLong = this.#terms.clock.now() - this.#startedAt > this.#timeout
@@ -390,9 +397,9 @@ export class Session {
   }
 
   /**
-   * Restarts the numbering of writes, which the server does not know. It therefore cannot tell
-   * whether writes that were already sent have been applied, so those calls fail. All others are
-   * sent as new requests.
+   * Restarts the numbering of writes, because the server does not know the current numbers. The
+   * server then cannot tell whether a write that was already sent has been applied, so such calls
+   * fail. All other calls are sent as new requests.
    */
   #restartNumbers(): void {
     this.#numbers.restart()

@@ -13,8 +13,8 @@ interface FileEntry {
 
 /**
  * A FileStore in IndexedDB, for browsers without an origin private file system. Files are split
- * into *pieces* of a fixed size. These are stored as ArrayBuffers, because some of these browsers
- * reject Blobs, or lose them. `room` returns the free space in bytes.
+ * into *pieces* of a fixed size. The pieces are stored as ArrayBuffers, because IndexedDB in some
+ * of those browsers rejects or loses Blobs. `room` returns the free space in bytes.
  */
 export function databaseStore(name: string, room: () => Promise<number>): FileStore {
   let opened: Promise<IDBPDatabase> | null = null

@@ -11,10 +11,11 @@ export const FILES = '/tk/files'
 export interface FileRecord {
   /**
    * The path of the task that owns the file. The file is deleted when the task no longer refers to
-   * it: an input when the task is done, and a result together with the task.
+   * it. An input file is deleted when the task is done, and a result file when the task is deleted.
    *
-   * A file that tasks can share has its own path here, so that the previous release never deletes
-   * it. Its znode has one child for each task that uses it: see `useOp`.
+   * A file that several tasks can share has no such owner. Its znode has one child for each task
+   * that uses it (see `useOp`), and `owner` is the znode's own path. That keeps the previous
+   * release, which knows no shared files, from deleting it.
    */
   readonly owner: string
   readonly size: number
@@ -30,7 +31,10 @@ export const recordPath = (id: string): string => `${FILES}/${id}`
 /** The path of the ephemeral node that protects a new file from cleanup until a task uses it. */
 export const reservationPath = (id: string): string => `${FILES}/${id}.new`
 
-/** Registers the task at `owner` as a user of a shared file. Fails with NoNode if it is deleted. */
+/**
+ * Returns the operation that registers the task at the path `owner` as a user of a shared file. The
+ * operation fails with NoNode if the file has been deleted.
+ */
 export const useOp = (id: string, owner: string): Op => ({
   op: 'create',
   path: `${recordPath(id)}/${encodeURIComponent(owner)}~`,

@@ -2,7 +2,7 @@ import { KeeperError } from '../base/errors.ts'
 
 /**
  * Stores the content of files for one browser, or one gateway (a replica in Node), in pieces of
- * `LIMITS.filePieceBytes`. Ids are hexadecimal digits.
+ * `LIMITS.filePieceBytes`. A file's id is a string of hexadecimal digits.
  */
 export interface FileStore {
   /** Resolves with null if the file is missing or incomplete. */
@@ -32,19 +32,27 @@ export interface StoredFile {
   /** The SHA-256 digests of the file's pieces, concatenated. */
   readonly digests: Uint8Array<ArrayBuffer>
   /**
-   * Reads one piece from disk, without verifying it: the receiver does that. The caller owns the
-   * returned bytes.
+   * Reads one piece from disk. It does not verify the digest: the browser to which the piece is
+   * sent does that. The caller owns the returned bytes.
    */
   read(index: number): Promise<Uint8Array<ArrayBuffer>>
-  /** Returns the content. In a browser, a Blob of up to 64 MiB outlives the file's removal. */
+  /**
+   * Returns the content. In a browser, a file of up to 64 MiB is copied, so its Blob stays readable
+   * after the file is removed.
+   */
   blob(): Promise<Blob>
 }
 
 /** A file that is being written, piece by piece, in any order. */
 export interface Draft {
-  /** False if an earlier, unfinished draft may have left pieces to `read`. */
+  /**
+   * False if an earlier, unfinished draft of this file may have left pieces, which `read` returns.
+   */
   readonly isNew: boolean
-  /** Reads the bytes at a piece's position. Check their digest: the piece may not be there yet. */
+  /**
+   * Reads the bytes at a piece's position. The caller must check their digest, because the piece
+   * may never have been written.
+   */
   read(index: number): Promise<Uint8Array<ArrayBuffer>>
   write(index: number, bytes: Uint8Array<ArrayBuffer>): Promise<void>
   /**
@@ -52,7 +60,7 @@ export interface Draft {
    * From then on, `find` returns the file.
    */
   finish(digests: Uint8Array<ArrayBuffer>): Promise<void>
-  /** Idempotent. The pieces that were written stay for the next draft. */
+  /** Stops writing. Idempotent. The pieces that were written stay for the next draft. */
   close(): Promise<void>
 }
 
@@ -66,7 +74,7 @@ function showBytes(bytes: number): string {
 
 /**
  * Creates the QuotaExceeded error for a file. `missing` is how many more bytes of space are needed,
- * or at most 0 if unknown. `where` is the subject of the message.
+ * or 0 or less if that is unknown. `where` names what has no room, and begins the message.
  */
 export const noRoom = (missing: number, where = 'This browser'): KeeperError => {
   const size = missing === 1 ? '1 byte is' : `${showBytes(missing)} are`

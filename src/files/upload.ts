@@ -15,17 +15,21 @@ export interface UploadParts {
 }
 
 /**
- * A new file that is stored in this browser. Until a task refers to it, an ephemeral znode, its
- * *reservation*, protects it from cleanup.
+ * A new file of a task's input or result. Its content is stored in this browser, outside the tree,
+ * and a znode describes it. Until a task refers to the file, an ephemeral znode, its *reservation*,
+ * protects it from cleanup.
  */
 export class Upload {
   readonly ref: FileRef
-  /** The browsers that have the file, starting with the one that stored it. */
+  /** The ids of the browsers that have the file, starting with the one that stored it. */
   readonly holders: string[]
   /** True if a gateway (an always-on replica in Node) has a copy. */
   isLasting = false
   readonly #files: FileKeeper
-  /** True if a member of the previous release stored the file, and has already tried to copy it. */
+  /**
+   * True if the replica that stored the file runs the previous release. That release tries to copy
+   * a file while storing it, so `copy` has nothing to do.
+   */
   readonly #isCopied: boolean
 
   private constructor(files: FileKeeper, ref: FileRef, holders: readonly string[], isCopied: boolean) {
@@ -35,13 +39,16 @@ export class Upload {
     this.#isCopied = isCopied
   }
 
-  /** Reserves an id, and stores the content. Rejects as `FileKeeper.store` does. */
+  /**
+   * Reserves a new file id, and stores the content under it. Rejects as `FileKeeper.store` does.
+   */
   static async store({ client, files, random }: UploadParts, content: Blob, options: KeepOptions): Promise<Upload> {
     const id = nonce(random)
     try {
       const isFirst = await reserve(client, id, options.signal)
       const { ref, holders } = await files.store(content, id, { ...options, isFirst })
-      // A replica of the previous release ignores `id` and reserves its own, so ours is not needed.
+      // A replica of the previous release ignores `id` and reserves another id itself. The
+      // reservation made above is then not needed.
       if (ref.id !== id) await deleteEphemeral(client, reservationPath(id))
       return new Upload(files, ref, holders, ref.id !== id)
     } catch (error) {
@@ -51,7 +58,10 @@ export class Upload {
     }
   }
 
-  /** Copies the file to a second browser, unless one has it. Rejects as `FileKeeper.copy` does. */
+  /**
+   * Copies the file to a second browser, unless a second browser already has it. Resolves without a
+   * copy if no other browser takes the file. Rejects as `FileKeeper.copy` does.
+   */
   async copy(options: CopyOptions): Promise<void> {
     const copy = this.#isCopied || this.holders.length > 1 ? null : await this.#files.copy(this.ref, options)
     if (copy === null) return
@@ -69,8 +79,8 @@ export class Upload {
   }
 
   /**
-   * Returns the operations that replace the reservation with the file's znode, owned only by the
-   * task at `owner`.
+   * Returns the operations that delete the reservation and create the file's znode. The file then
+   * belongs to one task, whose path is `owner`.
    */
   ownedBy(owner: string): readonly Op[] {
     return [
@@ -96,7 +106,7 @@ async function reserve(client: ZnodeClient, id: string, signal: AbortSignal | un
       await untilAnswered(client, (options) => client.create(path, null, { ...options, mode: 'ephemeral' }), signal)
       return isFirst
     } catch (error) {
-      // The name is random, so this call must have created the node, and the reply was lost.
+      // The id is random, so an earlier try of this call created the node, and its reply was lost.
       if (hasCode(error, 'NodeExists')) return isFirst
       if (!hasCode(error, 'NoNode')) throw error
       // The parent is missing, so the ensemble has never had a file.

@@ -1,12 +1,16 @@
 import type { Clock } from '../client/clock.ts'
 import { sleep } from '../recipes/deadline.ts'
 
-/** The ensemble counts as writing until it has applied nothing for this many milliseconds. */
+/**
+ * The ensemble counts as writing for this many milliseconds after the replica last applied a
+ * transaction.
+ */
 const WRITING_FOR = 500
 /** The replica's zxid is polled at most once in this many milliseconds. */
 const ASK_EVERY = 50
 /**
- * After copying pieces into the store, a worker pauses for this many times as long as that took.
+ * After each piece (fixed-size chunk) of a file, a transfer pauses for this many times as long as
+ * the piece took.
  */
 const PAUSE_SHARE = 3
 /** The longest of these pauses, in milliseconds. */
@@ -43,8 +47,8 @@ export class WritePauses {
   }
 
   /**
-   * Returns a function for a loop to call after each piece. It resolves when the next piece may
-   * begin.
+   * Returns a function that a transfer awaits after each piece. While the ensemble is writing, the
+   * function pauses; otherwise it resolves immediately.
    */
   between(signal: AbortSignal): () => Promise<void> {
     let since = this.#clock.now()

@@ -7,14 +7,15 @@ import { Complaint, type Scene } from './scene.ts'
 import { TaskRow } from './task-row.ts'
 import { plural } from './words.ts'
 
-/** How many tasks are shown at first. Each "Show more" adds twice as many. */
+/** How many tasks are shown at first. Each "Show more" adds `2 * PAGE` tasks. */
 const PAGE = 25
 /** Milliseconds after which the tasks are read again, even if their count has not changed. */
 const READ_AGAIN = 5000
 /**
- * For this many milliseconds after the first read, the panel may still switch to another state by
- * itself. The statistics are about a second old, so the first ones may lack the latest failure.
- * After that, the list must not switch while the user is reading it.
+ * For this many milliseconds after the first read, the panel may still switch to a more urgent
+ * group by itself. The statistics are about a second old, so the first ones may lack the latest
+ * failure. Afterwards the panel leaves only an empty group by itself, because the user may be
+ * reading the list.
  */
 const SETTLED_AFTER = 2500
 
@@ -78,7 +79,7 @@ export class QueuePanel {
   /** The line that shows the error of the last read or action. */
   readonly #complaint = new Complaint()
   readonly #rows: Rows<TaskReport>
-  /** The polling loop. `turn` switches it on or off, and `refresh` makes it read now. */
+  /** The polling loop. `turn` switches it on or off, and `refresh` makes it poll immediately. */
   readonly #repeat: Repeat
   /** The rows by task id, in the order in which they first appeared. */
   readonly #tasks = new Map<string, TaskRow>()
@@ -88,7 +89,8 @@ export class QueuePanel {
   #isPaused = false
   #shown = PAGE
   /**
-   * A fingerprint of the statistics at the last listing, and its time. `at: 0` forces a new one.
+   * A fingerprint of the statistics when the tasks were last listed, and the time of that listing.
+   * Setting `at` to 0 makes the next poll list them again.
    */
   #read = { stats: '', at: 0 }
   #firstRead = 0

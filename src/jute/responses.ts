@@ -13,7 +13,10 @@ interface StatResponse {
 }
 type Nothing = Record<never, never>
 
-/** For each request kind, the record that follows the header of a reply without error. */
+/**
+ * For each request kind, the body of a successful reply: the jute record that follows the reply's
+ * header.
+ */
 export interface Responses {
   readonly create: PathResponse
   readonly create2: PathResponse & StatResponse

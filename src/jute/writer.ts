@@ -3,16 +3,16 @@ import { EMPTY, utf8 } from '../base/bytes.ts'
 const SHARED_BYTES = 16 * 1024
 /**
  * The pooled buffer in which almost all packets are built, one after the other, because allocating
- * one per packet would cost more than filling it. Null while a writer is using it, or if it is
- * full.
+ * a buffer for each packet would cost more than filling it. Null while a writer is using it, or if
+ * it is full.
  */
 let shared: Uint8Array<ArrayBuffer> | null = null
 /** The offset at which the unused part of `shared` begins. */
 let sharedAt = 0
 
 /**
- * The last BigInt that was written. The same session id often comes many times in a row, and BigInt
- * arithmetic is slow.
+ * The last BigInt that was written, and its two 32-bit halves. They are cached because the same
+ * session id often comes many times in a row, and BigInt arithmetic is slow.
  */
 let lastBig = 0n
 let lastHigh = 0
@@ -32,14 +32,16 @@ export class Writer {
   readonly #shares: boolean
 
   /**
-   * `capacity` is a size hint in bytes: too much costs little, and too little a copy or two. It may
-   * instead be the caller's own buffer to write into, which is never pooled.
+   * `capacity` is either a size hint in bytes, or the caller's own buffer to write into, which is
+   * never pooled. A hint that is too large costs little, and one that is too small costs a copy or
+   * two.
    */
   constructor(capacity: number | Uint8Array<ArrayBuffer> = 128) {
     this.#shares = typeof capacity === 'number'
     if (typeof capacity !== 'number') this.#bytes = capacity
     else if (capacity > SHARED_BYTES) this.#bytes = new Uint8Array(capacity)
-    // Start a new buffer if the pooled one is taken or too full. Otherwise borrow its rest.
+    // Start a new buffer if the pooled one is taken or too full. Otherwise use the free part of the
+    // pooled one.
     else if (shared === null || capacity > SHARED_BYTES - sharedAt) this.#bytes = new Uint8Array(SHARED_BYTES)
     else {
       this.#bytes = shared
@@ -54,8 +56,8 @@ export class Writer {
   }
 
   /**
-   * Makes room for `more` bytes and returns where they begin. This may replace `#bytes` and move
-   * what was written, so it must come before either is used.
+   * Reserves `more` bytes, and returns the offset at which they begin. This may replace `#bytes`
+   * and move what was written, so call it before reading `#bytes` or any offset.
    */
   #room(more: number): number {
     if (this.#at + more > this.#bytes.length) this.#grow(more)
@@ -160,7 +162,8 @@ export class Writer {
 
   /**
    * Returns what was written, as a view into the pooled buffer. This is for packets that are soon
-   * copied into a frame. The view must not be transferred, and it retains the whole buffer.
+   * copied into a larger message. The view keeps the whole buffer alive, and must not be
+   * transferred by postMessage, because other packets share the buffer.
    */
   pack(): Uint8Array<ArrayBuffer> {
     const [bytes, start, end] = [this.#bytes, this.#start, this.#at]

@@ -15,9 +15,9 @@ export interface Inspection {
   /** The ensemble's random id, which distinguishes ensembles of the same name. */
   readonly ensembleId: string
   /**
-   * For a page without a replica, what serves it: an address, or `replica` followed by an id. It is
-   * absent while no member serves the page. On such a page, the fields that a client cannot know
-   * are 0, empty or null.
+   * Only for a page without a replica: the server that it is connected to, as an address or as
+   * `replica` followed by an id. It is absent while no member serves the page. On such a page, the
+   * fields that a client cannot know are 0, empty or null.
    */
   readonly server?: string
   /** The id of this page's replica. */
@@ -29,7 +29,7 @@ export interface Inspection {
   readonly forkedFrom: { readonly ensemble: string; readonly zxid: string } | null
   /** A number that increases with every start of this replica. */
   readonly incarnation: number
-  /** The random id of this browser profile. Replicas with the same id may fail together. */
+  /** The random id of this browser profile. Replicas in the same profile may fail together. */
   readonly browser: string
   /** The replica's role in Zab. `looking` means that it has no leader. */
   readonly role: 'starting' | 'looking' | 'following' | 'leading' | 'observing' | 'stopped'
@@ -41,8 +41,8 @@ export interface Inspection {
    */
   readonly parent: ReplicaId | null
   /**
-   * Zab's two epochs: `accepted` is the last one that the replica has promised to follow, and
-   * `current` is the one whose leader's history is in its log.
+   * Zab's two epochs. `accepted` is the last epoch that the replica has promised to follow.
+   * `current` is the last epoch in which it has synchronized its log with the leader.
    */
   readonly epoch: { readonly accepted: number; readonly current: number }
   /** The replica's positions in the log. */
@@ -289,15 +289,15 @@ export interface KeeperOpenOptions {
    */
   readonly device?: string
   /**
-   * How long the session survives without contact from this page, in milliseconds: 2 000 to 86 400
-   * 000.
+   * How long the session survives without contact from this page, in milliseconds. It must be from
+   * 2 seconds to 24 hours.
    *
    * @defaultValue 10000
    */
   readonly sessionTimeout?: number
   /**
-   * The number of members that vote. There are fewer voters while there are too few members, or
-   * only two browsers. The leader's value applies.
+   * The number of members that vote. Fewer members vote while the ensemble has too few members, or
+   * spans only two browsers. If pages pass different values, the leader's value applies.
    *
    * @defaultValue 3
    */
@@ -311,12 +311,13 @@ export interface KeeperOpenOptions {
    */
   readonly handoverAfterHidden?: number
   /**
-   * Keeps the vote on a home device, which can then always write, even offline. The vote moves
-   * neither to a signaling server nor, when the page closes, to another browser; only a gateway may
-   * get it. Other browsers wait while the home device is unreachable.
+   * Keeps the vote on the device that has it, the home device, which can then always write, even
+   * offline. The vote moves neither to a signaling server nor, when the page closes, to another
+   * browser; only a gateway may get it. Other browsers wait while the home device is unreachable.
    *
    * With `false`, a signaling server that stores logs gets the vote once a second device is
-   * expected. Without such a server, a closing page hands the vote to a page that stays open.
+   * expected, for example after {@link Keeper.invitation}. Without such a server, a closing page
+   * hands the vote to a page that stays open.
    *
    * Pass the same value on all pages.
    *
@@ -375,8 +376,9 @@ export interface KeeperOpenOptions {
    * or a custom {@link Signaling}. By default only pages of this browser are found.
    *
    * For tokens that expire, pass a function that returns the addresses. It is called before each
-   * connection, and retried with backoff if it fails or takes more than 10 s. Invitations include
-   * fixed addresses with their tokens, but no addresses from a function.
+   * connection, and retried with backoff if it fails or takes more than 10 s. An invitation
+   * includes the addresses with their tokens if they were passed as a list, and no addresses if
+   * they come from a function.
    */
   readonly signaling?: readonly string[] | (() => readonly string[] | Promise<readonly string[]>) | Signaling
   /**

@@ -123,7 +123,10 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   #stopDispatching: (() => Promise<void>) | null = null
   #closing: Promise<void> | null = null
 
-  /** Resolves when the options of the latest keeper have been recorded, which `forget` needs. */
+  /**
+   * Resolves when the background work of the most recently opened keeper has started. That work
+   * records the keeper's options, which `forget` needs.
+   */
   static #attended: Promise<void> | null = null
 
   /**
@@ -215,9 +218,9 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * close with the notice `Removed`. Servers keep their data, and the application must delete its
    * own copy of the secret.
    *
-   * Before it deletes anything, the call transfers this browser's votes, and any log entries that
-   * the others lack, to a page in another browser, to a gateway, or to a signaling server that has
-   * the vote. `force: true` skips that step.
+   * Before it deletes anything, the call hands over this browser's votes, and any log entries that
+   * exist only here. They go to a page in another browser, to a gateway, or to a signaling server
+   * that is a voter. `force: true` skips that step.
    *
    * If this page has had the ensemble open, `ensemble` is the only option needed. Otherwise pass
    * the options of `open`.
@@ -784,11 +787,11 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * Makes these members the voters. Their number must be odd, and at most 15.
    *
    * The leader still manages the voters automatically afterwards. It soon removes votes again if
-   * there are more than its option `voters` allows, or if one browser has a majority while other
-   * browsers are connected.
+   * there are more voters than its option `voters` allows, or if one browser has a majority of the
+   * votes while other browsers are connected.
    *
-   * @throws `KeeperError` with `NewConfigNoQuorum` (also if one of the members is not linked to
-   * the leader within 10 s), `ReconfigInProgress`, `BadArguments`, `ConnectionLoss` if this page's
+   * @throws `KeeperError` with `NewConfigNoQuorum` (also if one of the members is not linked to the
+   * leader within 10 s), `ReconfigInProgress`, `BadArguments`, `ConnectionLoss` if this page's
    * replica is not the leader, or `Unsupported` if the page has no replica.
    */
   async reconfig(voters: readonly ReplicaId[]): Promise<void> {
@@ -814,9 +817,11 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   async recover(options: { readonly force: true }): Promise<Keeper> {
     const { demandForce } = await backgroundChunk()
     demandForce(options)
-    // `fork` is this ensemble's id. Opening with it creates a new ensemble from that one's data.
+    // `fork` is this ensemble's id. Passing it to `#open` creates a new ensemble from this
+    // ensemble's data.
     const fork = await this.#parts.backend.ensembleToFork()
-    // `close` or another `recover` was called meanwhile. Two recovered ensembles would never merge.
+    // `close` or another `recover` was called meanwhile. Stop here, because a second recovery would
+    // create a second new ensemble, and the two would never merge.
     if (this.#closing !== null) throw new KeeperError('Closed')
     await this.close()
     const { join: _, signal: __, ...again } = this.#parts.options

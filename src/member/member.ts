@@ -45,8 +45,8 @@ export interface MemberOptions extends Pick<MeshOptions, 'iceServers' | 'exchang
 }
 
 /**
- * A page that has no data of the ensemble gives up after only processes with another secret have
- * answered for this many milliseconds.
+ * A page that has no data of the ensemble gives up joining if, for this many milliseconds, all
+ * processes that answer have another secret.
  */
 const GIVE_UP_MS = 2000
 
@@ -67,7 +67,7 @@ export class Member {
   readonly #replicator: LogReplicator | null
   /** When a process with another secret was first detected, in monotonic milliseconds. */
   #mismatchAt: number | null = null
-  /** Other ensembles with the same name that have already been reported. */
+  /** The ids of other ensembles with this name for which a notice has already been emitted. */
   readonly #others = new Set<EnsembleId>()
   /** The open links, each as the peer's id and the number of the connection attempt. */
   readonly #links = new Set<string>()
@@ -182,12 +182,13 @@ export class Member {
   }
 
   /**
-   * The error with which a page that has no data of the ensemble should give up, because only
-   * processes with another secret have answered for GIVE_UP_MS. Null otherwise.
+   * Returns a WrongSecret error if, for GIVE_UP_MS, all processes that answered had another secret.
+   * Otherwise null. A page that has no data of the ensemble gives up with this error.
    */
   get wrongSecret(): KeeperError | null {
     if (this.#wasLinked || this.#mismatchAt === null || performance.now() - this.#mismatchAt < GIVE_UP_MS) return null
-    // A hidden page takes some seconds to connect to a member with the same secret.
+    // Do not give up while a connection is being opened. It may lead to a member with the same
+    // secret, and a hidden page takes some seconds to connect.
     if (this.mesh.status().connecting.length > 0 || this.#options.setup.isSecretProven?.()) return null
     return new KeeperError('WrongSecret', this.#mismatchOf('Others'))
   }
@@ -212,12 +213,16 @@ export class Member {
   #forwardNotice({ code, message, peer }: Extract<WorkerEvent, { readonly kind: 'notice' }>): void {
     if (code === 'WrongSecret') return this.#mismatch(`Replica ${peer}`)
     if (code === 'Incompatible' && peer !== null && !this.#incompatible.refused(peer)) return
-    // The next tick reports the true cause, the incompatible voter, instead.
+    // A voter runs an incompatible release, which is why there is no quorum. The next tick emits a
+    // notice that names this cause.
     if (code === 'NoQuorum' && this.#incompatible.voter !== null) return
     this.#options.notice(code, message, peer ?? undefined)
   }
 
-  /** Reports each unreachable member that is now connected, or is no longer needed. */
+  /**
+   * Emits the notice `Over` for each member that was reported as unreachable, and is now connected
+   * or no longer needed.
+   */
   #endNotices(): void {
     const { connecting } = this.mesh.status()
     for (const [peer, code] of this.#unreached) {

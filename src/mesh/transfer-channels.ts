@@ -8,16 +8,19 @@ import { relay } from './relay.ts'
 export type Channels = Required<LinkEnds<RTCDataChannel>>
 
 /**
- * What the worker gets: the channels themselves, ports through which the page relays them, or ports
- * to the worker of another page.
+ * The ends of a connection as the replica's worker gets them. They are the data channels
+ * themselves, MessagePorts through which the page relays the channels, or MessagePorts that lead
+ * directly to the worker of another tab.
  */
 export type WorkerEnds = LinkEnds<RTCDataChannel | MessagePort>
 
 /**
  * Hands new data channels to the replica's worker. If the browser cannot transfer them, the worker
- * gets MessagePorts through which the page relays them. Must be called in the task that created the
- * channels, because browsers refuse to transfer them later. `deliver` must post them synchronously.
- * Ends that are already ports are passed unchanged, and count as relayed.
+ * gets MessagePorts through which the page relays them. Ends that are already ports are passed
+ * unchanged, and count as relayed.
+ *
+ * Browsers transfer a channel only within the event-loop task that created it. So this must be
+ * called in that task, and `deliver` must post the ends to the worker synchronously.
  */
 export async function transferChannels(
   channels: WorkerEnds,

@@ -58,9 +58,9 @@ function notify<K extends 'onNotice' | 'onProgress' | 'onCopy'>(
 }
 
 /**
- * Returns an Opener for a provider's options. Components create new callbacks in every render, so
- * the keeper gets wrappers that call the latest ones of the mounted providers. Only `worker` is
- * passed on unchanged.
+ * Returns an Opener, the object that opens a keeper with a provider's options. Components create
+ * new callbacks in every render, so the keeper gets wrappers that call the latest callbacks of the
+ * mounted providers. Only the callback `worker` is passed on unwrapped.
  */
 function openerOf(key: string, { invitation, ...options }: Options, latest: Latest): Opener {
   const { iceServers, signaling, signal } = options
@@ -132,7 +132,7 @@ export function KeeperProvider(props: KeeperProviderProps): ReactElement {
     }
   }, [key])
   // `usePart` keeps the keeper open while the component is mounted, and subscribes to one part of
-  // its status. OPENING is the status in server-side rendering.
+  // its status, here the error. OPENING is the status in server-side rendering.
   const error = usePart(keepers, key, scope.make, OPENING, errorOf)
   if (throwOnError && error !== null) throw error
   return createElement(ScopeContext.Provider, { value: scope }, children)
@@ -142,8 +142,8 @@ const errorOf = ({ error }: KeeperStatus): Error | null => error
 const keeperIn = ({ keeper }: KeeperStatus): Keeper | null => keeper
 
 /**
- * Returns the provider's keeper, or null until it is open. Use it for anything that has no hook.
- * The component does not re-render when only the keeper's state changes.
+ * Returns the provider's keeper, or null until it is open. Use it for any feature that has no hook
+ * of its own. The component does not re-render when only the keeper's state changes.
  */
 export function useKeeper(): Keeper | null {
   const { key, first, make } = useScope()

@@ -9,7 +9,7 @@ import { untilChange, type Watch } from './node-change.ts'
 import { sessionEnd, sessionIsOver } from './retry.ts'
 
 /**
- * Returns a copy of the context that is pinned to the current session. A recipe that uses it
+ * Returns a copy of the context that is pinned to the current session. A recipe that uses the copy
  * rejects when that session ends, instead of continuing in the next one.
  */
 export const pinSession = <C extends RecipeContext>(context: C): C => ({ ...context, renewed: undefined })
@@ -68,8 +68,8 @@ export interface WatchedState<T> {
  * Yields a value now and after each change, across sessions. A slow consumer skips values and gets
  * only the newest. Ends without an error when the signal aborts.
  *
- * `read` reads the state. `isCurrent` must set `watch` for the next change, and resolve with false
- * if the state has already changed.
+ * `read` reads the state. `isCurrent` must set `watch` so that it fires on the next change, and
+ * resolve with false if the state has already changed since `read`.
  */
 export async function* valuesAcrossSessions<T>(
   context: RecipeContext,

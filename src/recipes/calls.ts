@@ -40,13 +40,13 @@ export function functionsOf(payload: unknown): Functions {
       typeof value === 'function' && !/^(then|toJSON)$/.test(name) ? [[name, value.bind(payload)]] : [],
     ),
   )
-  // Collect in `left` the functions that are left out. `JSON.stringify` only serves to walk the
-  // object.
+  // For the warning, collect in `left` the functions that other pages cannot call. `JSON.stringify`
+  // only serves to walk the object.
   const left: string[] = []
   JSON.stringify(payload, function (this: unknown, name, value) {
     if (typeof value === 'function' && !(this === payload && functions.has(name))) left.push(name)
-    // Find class methods. The prototypes of plain objects and arrays are skipped; they are
-    // recognized by their own `toLocaleString`.
+    // Class methods are on the prototype (`shared`). Skip the built-in prototypes of plain objects
+    // and arrays, which are recognized by having their own `toLocaleString`.
     const shared = typeof value === 'object' && value !== null ? Object.getPrototypeOf(value) : null
     if (shared !== null && !Object.hasOwn(shared, 'toLocaleString'))
       left.push(...Object.getOwnPropertyNames(shared).filter((one) => one !== 'constructor'))

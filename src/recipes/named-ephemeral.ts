@@ -30,13 +30,14 @@ function sharedAt(client: ZnodeClient, path: string): Shared {
 }
 
 /**
- * An ephemeral node of this session, for group members and presences. The application may have
- * chosen its name, so other sessions may compete for the path. Another session's node is never
- * changed or deleted.
+ * An ephemeral node of this session, for the recipes `membership` and `presence`. The application
+ * may have chosen its name, so other sessions may compete for the path. Another session's node is
+ * never changed or deleted.
  *
- * Objects of one session with the same path share the node by reference counting. It has the data
- * that was written last, and is deleted when the last object releases it. So a component that
- * leaves and immediately rejoins keeps its node, whichever of the two calls comes first.
+ * Objects of one session with the same path share the node by reference counting. The node has the
+ * data that was written last, and is deleted when the last object releases it. So if a UI component
+ * leaves and immediately rejoins, the node exists afterwards, whichever of the two calls runs
+ * first.
  */
 export class NamedEphemeral {
   readonly #client: ZnodeClient
@@ -77,8 +78,9 @@ export class NamedEphemeral {
           }
           if (!hasCode(error, 'NodeExists')) throw error
         }
-        // The node exists. If it is this session's, from a lost reply or another object, write the
-        // data into it. If it has disappeared meanwhile, try again.
+        // The node exists. It may be this session's own: an earlier try created it and the reply
+        // was lost, or another NamedEphemeral did. Then write the data into it. If it has
+        // disappeared meanwhile, try again.
         const owner = await this.#owner(signal)
         if (owner !== null && owner !== client.sessionId) {
           this.#isUncertain = false
@@ -92,8 +94,8 @@ export class NamedEphemeral {
   }
 
   /**
-   * Waits until the path is free, and creates the node with the then current result of `data`. It
-   * warns if a persistent node blocks the path, because that does not go away with any session.
+   * Waits until the path is free, and then creates the node with the latest result of `data()`. It
+   * warns if a persistent node blocks the path, because no session's end will delete that node.
    */
   async createWhenFree(data: () => Data, signal: AbortSignal): Promise<void> {
     let written = data()

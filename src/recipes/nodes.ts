@@ -108,8 +108,8 @@ export function deleteIfCreated(client: ZnodeClient, parent: string, prefix: str
 }
 
 /**
- * The bounds of the number of nodes that are read together. The replies for BATCH_MIN nodes always
- * fit into a replica's send queue for one client (`linkQueueBytesMax`).
+ * The least and the greatest number of nodes that `readNodes` reads together. The replies for
+ * BATCH_MIN nodes always fit into a replica's send queue for one client (`linkQueueBytesMax`).
  */
 const BATCH_MIN = 32
 const BATCH_MAX = 4096
@@ -118,8 +118,8 @@ const BATCH_MAX = 4096
  * Reads nodes in batches, and calls `take` with each node's index in `paths` and its content, or
  * null for a missing node. After a lost connection, `take` may be called twice for a node.
  *
- * A server closes the connection if the replies overflow its send queue, and would do so on every
- * retry. So the batches shrink after a lost connection.
+ * The batches shrink after a lost connection. A server closes the connection if the replies
+ * overflow its send queue, so retrying with the same size would fail every time.
  */
 export async function readNodes(
   client: ZnodeClient,

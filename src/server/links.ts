@@ -38,8 +38,8 @@ export class SignalLinks {
   }
 
   /**
-   * Closes ends whose other end waits at another server process, because the two would never be
-   * paired.
+   * Closes a waiting end if its other end waits at a different process of this server, because the
+   * two would never be paired.
    */
   detectSplits(peers: Peers): void {
     this.#peers = peers
@@ -80,7 +80,8 @@ export class SignalLinks {
     const { peer } = end
     if (peer === null) return
     end.peer = null
-    // Only the first end that closes finds the other one still paired.
+    // Both ends get here, and only the first one must close the link. For the second one, the first
+    // has already cleared its `peer`.
     if (peer.peer === null) return
     this.open -= 1
     peer.throttle.stop()
@@ -90,7 +91,10 @@ export class SignalLinks {
   }
 }
 
-/** Forwards a message to the other end. Returns false if there is none yet. */
+/**
+ * Forwards a message to the other end. Returns false, which is a protocol violation, if the other
+ * end has not joined yet.
+ */
 function pass({ peer, throttle }: End, data: Uint8Array): boolean {
   if (peer === null) return false
   const { line } = peer

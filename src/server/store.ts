@@ -10,22 +10,22 @@ export interface KeyRange {
 export type StoreEntry = readonly [key: string, value: Uint8Array]
 
 /**
- * A compare-and-swap: sets `key` to `value` if it equals `expected`. Null means that the key is
- * absent.
+ * A compare-and-swap: sets `key` to `value` if its current value is `expected`. In both fields,
+ * null means that the key is absent.
  */
 export interface Swap {
   readonly key: string
   readonly expected: string | null
   readonly value: string | null
   /**
-   * Other keys to write or delete (null) in the same transaction. Each must only ever be changed by
-   * swaps of this `key`.
+   * Other keys to write or delete (null) in the same transaction. They are not compared, so each of
+   * them must always be changed through swaps of this same `key`.
    */
   readonly changes?: ReadonlyMap<string, Uint8Array | null>
 }
 
 /**
- * The ordered key-value store of a signaling server. Every decision is a compare-and-swap, so any
+ * The ordered key-value store of a signaling server. Every change is a compare-and-swap, so any
  * number of processes can share a store without trusting their own memory or a clock. Keys contain
  * no NUL.
  */
@@ -34,10 +34,12 @@ export interface Store {
   get(key: string): Promise<Uint8Array | undefined>
   entries(range: KeyRange): AsyncIterable<StoreEntry>
   /**
-   * Resolves with true when the swap is durable, or with false if the key has another value. A swap
-   * that keeps the value only verifies it. Swaps of one key take effect in the order of the calls,
-   * so a caller may pipeline them; if one is refused, those that build on it may be refused, too.
-   * Rejects if the store fails, and the outcome is unknown then.
+   * Resolves with true when the swap is durable, or with false if the key's value is not
+   * `expected`. A swap whose `value` equals `expected` only verifies that value.
+   *
+   * Swaps of one key take effect in the order of the calls, so a caller may pipeline them. If one
+   * is refused, the later ones that expect its value may be refused, too. Rejects if the store
+   * fails, and the outcome is unknown then.
    */
   swap(swap: Swap): Promise<boolean>
   /** Physically removes deleted data in these ranges from the disk, as far as the engine can. */

@@ -2,7 +2,10 @@ import type { Limits } from './limits.ts'
 
 type TopicLimit = 'topicsPerConnection' | 'subscribersPerTopic' | 'openTopicsMax'
 
-/** The subscribers of each topic. A topic exists while it has a subscriber. */
+/**
+ * The publish/subscribe table of a signaling server: the subscribers (connections) of each topic. A
+ * topic exists while it has a subscriber.
+ */
 export class Topics<S> {
   readonly #byTopic = new Map<string, Set<S>>()
   readonly #bySubscriber = new Map<S, Set<string>>()

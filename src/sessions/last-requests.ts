@@ -19,13 +19,17 @@ export type LastRequests = (
   read: (path: string) => ZnodeContent | null,
 ) => readonly Uint8Array[]
 
-/** An origin (connection tag) that no connection has, so these requests get no replies. */
+/**
+ * An *origin* is the id of the connection that gets a request's reply. No connection has this one,
+ * so these requests get no replies.
+ */
 const NO_ORIGIN = 0
 
 /**
  * Returns the cleanup requests to send to the leader on behalf of a session whose client is gone or
- * is closing it. The first one detaches the session from its connection, so that late requests from
- * the client are rejected. Empty if there is no such session, or nothing to clean up.
+ * is closing it. The first request detaches the session from its connection, so that late requests
+ * from the client are rejected. The list is empty if there is no such session, or nothing to clean
+ * up.
  */
 export function lastRequests(state: State, session: SessionId, requestsOf: LastRequests): Uint8Array<ArrayBuffer>[] {
   const known = state.sessions.get(session)

@@ -25,9 +25,9 @@ interface Restored {
 }
 
 /**
- * Restores the watches of a client that has reconnected, and returns the events that it missed.
- * Returns `more` if further packets of the request are expected, and `full` if the client exceeds
- * the watch limit of a connection.
+ * Restores the watches of a client that has reconnected. Returns the events that the client missed,
+ * and the answer to its request. Returns `'more'` instead if further packets of the request are
+ * expected, and `'full'` if the client exceeds the watch limit of a connection.
  */
 export function restoreWatches(
   state: State,
@@ -86,9 +86,9 @@ function setWatches(state: State, watches: WatchIndex, connection: ServerEnd, re
 
 /**
  * Handles Tabkeeper's protocol extension `resumeWatches`. Sets all watches, and returns the changes
- * that they would have reported had the client stayed connected, each once and in order. If that
- * history is no longer available, or this connection has asked before, falls back to `setWatches`
- * and answers with an error.
+ * that they would have reported had the client stayed connected, each once and in order. If
+ * `recent` no longer has all those changes, or this connection has already resumed once, it falls
+ * back to `setWatches`. The error in the answer then tells the client that events may be missing.
  */
 function resumeWatches(state: State, watches: WatchIndex, recent: RecentChanges, connection: ServerEnd): Restored {
   const { id, identities, hasResumed } = connection

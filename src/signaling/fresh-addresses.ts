@@ -16,9 +16,9 @@ export function withoutQuery(address: string): string {
 }
 
 /**
- * Supports a function as the `signaling` option: it is called for a fresh address before each
- * connection. Its first result fixes the list of servers, which are identified by their addresses
- * without the query.
+ * Supports a function as the `signaling` option. The function is called before each connection, so
+ * that the address has a fresh token. Its first result fixes the list of servers. A server is
+ * identified by its address without the query, because the token there changes.
  */
 export class FreshAddresses {
   readonly #source: AddressSource
@@ -28,7 +28,8 @@ export class FreshAddresses {
   #isEnded = false
 
   /**
-   * `failed` is called for the first failure of the function, and not again until it has succeeded.
+   * `failed` is called when `source` fails. It is not called again until `source` has succeeded in
+   * between.
    */
   constructor(source: AddressSource, parts: ConnectionParts, failed: (message: string) => void) {
     this.#source = source
@@ -47,7 +48,10 @@ export class FreshAddresses {
     }
   }
 
-  /** Connects to one of those servers. The socket closes if the function fails. */
+  /**
+   * Connects to a server that `start` has found, with a fresh address. The returned socket closes
+   * if `source` fails, or no longer lists the server.
+   */
   connect(server: string): ServerSocket {
     const socket = new LateSocket()
     void this.#ask().then((addresses) => {
@@ -87,7 +91,8 @@ export class FreshAddresses {
 }
 
 /**
- * A socket that can be returned before its address is known. It delegates to the real one later.
+ * A socket that can be returned before its address is known. After `open`, it delegates to the real
+ * socket.
  */
 class LateSocket implements ServerSocket {
   onopen: ((event: never) => void) | null = null

@@ -5,21 +5,22 @@ import { isEnsembleId, isReplicaId } from '../base/ids.ts'
 import type { Candidate, Envelope, MemberRole, Negotiation, Signal } from './signal.ts'
 
 /**
- * A session description for data channels has about 500 characters, or a few thousand if it
- * includes all ICE candidates.
+ * The maximum length of a WebRTC session description (SDP), in characters. One for data channels
+ * has about 500, or a few thousand if it includes all ICE candidates.
  */
 const SDP_LENGTH_MAX = 64 * 1024
 const CANDIDATE_LENGTH_MAX = 4096
 /**
- * The maximum length of an encrypted signal, in base64 characters. Descriptions are the longest.
+ * The maximum length of an encrypted signal (its `box`), in base64 characters. The longest signals
+ * are those with a session description.
  */
 export const BOX_LENGTH_MAX = 60_000
 
 /**
- * A negotiation step of the type `socket` offers a link that a signaling server relays. It is sent
- * as an ICE candidate with this prefix, for compatibility. Older versions harmlessly buffer a
- * candidate until a description arrives, which never happens. For an unknown type, some would
- * report that the sender lacks the secret.
+ * A negotiation step of the type `socket` offers a link that a signaling server relays. Older
+ * versions do not know that type, and some of them would conclude that the sender lacks the secret.
+ * So the step is sent disguised as an ICE candidate with this prefix. Older versions only buffer
+ * such a candidate, to wait for a session description that never arrives.
  */
 const SOCKET = 'tabkeeper socket\n'
 
@@ -87,7 +88,11 @@ export function parseSignal(value: unknown): Signal | null {
   }
 }
 
-/** Older versions omit `stands`, the sender's role. Returns null for an unknown role. */
+/**
+ * Validates the sender's role: `stands` is the role itself, and `relays` marks an observer that can
+ * serve other observers. Returns `{}` for older versions, which send no role, and null for an
+ * unknown role.
+ */
 function parseRole({
   stands,
   relays,

@@ -5,8 +5,8 @@ import { toHex, utf8 } from '../base/bytes.ts'
  */
 export interface SecretKeys {
   /**
-   * The master key: the bytes that were given, or the 32 bytes derived from a password. All other
-   * keys are derived from it and the name.
+   * The master key: the secret itself if it was passed as bytes, or 32 bytes derived from it if it
+   * is a password. All other keys are derived from the master key and the ensemble's name.
    */
   readonly root: Uint8Array<ArrayBuffer>
   /** The topic on which members exchange signals. It reveals neither the name nor the secret. */
@@ -18,8 +18,9 @@ export interface SecretKeys {
   /** The key by which the two ends of a new link prove that they know the secret. */
   readonly link: Uint8Array<ArrayBuffer>
   /**
-   * The 32-byte key for thin clients, which are pages with a session but no replica. Its holder can
-   * only be a client, because none of the other keys can be derived from it.
+   * The 32-byte key for thin clients, which are pages with a session but no replica. A page that
+   * has only this key cannot become a member, because none of the other keys can be derived from
+   * it.
    */
   readonly client: Uint8Array<ArrayBuffer>
   /** A public fingerprint of the secret, by which members detect that their secrets differ. */
@@ -64,8 +65,8 @@ export async function deriveSecretKeys(
 
 /**
  * Derives the keys by which thin clients and members find each other, from the ensemble's `client`
- * key. It uses a different name than the ensemble's, so that a process that passes its client key
- * as a secret finds no members.
+ * key. The name is prefixed, so a process that passes the client key as an ordinary secret derives
+ * different keys, and finds no members.
  */
 export const deriveClientKeys = (client: Uint8Array, name: string, subtle: SubtleCrypto): Promise<SecretKeys> =>
   deriveSecretKeys(client, `clients of\n${name}`, subtle)

@@ -100,7 +100,7 @@ export class NotOnThisDevice extends Error {
 export class RetryAfter extends Error {
   /** The name of the error class. */
   override readonly name = 'RetryAfter'
-  /** The delay in milliseconds. */
+  /** The delay in milliseconds, as passed to the constructor. */
   readonly code: number
   /**
    * @param delay - Milliseconds until the next attempt.

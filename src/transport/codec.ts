@@ -20,8 +20,8 @@ import { type EpochStart, LINEAGE_MAX, type Lineage } from '../zab/lineage.ts'
 import type { Message } from '../zab/messages.ts'
 
 /**
- * The first byte of every message after the handshake is the version of the peer protocol that last
- * changed the message's layout. Most messages have this one.
+ * The version byte of most messages. A message's version byte is not the sender's protocol version,
+ * but the version in which the layout of that message last changed.
  */
 export const BASE_LAYOUT = 1
 /**
@@ -40,14 +40,15 @@ type Kind = Message['kind']
 type Optional<M> = { [K in keyof M]-?: undefined extends M[K] ? K : never }[keyof M]
 
 interface Format<M extends Message> {
-  /** The second byte of the message. Never reused. */
+  /** The second byte of the message. The number of a removed message is never reused. */
   readonly type: number
   /** The version in which `fields` got their layout. Default: BASE_LAYOUT. */
   readonly since?: number
   readonly fields: Fields<Omit<M, 'kind' | Optional<M>>>
   /**
-   * Fields that later protocol versions appended, by version. A message is encoded with the highest
-   * version whose first field it has, and then includes the fields of all earlier versions.
+   * Optional fields that later protocol versions appended, by version. The encoder finds the
+   * highest version whose first field is set in the message. It writes that version's fields, and
+   * those of all earlier versions.
    */
   readonly added?: { readonly [Version in 2 | 3 | 4]?: Partial<Fields<Required<Pick<M, Optional<M>>>>> }
 }
@@ -147,7 +148,7 @@ const replicas = listOf(replica, 8)
 /**
  * The wire layout of each message. Fields are written in the order given here. Their meaning does
  * not matter to this file, and is documented in zab/messages.ts. The messages up to `syncReply` are
- * those of Zab's election, synchronization and broadcast, except for `candidate`, which prepares an
+ * those of Zab's election, synchronization and broadcast, plus `candidate`, which prepares an
  * observer to vote.
  */
 const FORMATS: { readonly [K in Kind]: Format<Extract<Message, { kind: K }>> } = {
@@ -201,7 +202,7 @@ const FORMATS: { readonly [K in Kind]: Format<Extract<Message, { kind: K }>> } =
   },
   readmit: { type: 23, fields: { nonce } },
   readmitted: { type: 24, fields: { nonce } },
-  // Sends an observer to other replicas, which can serve it.
+  // Tells an observer to follow one of the replicas in `to` instead.
   redirect: { type: 25, fields: { nonce, leader: replica, to: replicas } },
   // Replicas compare hashes of their trees, to detect one that has diverged.
   digest: { type: 26, fields: { nonce, zxid, digest } },

@@ -7,13 +7,16 @@ import type { Introduction } from './introduction.ts'
 
 /**
  * How a replica describes itself in the handshake. If the two hellos are incompatible, the link is
- * refused, and both sides learn the reason. The inherited flags list the replica's extra channels,
- * for files and for messaging between pages.
+ * refused, and both sides learn the reason. The inherited flags `files` and `talk` are true if the
+ * replica has the extra channels for files and for messaging between pages.
  */
 export interface Hello extends Further<boolean> {
   readonly ensemble: EnsembleId
   readonly replica: ReplicaId
-  /** Grows each time a worker claims this replica's log, so a stale instance can be refused. */
+  /**
+   * Grows each time a worker opens this replica's log, so that a link from an earlier run of the
+   * replica can be refused.
+   */
   readonly incarnation: number
   /**
    * The lowest and highest peer protocol version that the replica supports. If two peers have none
@@ -32,7 +35,9 @@ export interface Hello extends Further<boolean> {
   readonly build: string
   /** True if the replica runs in the worker of another tab, because its own tab is dead. */
   readonly adopted?: boolean
-  /** True if the replica has a separate channel for streams. */
+  /**
+   * True if the replica has a separate channel for long transfers such as snapshots (`sendStream`).
+   */
   readonly bulk?: boolean
   /** True if the replica reports how many bytes it has received on each channel (FlowControl). */
   readonly flowControl?: boolean
@@ -63,8 +68,9 @@ export interface PeerLink {
   send(messages: readonly Message[]): void
   /**
    * Sends messages with backpressure: they are read from the iterator only as the link has space.
-   * If the link closes first, the iterator's `return` is called. Later messages wait for the end of
-   * the stream, except for heartbeats and introductions.
+   * If the link closes first, the iterator's `return` is called. Messages that are sent after this
+   * call wait until the iterator is exhausted, except for heartbeats and introductions (see
+   * `IntroducingLink`).
    */
   sendStream(messages: Iterable<Message>): void
   close(reason: string): void
@@ -78,8 +84,8 @@ export interface PeerLink {
  */
 export interface IntroducingLink extends PeerLink {
   /**
-   * The extra channels that both sides have. The code that uses one sets its listeners. They close
-   * with the link.
+   * The extra channels (`files`, `talk`) that both sides have. The link does not read them: the
+   * code that uses a channel sets its listeners. They close with the link.
    */
   readonly further: Further<ByteChannel>
   /** Queues an introduction, without blocking or throwing. */

@@ -1,8 +1,10 @@
-// A *txn* is a write that the leader has already validated (`prepare`). If a client uses the
-// protocol extension for resending, each reply is stored under its request number (`cxid`), and
-// `repliesRead` is the number up to which the client has read them; otherwise `repliesRead` is
-// null. A txn of the kind `again` is a resent request, and only repeats the stored reply.
-// `numberingId` identifies a client's sequence of request numbers, and `origin` its connection.
+// Applies txns to the tree. A *txn* is a write that the leader has already validated (`prepare`),
+// and its `origin` is the connection that sent it.
+//
+// A client may use a protocol extension for resending writes. Each reply is then stored under its
+// request number (`cxid`), and `numberingId` identifies the client's sequence of these numbers.
+// `repliesRead` is the number up to which the client has read its replies, or null without the
+// extension. A txn of the kind `again` is a resent request, and only repeats the stored reply.
 
 import { ERROR_CODES } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'
@@ -18,8 +20,8 @@ import type { Znode } from './znode.ts'
 
 /**
  * A change that triggers watches. Changes are reported in the order of `Applied.changes`, and only
- * to sessions to which `acl` grants READ. `path` is the znode's own string, so that keeping a
- * change does not copy it.
+ * to sessions to which `acl` grants READ. `path` is the same string object that the znode holds, so
+ * keeping a change takes no extra memory for it.
  */
 export interface ZnodeChange {
   readonly type: 'NodeCreated' | 'NodeDeleted' | 'NodeDataChanged' | 'NodeChildrenChanged'
@@ -38,8 +40,9 @@ export interface Applied extends Reply {
 const DONE: Outcome = { kind: 'done' }
 
 /**
- * Applies a txn. It never throws, because a faulty leader may propose anything: what cannot be done
- * to this tree has no effect, on any replica. ZooKeeper: DataTree.processTxn.
+ * Applies a txn. It never throws, because a faulty leader may propose anything. An operation that
+ * is impossible on this tree has no effect, and that is the same on every replica. ZooKeeper:
+ * DataTree.processTxn.
  */
 export function applyTxn(state: State, zxid: Zxid, txn: Txn): Applied {
   const { repliesRead, session, cxid, body } = txn
@@ -91,8 +94,8 @@ function takeEffect(state: State, zxid: Zxid, txn: Txn, body: Exclude<TxnBody, {
       return success([DONE], changes)
     }
     case 'closeSession':
-      // All ephemeral nodes of the session, also those that `prepare` did not list: none outlives
-      // its session.
+      // Delete all ephemeral nodes of the session, including those that the leader did not list in
+      // the txn.
       for (const path of endingWith(state, session, body.paths)) {
         if (state.tree.get(path)?.owner === session) remove(state, path, zxid, changes)
       }
@@ -140,7 +143,7 @@ function applyOp(state: State, zxid: Zxid, time: number, op: TreeTxn, changes: Z
       if (parent === undefined) return refused(ERROR_CODES.NoNode)
       if (tree.get(op.path) !== undefined) return refused(ERROR_CODES.NodeExists)
       if (ownerKind(parent.owner) === 'ephemeral') return refused(ERROR_CODES.NoChildrenForEphemerals)
-      // A snapshot with such a path could not be read again.
+      // Refuse an invalid path, because a snapshot that contains one could not be loaded.
       if (!isValidPath(op.path)) return refused(ERROR_CODES.BadArguments)
       const node = tree.create(
         {

@@ -26,8 +26,8 @@ export class PrepareError extends Error {
 export type TreeRequest = MultiOp | SimpleRequest<'setACL'>
 
 /**
- * How a leader checks requests. All replicas should have the same options, but only the leader's
- * count.
+ * How a leader checks requests. All replicas should have the same options, but only those of the
+ * current leader take effect.
  */
 export interface PrepareOptions {
   /** TTL nodes are allowed (ZooKeeper's `extendedTypesEnabled`). */
@@ -44,9 +44,9 @@ export interface OpContext {
   readonly session: SessionId
   readonly identities: readonly Identity[]
   /**
-   * How many bytes the ACLs of this request may still take. An entry of the scheme `auth` is short,
-   * and stands for all identities that the session has proved, so the stored ACLs can be much
-   * longer than the request.
+   * How many more bytes the ACLs of this request may take when they are stored. They can be much
+   * longer than the request, because one short entry of the scheme `auth` expands to all identities
+   * that the session has authenticated.
    */
   aclBudget: number
 }
@@ -107,7 +107,8 @@ function permit({ identities }: OpContext, acl: Acls, perms: number): void {
 function validAcl(context: OpContext, acl: Acls): Acls {
   const fixed = fixedAcl(acl, context.identities)
   context.aclBudget -= aclBytes(fixed ?? [])
-  // A txn that is too large for any link would stop the ensemble.
+  // `fixed` is the expanded ACL, or null if it is invalid. The budget is enforced because a txn
+  // that is too large to be replicated would stop the ensemble.
   if (fixed === null || context.aclBudget < 0) throw new PrepareError('InvalidACL')
   return fixed
 }
@@ -133,8 +134,9 @@ function create(context: OpContext, op: Create): TreeTxn {
   const parentPath = parentOf(op.path)
   const parent = existing(context, parentPath)
   permit(context, parent.acl, PERMISSIONS.create)
-  // The sequence number is `creates`, the count of children ever created in the parent. If it has
-  // overflowed, a negative suffix would sort first, and a lock would have two holders.
+  // The sequence number is `creates`, the count of children ever created in the parent. Refuse it
+  // once it has overflowed: a negative suffix would sort first, and a lock recipe would have two
+  // holders.
   if (sequential && parent.creates < 0) throw new PrepareError('QuotaExceeded')
   const path = sequential ? op.path + sequenceSuffix(parent.creates) : op.path
   if (!isValidPath(path)) throw new PrepareError('BadArguments')

@@ -1,6 +1,9 @@
+// Stores the replies to a session's writes, so that a resent write is not executed twice. Request
+// numbers wrap around, so they are compared with `isAfter`.
+//
 // The *digest* is a hash of the whole replicated state, by which replicas detect that they differ.
-// It is a sum, so each stored reply is added to it (`count(1, …)`) and later subtracted (`-1`).
-// Request numbers wrap around, so they are compared with `isAfter`.
+// It is a sum of hashes. A reply's hash is added when the reply is stored (`count(1, …)`), and
+// subtracted when it is dropped (`count(-1, …)`).
 
 import type { SessionId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -17,7 +20,7 @@ export type Outcome =
   | { readonly kind: 'done' }
   | { readonly kind: 'error'; readonly code: number }
 
-/** The reply to a request. `error`: a number of ERROR_CODES. */
+/** The reply to a request. `error` is 0 on success, and otherwise a value of ERROR_CODES. */
 export interface Reply {
   readonly error: number
   readonly outcomes: readonly Outcome[]
@@ -28,7 +31,10 @@ export interface NumberedReply extends Reply {
   readonly number: number
 }
 
-/** `weight` is its estimated size in bytes. `high` and `low` are the halves of its hash. */
+/**
+ * A reply in the store. `weight` is its estimated size in bytes. `high` and `low` are the halves of
+ * its hash.
+ */
 interface StoredReply extends NumberedReply {
   readonly weight: number
   readonly high: number
@@ -39,7 +45,7 @@ interface StoredReply extends NumberedReply {
 export interface RepliesFields {
   readonly numberingId: number
   readonly since: Zxid
-  /** The highest number whose reply is forgotten. */
+  /** The highest request number whose reply has been dropped. */
   readonly forgotten: number
   readonly replies: readonly NumberedReply[]
 }
@@ -57,8 +63,8 @@ export interface RepliesFields {
 export class Replies {
   readonly numberingId: number
   /**
-   * The zxid of the txn that started this numbering. A client compares it to detect that its
-   * numbering was restarted without its knowledge.
+   * The zxid of the txn that started this numbering. A client remembers it. If it differs after a
+   * reconnect, the client knows that the stored replies were discarded meanwhile.
    */
   readonly since: Zxid
   readonly #session: SessionId
@@ -148,8 +154,8 @@ export class Replies {
       hashOutcome(outcome)
     }
     hash.finish()
-    // Each field is named, because spreading an object would take longer than all the rest of a
-    // write.
+    // The fields are listed one by one, because an object spread would take longer than all the
+    // rest of a write.
     const stored: StoredReply = {
       number,
       error,
@@ -178,8 +184,8 @@ export class Replies {
   }
 
   /**
-   * Adds this object's own fields to the digest, or subtracts them. The leading 1, like the 2 in
-   * the seed, keeps the two kinds of hash apart.
+   * Adds this object's own fields to the digest, or subtracts them. This hash begins with 1, and
+   * the hashes of replies begin with 2 (in their seed), so that the two kinds differ.
    */
   #countInDigest(sign: 1 | -1): void {
     hash.begin().int(1).bigLong(this.#session).long(this.numberingId).long(this.since).int(this.#forgotten).finish()
@@ -188,7 +194,8 @@ export class Replies {
 }
 
 function hashOutcome(outcome: Outcome): void {
-  // Tells the kinds apart. `stat` and `done` have the same length, but only `stat` adds more.
+  // The length of the kind's name serves as its tag. `stat` and `done` have the same length, but
+  // their hashes still differ, because only `stat` is followed by more fields.
   hash.int(outcome.kind.length)
   if (outcome.kind === 'error') hash.int(outcome.code)
   if (outcome.kind === 'error' || outcome.kind === 'done') return

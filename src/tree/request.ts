@@ -6,7 +6,10 @@ import type { Identity } from './acl.ts'
 
 /** A request that a replica sends to the leader, with everything needed to turn it into a txn. */
 export type LeaderRequest =
-  /** A client's packet as it came: xid, opcode, record. */
+  /**
+   * A client's request in ZooKeeper's wire format. `packet` holds the xid, the opcode and the
+   * arguments. `identities` are those that the client has authenticated, for ACL checks.
+   */
   | {
       readonly kind: 'client'
       readonly session: SessionId
@@ -15,8 +18,9 @@ export type LeaderRequest =
       readonly identities: readonly Identity[]
       readonly packet: Uint8Array
       /**
-       * The client has read the replies up to this request number, so the stored ones can be
-       * dropped (replies.ts). Null if the client's xids are valid only within one connection.
+       * The client has read the replies up to this request number, so the replicas can drop the
+       * copies that they store for resent requests (replies.ts). Null if the client does not resend
+       * requests, as with ZooKeeper's own clients.
        */
       readonly repliesRead: number | null
     }
@@ -29,13 +33,14 @@ export type LeaderRequest =
       readonly password: Uint8Array
       /**
        * Identifies the client's sequence of request numbers, by which resent writes are recognized
-       * (replies.ts). 0 if the client does not use that extension.
+       * (replies.ts). 0 if the client does not resend requests.
        */
       readonly numberingId: number
     }
   /**
-   * A client has reconnected, perhaps to another replica. From here on the session belongs to this
-   * connection. `origin` 0: the session is about to end, and belongs to none.
+   * A client has reconnected, perhaps to another replica. From here on the session belongs to the
+   * connection `origin`. An `origin` of 0 means that the session is about to end, and belongs to no
+   * connection.
    */
   | {
       readonly kind: 'moveSession'
@@ -45,11 +50,14 @@ export type LeaderRequest =
       readonly password: Uint8Array
       readonly numberingId: number
     }
-  /** Ends a session: it has expired, its page is gone or has a new one, or its client closes it. */
+  /**
+   * Ends a session because it has expired, its page is gone or has opened a new session, or its
+   * client closes it.
+   */
   | { readonly kind: 'endSession'; readonly session: SessionId }
   /**
-   * Delete an empty container or an expired TTL node, if it has not changed since the leader found
-   * it.
+   * Deletes an empty container or an expired TTL node, but only if it still has the `czxid` and
+   * `mzxid` with which the leader found it.
    */
   | { readonly kind: 'reap'; readonly path: string; readonly czxid: Zxid; readonly mzxid: Zxid }
 

@@ -101,9 +101,10 @@ export function prepareNext(peer: Peer, role: Leading, orders: Order[]): void {
 }
 
 /**
- * Returns the limit on uncommitted bytes. A witness (the voter whose log is at a signaling server)
- * must store all earlier proposals before the record that removes its vote. So the limit is low
- * while it votes, and 0 once it has announced that its signaling server is full.
+ * Returns the limit on uncommitted bytes. The limit is low while a witness (the voter whose log is
+ * at a signaling server) votes. If that signaling server fills up, the witness's vote must be
+ * removed, and the witness must first store all earlier proposals. The limit is 0 once the witness
+ * has announced that its signaling server is full (`closing`).
  */
 function bytesInFlightMax({ history, links }: Peer): number {
   const witness = witnessOf(configOf(history))
@@ -138,7 +139,10 @@ export function onPrepared(peer: Peer, zxid: Zxid, bytes: Uint8Array, orders: Or
   prepareNext(peer, role, orders)
 }
 
-/** Proposes a record of the leader's own: a configuration or a format. */
+/**
+ * Proposes an entry that comes from the leader itself and not from a client: a new configuration of
+ * voters, or a new log format.
+ */
 export function proposeRecord(
   peer: Peer,
   role: Leading,
@@ -243,9 +247,9 @@ export function tryCommit(peer: Peer, role: Leading, orders: Order[]): void {
 }
 
 /**
- * 8. Follower: everything up to `zxid` is committed. An *early* Commit only means that the leader
- *    has it on disk; the two are a quorum, so it is committed once this follower has acknowledged
- *    it.
+ * 8. Follower: everything up to `zxid` is committed. An *early* Commit means less: only that the
+ *    leader has those entries on disk. It is sent if the leader and this follower are a quorum, so
+ *    the entries are committed once this follower has acknowledged them too.
  */
 export function followerOnCommit(peer: Peer, role: Following, { zxid, early }: Commit, orders: Order[]): void {
   if (role.phase !== 'broadcast') return stepDown(peer, 'Commit out of turn', orders)
@@ -266,8 +270,9 @@ export function observerOnInform(peer: Peer, role: Following, entries: readonly 
 
 /**
  * 9. All: applies, in order, what is committed and on this replica's own disk, so that the tree
- * never shows what a crash could take back (ZOOKEEPER-4882). An observer does not wait for the disk
- * itself (see `relaxed` in facts.ts), because a quorum has what it gets.
+ *    never shows what a crash could take back (ZOOKEEPER-4882). An observer's writes count as
+ *    stored without an fsync (`relaxed` in facts.ts), because it gets only entries that a quorum
+ *    already has.
  */
 function deliver(peer: Peer, role: Leading | Following, orders: Order[]): void {
   const upTo = Math.min(peer.committed, peer.durable.zxid) as Zxid
@@ -286,9 +291,9 @@ function deliver(peer: Peer, role: Leading | Following, orders: Order[]): void {
 }
 
 /**
- * While an observer synchronizes, memory keeps this many times as many entries. Otherwise, under
- * many writes, the entries that follow a snapshot would be gone from memory before the observer has
- * stored it.
+ * While an observer synchronizes, the in-memory history keeps this many times its usual number of
+ * entries. Otherwise, under many writes, the entries that follow a snapshot would be gone from
+ * memory before the observer has stored the snapshot.
  */
 const HISTORY_FACTOR_DURING_SYNC = 10
 
@@ -315,8 +320,8 @@ export function onTurnEnded(peer: Peer, orders: Order[]): void {
 /**
  * True if new entries should wait for the leader's current disk write, and then be proposed as one
  * batch. The followers' disks are just as busy and would write the entries together anyway, so
- * separate proposals would only cost messages. The batch is sent earlier if a quorum already has
- * all previous proposals, because then the leader's own disk is the slow one.
+ * separate proposals would only cost messages. The batch does not wait if a quorum already has all
+ * previous proposals, because then only the leader's own disk is slow.
  */
 const holdsBatchBack = (peer: Peer, role: Leading): boolean =>
   peer.pending.length > 0 && role.inFlight.length > 0 && role.handingOver === null && !peer.closing

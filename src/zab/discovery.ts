@@ -32,9 +32,8 @@ import { write } from './writes.ts'
 
 /**
  * True if `id` is a voter in the newest configuration, or in an older one that would apply again if
- * the newer, uncommitted ones were lost. Such a learner must not become an observer: what it
- * acknowledged as a voter must stay on its disk, but an observer's log is truncated to what is
- * committed.
+ * the newer, uncommitted ones were lost. Such a learner must not become an observer. An observer's
+ * log is truncated to what is committed, but a voter must keep all that it has acknowledged.
  */
 const mayVote = ({ history: { configs }, committed }: Peer, id: ReplicaId): boolean =>
   configs.some(
@@ -100,8 +99,8 @@ const OBSERVER_AHEAD_MAX = 256
 /**
  * Steps down and raises this replica's accepted epoch towards that of a peer that is ahead. The
  * peer can never retract its promise, so without this neither could ever follow the other. The next
- * attempt starts from the raised epoch. One forged number raises it by at most
- * `LIMITS.epochJumpMax`.
+ * attempt starts from the raised epoch. Each call raises it by at most `LIMITS.epochJumpMax`, in
+ * case the peer's number is forged.
  */
 function catchUpEpoch(peer: Peer, epoch: number, reason: string, orders: Order[]): void {
   const promise = Math.min(epoch, peer.acceptedEpoch + LIMITS.epochJumpMax, EPOCH_MAX - 1)
@@ -114,7 +113,7 @@ function catchUpEpoch(peer: Peer, epoch: number, reason: string, orders: Order[]
 
 /**
  * 2. Leader: once a quorum has reported, chooses the epoch after the highest one that was reported
- * (ZOOKEEPER-1343). Its own promise comes first, and must be durable.
+ *    (ZOOKEEPER-1343). It promises that epoch itself, durably, before it sends it to any learner.
  */
 export function tryChooseEpoch(peer: Peer, role: Leading, orders: Order[]): void {
   const config = quorumConfig(peer)
@@ -149,7 +148,8 @@ function sendLeaderInfo(peer: Peer, role: Leading, learner: Learner, orders: Ord
 
 /**
  * 4. Learner: promises the epoch, and acknowledges once the promise is durable. If it had already
- *    promised this epoch, it acknowledges immediately, and the promise does not count again.
+ *    promised this epoch, it acknowledges immediately, but that acknowledgement does not count
+ *    towards the leader's quorum.
  */
 export function learnerOnLeaderInfo(peer: Peer, role: Following, info: LeaderInfo, orders: Order[]): void {
   if (role.phase !== 'discovery' || role.epoch !== 0) return stepDown(peer, 'LeaderInfo out of turn', orders)
@@ -188,9 +188,9 @@ export function sendAckEpoch(peer: Peer, role: Following, counts: boolean, order
  */
 export function leaderOnAckEpoch(peer: Peer, role: Leading, learner: Learner, ack: AckEpoch, orders: Order[]): void {
   if (learner.stage !== 'promising') return mark(orders, 'ackepoch-out-of-turn')
-  // A learner that had already promised this epoch sends −1. Use this epoch instead to check for
-  // lost state. If the learner was counted in this epoch, that is its true current epoch. If not,
-  // its recorded progress is from an earlier epoch, so the check cannot report a loss.
+  // A learner that had already promised this epoch sends −1 instead of its current epoch. For the
+  // check for lost state, assume that it is in this leader's epoch. That causes no false alarm,
+  // because the progress recorded for the learner is from this epoch or an earlier one.
   const currentEpoch = ack.currentEpoch === -1 ? role.epoch : ack.currentEpoch
   if (
     !learner.demoted &&
@@ -239,8 +239,9 @@ function tryTakeEpoch(peer: Peer, role: Leading, orders: Order[]): void {
 }
 
 /**
- * 8. Leader: its current epoch is durable, so synchronization begins. The counter `established`
- *    uses the word as ZooKeeper does here; elsewhere in this module it means "in phase 3".
+ * 8. Leader: its current epoch is durable, so synchronization begins. The diagnostic counter is
+ *    named `established` after ZooKeeper's term for this point, although the leader is not yet
+ *    established in the sense defined above.
  */
 export function leaderOnEpochTaken(peer: Peer, role: Leading, orders: Order[]): void {
   role.phase = 'synchronization'

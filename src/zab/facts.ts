@@ -49,8 +49,9 @@ export type Fact =
    */
   | { readonly kind: 'syncRequested'; readonly tag: number }
   /**
-   * These sessions of this replica's own clients are alive. The bytes are opaque here. A learner
-   * sends them to its leader in a pong; a leader returns them to its host in the order `touch`.
+   * These sessions of this replica's own clients are alive. The core does not parse the bytes. A
+   * learner sends them to its leader in a pong; a leader returns them to its host in the order
+   * `touch`.
    */
   | { readonly kind: 'touched'; readonly sessions: Uint8Array }
   /**
@@ -76,8 +77,8 @@ export type Fact =
    */
   | { readonly kind: 'peerGone'; readonly peer: ReplicaId; readonly how: HowGone }
   /**
-   * The digest of this replica's tree at `zxid`. A learner asks for it by the order `digestAt`; a
-   * leader gets it with its heartbeat.
+   * The digest of this replica's tree at `zxid`. A learner's host reports it after the order
+   * `digestAt`. A leader's host reports it unasked, for the heartbeat.
    */
   | { readonly kind: 'digested'; readonly zxid: Zxid; readonly digest: string }
   /**
@@ -104,7 +105,7 @@ export interface PeerAbout {
   readonly adopted?: boolean
   /**
    * True if the peer runs in a server process (a gateway), not in a page that may be closed. It is
-   * preferred as leader, and it gets the vote if there is only one.
+   * preferred as leader and, if the ensemble has only one voter, as that voter.
    */
   readonly lasting?: boolean
   /** The peer's page runs on a phone. */
@@ -126,7 +127,7 @@ export type DurableChange =
   | { readonly kind: 'truncate'; readonly zxid: Zxid }
   | { readonly kind: 'acceptedEpoch'; readonly epoch: number }
   | { readonly kind: 'currentEpoch'; readonly epoch: number }
-  /** Replaces the stored record of what other voters have promised and acknowledged. */
+  /** Replaces the stored list of what the other voters have promised and acknowledged. */
   | { readonly kind: 'remember'; readonly of: readonly PeerProgress[] }
   /**
    * True: this replica has lost durable state, so it neither votes nor counts in quorums. False: a
@@ -179,18 +180,20 @@ export type Order =
    * `prepared`.
    */
   | { readonly kind: 'prepare'; readonly zxid: Zxid; readonly request: Uint8Array }
-  /** These entries are committed, and `stored` here: apply them in order. */
+  /**
+   * Apply these entries in order. They are committed, and the host has reported them as `stored`.
+   */
   | { readonly kind: 'deliver'; readonly entries: readonly Entry[] }
   /**
-   * Report the tree's digest, by the fact `digested`, once exactly this zxid is applied. This
-   * replaces an earlier order of the kind.
+   * Report the tree's digest, by the fact `digested`, when the tree is exactly at this zxid. This
+   * replaces any earlier `digestAt` that is still waiting.
    */
   | { readonly kind: 'digestAt'; readonly zxid: Zxid }
   /** Replace the tree by this snapshot, which is durable. */
   | { readonly kind: 'restore'; readonly zxid: Zxid; readonly chunks: readonly Uint8Array[] }
   /**
-   * The replica's role has changed. It takes requests of its clients only while it is `serving`;
-   * otherwise `leader` is null.
+   * The replica's role has changed. The replica takes requests of its clients only while `serving`
+   * is true. While it is false, `leader` is null.
    */
   | {
       readonly kind: 'role'
@@ -219,8 +222,8 @@ export type Order =
   /** Leader: these sessions are alive, as reported by this replica or by a learner. */
   | { readonly kind: 'touch'; readonly sessions: Uint8Array }
   /**
-   * Answers the fact `reconfigRequested` with this tag. `error`: the name of an error code, or
-   * `NotLeading`; null: the new voters are in force.
+   * Answers the fact `reconfigRequested` with this tag. `error` is null if the new voters are in
+   * force, and otherwise the name of an error code, or `NotLeading`.
    */
   | { readonly kind: 'reconfigured'; readonly tag: number; readonly error: string | null }
   /** Counts a rare branch or a refusal by its name. `inspect()` shows the counts. */

@@ -76,9 +76,10 @@ export function keepChangeOpen(peer: Peer, role: Leading, config: Config, orders
 
 /**
  * 1b. Holder: keeps a note of the open change on disk while its process may end without warning, as
- * a hidden page or a gateway can. A visible page keeps no note: it sends its goodbye when it is
- * closed, and may have no time to remove a note first. No note is needed for an heir in this
- * browser, because whichever tab reopens this log can also run that heir's replica.
+ * a hidden page or a gateway can. A visible page keeps no note. It sends its goodbye when it is
+ * closed, and the note would have to be removed first, for which there may be no time. No note is
+ * needed if the heir is in this browser, because the tab that reopens this log can also run the
+ * heir's replica.
  */
 function keepNote(peer: Peer, openChange: OpenChange, orders: Order[]): void {
   const { visibility, options } = peer
@@ -101,8 +102,8 @@ function writeNote(peer: Peer, openChange: OpenChange, orders: Order[]): void {
 }
 
 /**
- * Returns the configuration to show to users. An open change is hidden as long as the holder leads,
- * because it has no effect yet.
+ * Returns the configuration to show to users. As long as the holder leads, its open change has no
+ * effect, so the holder is shown as the only voter.
  */
 export function presentConfig(peer: Readonly<Peer>): Config | null {
   const { role } = peer
@@ -146,10 +147,11 @@ function openHeir(peer: Peer, role: Leading): Learner | null {
 }
 
 /**
- * Returns a replica in another browser that depends on this one's last messages when its page
- * closes, or null. For a sole voter that is the heir, because only the goodbye can give it the
- * vote. With several voters, the others need this one to reconfigure without it. Replicas in the
- * same browser do not count: they can run a dead tab's replica themselves, for its vote.
+ * Returns a replica in another browser that depends on this replica's last messages when its page
+ * closes, or null. If this replica is the sole voter, that is the heir, which gets the vote only
+ * through the goodbye. If there are several voters, it is one of the others, which need this
+ * replica's help to remove its vote. Replicas in the same browser depend on nothing: they can run a
+ * dead tab's replica themselves, and so use its vote.
  */
 export function heirElsewhere(peer: Peer): ReplicaId | null {
   const { openChange, history, links, options, role } = peer
@@ -167,10 +169,10 @@ export function heirElsewhere(peer: Peer): ReplicaId | null {
 }
 
 /**
- * 2. Holder, when its page closes or it gives up the lead: proposes the final record, after all
- *    earlier proposals. This is safe only if its own disk has the joint record and no note, because
- *    then it can commit nothing without the heir, even after a restart. So it first removes the
- *    note, and continues when that is durable. Returns false if no open change can be completed
+ * 2. Holder, when its page closes or it gives up the lead: proposes the goodbye, after all earlier
+ *    proposals. From then on the holder must never commit without the heir, even after a restart.
+ *    That is guaranteed only if its own disk has the joint record and no note. So it first removes
+ *    the note, and continues when that is durable. Returns false if no open change can be completed
  *    now.
  */
 export function sayGoodbye(peer: Peer, role: Leading, orders: Order[]): boolean {
@@ -213,10 +215,10 @@ export function prepareGoodbye(peer: Peer, role: Leading, orders: Order[]): bool
 }
 
 /**
- * 3. Heir, on each tick: stops following, in order to lead, once the record that makes it the sole
- *    voter is on its disk and the old leader is silent. Returns true if it did. An old leader that
- *    is still alive needs no timeout: it steps down when the heir has acknowledged that record, and
- *    reports that after all its proposals.
+ * 3. Heir, on each tick: stops following, in order to lead, once the goodbye is on its disk and the
+ *    old leader is silent. Returns true if it did. If the old leader is still alive, the heir need
+ *    not wait for silence: the old leader steps down when the heir has acknowledged the goodbye,
+ *    and its message about that follows all its proposals.
  */
 export function takeOver(peer: Peer, role: Following, orders: Order[]): boolean {
   const { now, history, durable, options } = peer
@@ -249,11 +251,12 @@ function goodbyeWait(peer: Peer, id: ReplicaId, how: HowGone): number {
   const { role, history, options, links } = peer
   const config = configOf(history)
   if (role.kind === 'following' && role.leader === id) {
-    // A joining replica has an old log or none, so it may not know that its leader votes.
+    // Nothing is expected from a leader that has no vote. Only a caught-up replica can tell: one
+    // that is still joining has an old log or none.
     if (role.phase === 'broadcast' && !isVoter(config, id)) return 0
     const { voters = [], oldVoters = null } = config ?? {}
-    // Wait for a goodbye if the leader is the sole voter, and has named this replica or none as
-    // heir.
+    // Wait for a goodbye if the leader is the sole voter, and has named either this replica as its
+    // heir or no heir yet.
     const [holder, ...others] = oldVoters ?? voters
     if (holder === id && others.length === 0 && (oldVoters === null || voters[0] === options.id))
       return VOTE_GOODBYE_WAIT_MS

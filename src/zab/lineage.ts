@@ -12,15 +12,15 @@ export interface EpochStart {
   readonly epoch: number
   readonly leader: ReplicaId
   /**
-   * Identifies the run of the leader's process. It is derived from the clock, so a restored replica
-   * does not repeat the incarnations that it has forgotten. 0 if unknown.
+   * Identifies the run of the leader's process. It is derived from the clock, so a replica that was
+   * restored from a backup does not reuse an earlier incarnation. 0 if unknown.
    */
   readonly incarnation: number
   /** The last zxid in the leader's log when the epoch began. Null if unknown. */
   readonly after: Zxid | null
 }
 
-/** The last epochs of a log, in order and without a gap. Empty: nothing is known. */
+/** The latest epochs of a log, in order and without a gap. It is empty if nothing is known. */
 export type Lineage = readonly EpochStart[]
 
 /** What two replicas compare: the lineage of a log, and the zxid at which the log ends. */
@@ -34,25 +34,27 @@ export interface Line {
 export const LINEAGE_MAX = 256
 
 /**
- * Appends the start of an epoch. Replaces any entries with the same or a higher epoch, which an
- * unsuccessful leader may have left.
+ * Appends the start of an epoch. It first removes any starts of the same or a higher epoch, which
+ * an unsuccessful leader may have left.
  */
 export const withEpoch = (lineage: Lineage, start: EpochStart): Lineage =>
   [...lineage.filter(({ epoch }) => epoch < start.epoch), start].slice(-LINEAGE_MAX)
 
 /**
- * Returns the lineage of a log truncated after `zxid`, without the epochs that began later. The
- * last epoch that began earlier stays, even if none of its entries remain.
+ * Returns the lineage of a log that is truncated after `zxid`. It drops the epochs that began at or
+ * after that point. An epoch that began before it stays, even if none of its entries remain.
  */
 export const cutLineage = (lineage: Lineage, zxid: Zxid): Lineage =>
   lineage.filter(({ epoch, after }) => epoch <= epochOf(zxid) || (after !== null && after < zxid))
 
 /**
- * Returns the last zxid up to which two logs can be equal. If both lineages are complete, the logs
- * are equal up to there. If nothing tells them apart, this is the end of the shorter log.
+ * Returns the last zxid up to which two logs can be equal, or null if that is unknown. If both
+ * lineages are complete, the logs really are equal up to there. If the lineages show no difference,
+ * the result is the end of the shorter log.
  */
 export function partingPoint(mine: Line, theirs: Line): Zxid | null {
-  // Find the newest epoch that both logs share. They are equal until it ends in either of them.
+  // Find the newest epoch that both logs share. The logs are equal until that epoch ends in one of
+  // them.
   for (let i = mine.lineage.length - 1; i >= 0; i--) {
     const start = mine.lineage[i] as EpochStart
     const j = theirs.lineage.findLastIndex((other) => isSame(start, other))
@@ -85,8 +87,9 @@ const earlier = (a: Zxid | null, b: Zxid | null): Zxid | null =>
 const NUMBERS = 3
 
 /**
- * Converts a lineage to its stored form: grouped by leader, to be saved in the per-replica progress
- * records (`PeerProgress.led`). Older versions either preserve that field or drop it.
+ * Converts a lineage to its stored form, grouped by leader. A replica stores one `PeerProgress`
+ * record for each replica that it knows, and the field `led` lists the epochs which that replica
+ * led. Older versions of the library either preserve that field or drop it.
  */
 export function storedLineage(lineage: Lineage): Map<ReplicaId, number[]> {
   const led = new Map<ReplicaId, number[]>()
@@ -99,9 +102,9 @@ export function storedLineage(lineage: Lineage): Map<ReplicaId, number[]> {
 }
 
 /**
- * Reads the lineage from `memory`, the stored progress records. Returns an empty one if it does not
- * end with `currentEpoch`: an older version has then continued the log without updating it, so it
- * cannot be trusted.
+ * Reads the lineage from `memory`, the stored `PeerProgress` records. Returns an empty lineage if
+ * the stored one does not end with `currentEpoch`. An older version has then continued the log
+ * without updating the lineage, which therefore cannot be trusted.
  */
 export function readLineage(memory: readonly PeerProgress[], currentEpoch: number): Lineage {
   const lineage: EpochStart[] = []

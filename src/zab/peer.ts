@@ -44,12 +44,15 @@ export interface Staged {
 /** A change of voters that the leader has in progress. */
 export interface VoterChange {
   readonly voters: readonly ReplicaId[]
-  /** The tag of the request `keeper.reconfig`. Null: the leader began the change by itself. */
+  /**
+   * The tag that identifies the `keeper.reconfig` request. Null if the leader began the change by
+   * itself.
+   */
   readonly tag: number | null
   readonly startedAt: number
   /**
-   * The last round of pings before the change began. A learner that has answered a later one is
-   * alive.
+   * The number of the last round of pings before the change began. A learner that has answered a
+   * later round is known to be alive.
    */
   readonly startToken: number
   /** New voters must have acknowledged the log up to here before the joint record is proposed. */
@@ -74,11 +77,14 @@ export interface HandingOver {
 export interface OpenChange {
   /** The zxid of the joint record. */
   readonly zxid: Zxid
-  /** The configuration before the change. The proposing process still forms quorums by it. */
+  /**
+   * The configuration before the change. The replica that left the change open still forms quorums
+   * by this configuration.
+   */
   readonly previousConfig: Config
   /**
-   * True if a note of the change is on disk or being written. With the note, this replica may also
-   * commit alone after a restart (open-change.ts).
+   * True if a *note*, a marker that the change was left open, is on disk or being written. With the
+   * note, this replica may continue to commit alone even after a restart (open-change.ts).
    */
   readonly noted: boolean
   /** True if the goodbye is to be sent as soon as the note is removed. */
@@ -128,15 +134,18 @@ export interface Following {
   /** An observer receives only committed entries, and acknowledges none. */
   mode: 'follower' | 'observer'
   /**
-   * The id of the first fsynced write after an observer became a follower, or 0. Once that write is
-   * durable, so are the unsynced writes before it, and the replica may acknowledge.
+   * If this replica was an observer before: the id of its first fsynced write as a follower.
+   * Otherwise 0. An observer writes without fsync, so the replica may acknowledge only once this
+   * write, and with it all earlier ones, is durable.
    */
   ackBarrier: number
-  /**
-   * The zxid of its last Ack, and that of the leader's last *early* Commit: one that takes effect
-   * only as far as this follower has acknowledged, because the two are a quorum.
-   */
+  /** The zxid of this follower's last Ack. */
   acked: Zxid
+  /**
+   * The zxid of the leader's last *early* Commit. A leader sends one for entries that are on its
+   * own disk, if it and this follower are a quorum. So the entries up to both `earlyUpTo` and
+   * `acked` are committed.
+   */
   earlyUpTo: Zxid
   phase: 'discovery' | 'synchronization' | 'awaitingUpToDate' | 'broadcast'
   epoch: number
@@ -150,7 +159,10 @@ export interface Following {
   silentFor: number
   /** Client requests that wait to be forwarded to the leader. */
   readonly requests: Uint8Array[]
-  /** The leader's digest, until this replica has applied as much and can compare. */
+  /**
+   * The digest that the leader has sent. It is kept until this replica has applied up to `zxid` and
+   * can compare its own.
+   */
   expectedDigest: { readonly zxid: Zxid; readonly digest: string } | null
   /** The digests differed. This replica serves no clients until it is clear whose tree is wrong. */
   treeDiffers: boolean
@@ -158,7 +170,7 @@ export interface Following {
    * Syncs that the leader has answered. Each waits until this replica has delivered up to its zxid.
    */
   readonly answeredSyncs: { readonly tag: number; readonly zxid: Zxid }[]
-  /** The leader's last round of pings. */
+  /** The number of the leader's last round of pings. */
   pingToken: number
   /** Reports of live sessions that wait for the next ping, and when the first of them arrived. */
   readonly touched: Uint8Array[]
@@ -166,8 +178,9 @@ export interface Following {
   /** The observers that follow this replica. */
   readonly relay: Relay
   /**
-   * Until this time an observer that follows a relay moves to the leader as soon as it has a link
-   * to it, because the leader wants that.
+   * For an observer that follows a relay: the leader has asked such observers to follow it
+   * directly, so that they can become voters. Until this time, the observer does so as soon as it
+   * has a link to the leader.
    */
   wantedUntil: number
 }
@@ -184,10 +197,13 @@ export interface Leading {
    * promises its epoch has a more recent log.
    */
   readonly initialVote: Vote
-  /** The new epoch, or 0 until it is chosen. `epochPromised` is true once it is on this disk. */
+  /**
+   * The new epoch, or 0 until it is chosen. `epochPromised` is true once this replica has stored it
+   * as its accepted epoch.
+   */
   epoch: number
   epochPromised: boolean
-  /** The last epoch that each voter had promised when it reported. */
+  /** The accepted epoch that each voter reported when it asked to follow. */
   readonly acceptedEpochs: Map<ReplicaId, number>
   readonly epochAcks: Set<ReplicaId>
   readonly newLeaderAcks: Set<ReplicaId>
@@ -204,9 +220,9 @@ export interface Leading {
   /** Batches that are proposed and not committed yet, and their size in bytes. */
   readonly inFlight: { readonly last: Zxid; readonly bytes: number }[]
   inFlightBytes: number
-  /** The zxid of its last early Commit (see `Following.acked`). */
+  /** The zxid of this leader's last early Commit (see `Following.earlyUpTo`). */
   earlyUpTo: Zxid
-  /** The zxid of the request that the host is turning into a txn. */
+  /** The zxid of the request that the host is turning into a txn, or null if there is none. */
   preparing: Zxid | null
   /** Requests without a zxid yet, from `queueStart` on. */
   readonly queue: Uint8Array[]
@@ -214,30 +230,35 @@ export interface Leading {
   /** Counts the rounds of pings. */
   token: number
   pingedAt: number
-  /** When the progress of the voters was last written (see known-progress.ts). */
+  /** When `Peer.knownProgress` was last written to disk. */
   progressWrittenAt: number
   /** The digest of this replica's tree that was sent last. */
   digest: Omit<Digest, 'kind' | 'nonce'> | null
   /** When the first digest of this role was sent. */
   firstDigestAt: number
   /**
-   * The syncs that wait until a quorum confirms this leader. `link` is null for its own clients.
+   * The syncs that wait until a quorum confirms that this replica still leads. `link` is null if
+   * one of its own clients asked.
    */
   readonly syncs: {
     readonly tag: number
     readonly from: ReplicaId
     readonly link: LinkId | null
-    /** The learner session that asked: a relay restarts its tags in each one. */
+    /**
+     * The learner session that asked. It is needed because a relay reuses its tags in each new
+     * session.
+     */
     readonly nonce: number
     readonly zxid: Zxid
-    /** The round of pings that confirms the sync; 0: it has not begun. */
+    /** The round of pings that confirms the sync, or 0 until that round has begun. */
     token: number
   }[]
   voterChange: VoterChange | null
   handingOver: HandingOver | null
   /**
-   * Set after a gap in this leader's clock, while it waits for a quorum to answer ping round
-   * `token` or a later one (see `onWoke`). Otherwise null.
+   * Set after this leader was suspended, so that another replica may have taken over. It commits
+   * nothing until a quorum has answered ping round `token` or a later one (see `onWoke`). Otherwise
+   * null.
    */
   late: { readonly since: number; readonly token: number } | null
 }
@@ -299,7 +320,10 @@ export interface Peer {
    * completed it.
    */
   openChange: OpenChange | null
-  /** The last replica, leader or relay, that has brought this one up to date since it started. */
+  /**
+   * The leader or relay that most recently brought this replica up to date. Null if none has since
+   * this process started.
+   */
   lastFollowed: { readonly id: ReplicaId; readonly browser: string | undefined } | null
   /** The notice `NoQuorum` was sent, and no leader has been found since. */
   noQuorumReported: boolean
@@ -329,22 +353,25 @@ export interface Peer {
    */
   defersUntil: number
   /**
-   * A leader that lacked committed entries. The replica does not follow it again before `until`.
+   * A leader that lacked committed entries. The replica does not follow that leader again before
+   * `until`.
    */
   avoids: { readonly leader: ReplicaId; readonly until: number } | null
   /**
-   * True if the last attempt to follow failed on a log mismatch, so the next requests a snapshot.
+   * True if the last attempt to follow failed because the logs did not match. The next attempt then
+   * requests a snapshot.
    */
   snapshotWanted: boolean
   /**
-   * Set while a redirected observer, or one that the leader asked for, seeks a replica to follow.
+   * Set while an observer looks for another replica to follow, because it was redirected or the
+   * leader asked it to follow directly.
    */
   search: Search | null
   /** The state of `nextRandom`. */
   random: number
   /**
-   * What other voters have promised and acknowledged, as far as this replica has counted it. A
-   * voter that later reports less has lost durable state.
+   * What the other voters have promised and acknowledged, as far as this replica has counted it
+   * towards a quorum. A voter that later reports less has lost durable state.
    */
   readonly knownProgress: Map<ReplicaId, DurableProgress>
   /** True if `knownProgress` has changed since it was last written. */
@@ -360,11 +387,14 @@ export interface Peer {
    * is not stored, because the trees are compared again after a restart.
    */
   diverged: boolean
-  /** True if it led although `diverged` was set, and has already handed over once. */
+  /**
+   * True if this replica has already given up the lead once because `diverged` is set. If it is
+   * elected again, it keeps the lead.
+   */
   divergedHandedOver: boolean
   /**
-   * The factor applied to the timeouts that end a role. It grows when one of them expires or a link
-   * proves slow, and shrinks again over time (liveness.ts).
+   * The factor applied to the timeouts that end a role. It grows when one of those timeouts expires
+   * or a link proves slow, and shrinks again over time (liveness.ts).
    */
   patience: number
   /**
@@ -384,8 +414,8 @@ export interface Peer {
   /** The backoff between this replica's voluntary hand-overs of the lead. */
   yieldPause: YieldPause | null
   /**
-   * After a hand-over: this replica's next vote is for this successor and not for itself, if it
-   * votes before `until`.
+   * The successor that the last leader named when it handed over the lead. If this replica's next
+   * election begins before `until`, it votes for that successor and not for itself.
    */
   preferredLeader: { readonly leader: ReplicaId; readonly until: number } | null
 }

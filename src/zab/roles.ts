@@ -36,7 +36,8 @@ export function startLeading(peer: Peer, orders: Order[]): void {
     epochAcks: new Set(),
     newLeaderAcks: new Set(),
     learners: new Map(),
-    // Counted from now on, so that a page that is being reloaded has time to come back.
+    // Count the absence of gone voters from now on, so that a page that is being reloaded has time
+    // to come back.
     goneVoters: new Map([...peer.goneVoters].map(([id, how]) => [id, { at: peer.now, how }])),
     counter: 0,
     batch: [],
@@ -73,16 +74,16 @@ export function startLeading(peer: Peer, orders: Order[]): void {
 
 /**
  * Starts following `leader`, if there is a link to it. With `insists`, the leader must accept this
- * observer even beyond its limit. `forTree` requests a snapshot, because the log is correct but the
- * tree is not.
+ * replica even if it already has as many observers as it allows. `forTree` requests a snapshot, for
+ * a replica whose log is correct but whose tree is not.
  */
 export function startFollowing(peer: Peer, leader: ReplicaId, orders: Order[], insists = false, forTree = false): void {
   const state = peer.links.get(leader)
   if (state === undefined) return
   peer.generation++
   peer.nonce++
-  // The new leader may complete a change of voters that this replica left unfinished, so this
-  // replica may no longer ignore that change (leaving.ts).
+  // As a sole voter, this replica may have left a change of voters unfinished, and ignored it in
+  // quorums (leaving.ts). The new leader may complete that change, so from now on it counts.
   peer.openChange = null
   // Turn away the replicas that asked to follow this one while it was still in the election.
   for (const [id, other] of peer.links) {
@@ -123,8 +124,8 @@ export function startFollowing(peer: Peer, leader: ReplicaId, orders: Order[], i
     acceptedEpoch: peer.acceptedEpoch,
     snapshotWanted: peer.snapshotWanted || forTree,
     demoted: peer.demoted,
-    // A witness (the voter whose log is at a signaling server) has a link to this leader only, so
-    // it cannot be redirected.
+    // A witness (the voter whose log is at a signaling server) has a link to this leader only. So
+    // it insists: it could not follow another replica instead.
     insists: insists || peer.options.witness === true,
   }
   orders.push({ kind: 'send', to: leader, link: state.link, message })
@@ -132,8 +133,8 @@ export function startFollowing(peer: Peer, leader: ReplicaId, orders: Order[], i
 
 /**
  * Ends the role, of a leader or a learner, and looks for a leader again. Notifies the replicas that
- * follow this one, so that they need not wait for a timeout. A leader also fails a pending
- * `keeper.reconfig`, and stores what the voters have acknowledged.
+ * follow this one, so that they need not wait for a timeout. A leader also rejects a pending
+ * `keeper.reconfig`, and stores how far each voter has acknowledged.
  */
 export function stepDown(peer: Peer, reason: string, orders: Order[]): void {
   const role = peer.role

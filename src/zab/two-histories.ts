@@ -30,8 +30,9 @@ import { reachesQuorum } from './visibility.ts'
 import { write } from './writes.ts'
 
 /**
- * 1. Learner: compares the leader's log with its own, before anything changes. Returns true if the
- *    leader's synchronization plan cannot be applied, which ends this attempt to follow.
+ * 1. Learner: compares the leader's log with its own, before it changes anything. `sync` is the
+ *    leader's plan: keep the log up to `sync.from` and add entries, or replace it with a snapshot.
+ *    Returns true if the plan cannot be applied, which ends this attempt to follow.
  */
 export function partsFromLeader(peer: Peer, role: Following, sync: Sync, orders: Order[]): boolean {
   const { lineage, history, committed } = peer
@@ -41,15 +42,15 @@ export function partsFromLeader(peer: Peer, role: Following, sync: Sync, orders:
   const common = partingPoint({ lineage, last: lastZxid(history) }, theirs) as Zxid
   if (common >= committed) {
     if (sync.mode === 'snap' || sync.from <= common) return false
-    // The plan would keep entries that only have the same zxids as the leader's.
+    // The plan would keep entries that have the same zxids as the leader's, but different content.
     mark(orders, 'same-zxid-other-entry')
     peer.snapshotWanted = true
     stepDown(peer, 'its log has other entries under the same zxids', orders)
     return true
   }
-  // The leader lacks entries that this replica knows to be committed. That is impossible with
-  // healthy disks: a leader synchronizes others only once a quorum has promised its epoch, and no
-  // voter in it has a more recent log (`leaderOnAckEpoch`).
+  // The leader lacks entries that this replica knows to be committed. Zab rules that out
+  // (`leaderOnAckEpoch`), so a disk must have lost data, as in a restore from a backup. If the
+  // leader has written other entries since then, the two histories conflict.
   if (theirs.last > common) setAside(peer, role, orders)
   // A demoted replica has lost state itself, so it cannot stand in for the leader.
   else if (peer.demoted && role.leader === role.epochLeader) setAside(peer, role, orders)
@@ -60,8 +61,8 @@ export function partsFromLeader(peer: Peer, role: Following, sync: Sync, orders:
 /**
  * 2. Learner: gives up its own history, because the leader's has continued without entries that
  *    this replica knows to be committed. The leader has a quorum, so its history wins. The host
- *    stores a copy of the tree; then the log is emptied, and the replica joins again. If the leader
- *    had counted this replica's acknowledgements, the usual check for lost state then demotes it.
+ *    stores a copy of the tree; then the log is emptied, and the replica joins again. If it had
+ *    acknowledged entries to this leader, it now has fewer than it acknowledged, and so is demoted.
  */
 function setAside(peer: Peer, role: Following, orders: Order[]): void {
   mark(orders, 'set-aside')
@@ -81,16 +82,19 @@ function setAside(peer: Peer, role: Following, orders: Order[]): void {
 /**
  * 3. Learner: the leader's log is a prefix of this replica's and lacks committed entries, so the
  *    leader was restored from a backup. If this replica can reach a quorum, it offers to stand in,
- *    through an ordinary election. It adopts the leader's epoch, in which nothing was proposed, so
- *    that its own log wins. A stand-in without a vote steps down once the other has caught up.
+ *    through an ordinary election. Elections compare epochs first, so it adopts the leader's epoch,
+ *    in which nothing was proposed; its longer log then wins. If it has no vote, it steps down
+ *    again once the restored replica has caught up.
  */
 function leaderLacks(peer: Peer, role: Following, orders: Order[]): void {
   const { leader, link, epochLeader, epoch } = role
-  // A relay (a learner that serves observers) may merely be lagging.
+  // Do not stand in if this replica follows a relay (a learner that serves observers), which may
+  // merely be lagging.
   if (leader !== epochLeader || !reachesQuorum(peer)) return refuseTakingBack(peer, role, orders)
   mark(orders, 'stands-in')
   const last = lastZxid(peer.history)
-  // If the leader has reused an epoch number, this replica has already reached that epoch.
+  // Adopt the leader's epoch, unless this replica has already reached it because the restored
+  // leader has reused an old number.
   if (epoch > peer.currentEpoch) {
     const { incarnation } = (peer.links.get(leader) as LinkState).about
     setLineage(peer, withEpoch(peer.lineage, { epoch, leader, incarnation, after: last }))
@@ -138,9 +142,10 @@ export function onStandIn(peer: Peer, from: ReplicaId, orders: Order[]): void {
 }
 
 /**
- * 4b. While looking for a leader: stands for election without a vote, if the sole voter does not
- * stand and has an older log than this replica. That voter's log was copied into place, so it is
- * waiting for replicas that may have more (see `PeerStart.copied`).
+ * 4b. While looking for a leader: makes this replica stand for election although it has no vote. It
+ * does so if the sole voter has an older log, and does not stand itself. A voter holds back like
+ * that after its log was restored from a copy, to wait for replicas that may have newer entries
+ * (see `PeerStart.copied`).
  */
 export function standInForVoter(peer: Peer, from: ReplicaId, n: Notification, orders: Order[]): void {
   const config = configOf(peer.history)
@@ -153,8 +158,8 @@ export function standInForVoter(peer: Peer, from: ReplicaId, n: Notification, or
 }
 
 /**
- * Records from a notification whether its sender is an established leader (a possible *rival*), and
- * where the sender's log ends.
+ * Records two things from an election notification: whether its sender is an established leader,
+ * and where the sender's log ends. A second established leader is called a *rival*.
  */
 export function noteRival(peer: Peer, from: ReplicaId, n: Notification): void {
   const state = peer.links.get(from)
@@ -171,10 +176,10 @@ const isRecent = ({ now, options }: Peer, { at }: Rival): boolean => now - at <=
 
 /**
  * 5. Leader, on each heartbeat: resolves a lasting conflict with another established leader. A
- *    leader that was merely cut off would have stepped down by now, so one of the two was restored
- *    from a time when it could commit alone. The lower-ranked one follows the other, and then the
- *    logs are compared. The rank is by number of voters, then gateway before page, then the better
- *    vote.
+ *    leader that was merely cut off would have stepped down by now. So one of the two was restored
+ *    from a backup in which it could commit alone. The lower-ranked one follows the other, and then
+ *    the logs are compared. The leader with more voters ranks higher; in a tie, a gateway ranks
+ *    above a page; after that, the newer log wins.
  */
 export function yieldToRival(peer: Peer, role: Leading, orders: Order[]): void {
   const voters = quorumConfig(peer)?.voters.length ?? 0
@@ -182,7 +187,8 @@ export function yieldToRival(peer: Peer, role: Leading, orders: Order[]): void {
   for (const [to, { link, rival, about }] of peer.links) {
     if (rival === null || role.learners.has(to)) continue
     orders.push({ kind: 'send', to, link, message: { ...own, voters } })
-    // A leader reports its voters only once it knows of this rival.
+    // `rival.voters` is null until the rival has learned of this leader, and has sent its number of
+    // voters in turn.
     if (rival.voters === null || !isRecent(peer, rival) || peer.now - rival.since <= peer.options.timing.establish)
       continue
     const theirs = rankOf(rival.voters, about.lasting, rival)

@@ -87,8 +87,8 @@ export async function nameDevices(notice: Notice, client: ZnodeClient): Promise<
 
 /**
  * Writes this page's device name once the page is linked to another browser. It writes nothing
- * before that, because an ensemble can be discarded in favour of another one only while it is
- * empty.
+ * before that, to keep a new ensemble empty. If the ensemble turns out to duplicate another one of
+ * the same name, it can be discarded only while it is empty.
  */
 export function keepName(name: string, keeper: Keeper): void {
   let named: ReplicaId | null = null

@@ -7,9 +7,9 @@ import type { HeldFiles, Started } from '../../replica/service/service-api.ts'
 import type { Inspection } from '../api.ts'
 
 /**
- * Builds the result of `Keeper.inspect` from the replica's identity (`started`), the worker's state
- * and the page's connections. The type `Inspection` documents each field. `vote` supplies the name
- * of a voting signaling server, which is listed like a device.
+ * Builds the result of `Keeper.inspect` from the replica's ids (`started`), the worker's state and
+ * the page's connections. The type `Inspection` documents each field. If a signaling server is one
+ * of the voters, `vote` supplies its name, which is listed among the device names.
  */
 export function inspection(
   name: string,

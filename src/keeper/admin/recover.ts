@@ -40,8 +40,8 @@ export async function heldEnsembleToFork(options: CheckedOptions, start: typeof 
     progress: () => undefined,
     notice: (notice) => attempt(() => onNotice(notice)),
   }
-  // `heldHere` uses only the stored data: the page neither creates an ensemble nor searches for
-  // one.
+  // With `heldHere`, the replica starts only from this browser's stored data. The page neither
+  // creates an ensemble nor searches for one.
   const tab = await start({ ...options, heldHere: true }, listener)
   try {
     await tab.join()

@@ -1,4 +1,7 @@
-/** The lazy chunk of channels. A page loads it with its first channel or remote call. */
+/**
+ * The code for channels and remote calls, as a lazy chunk: a page loads it only when it first uses
+ * one of them.
+ */
 import { uncaught } from '../../client/state-listeners.ts'
 import { portByteChannel } from '../../transport/port-byte-channel.ts'
 import type { KeeperParts } from '../open-keeper.ts'
@@ -10,14 +13,17 @@ import { RemoteCalls } from './remote-calls.ts'
 /** A page's channels and RPC, which share one connection to the replica. */
 export interface Messaging {
   /**
-   * Returns the subscription for a channel name. The caller must call its `enter` immediately.
-   * Throws for a client of ZooKeeper servers.
+   * Returns the page's subscription for a channel name. The caller must immediately register itself
+   * with the subscription's `enter`. Throws if the page is a client of ZooKeeper servers, which
+   * have no channels.
    */
   open(name: string): Subscription
   readonly calls: RemoteCalls
 }
 
 export function startMessaging({ backend, sessions, context }: KeeperParts): Messaging {
+  // `connectRelay` opens a port to the replica, which forwards messages between pages. A client of
+  // ZooKeeper servers has none.
   const { connectRelay, clock } = backend
   let calls: RemoteCalls | null = null
   const connection =

@@ -5,7 +5,7 @@ import type { KeeperParts } from '../open-keeper.ts'
 import { Channel, type OpenSubscription } from './channel.ts'
 import type { Messaging } from './channels-chunk.ts'
 
-/** A page's channels and remote calls. The first use loads their lazy chunk. */
+/** A page's channels and remote calls. Their code is a lazy chunk, which is loaded on first use. */
 export class LazyChannels {
   readonly #parts: KeeperParts
   #code: Promise<Messaging> | null = null
@@ -19,9 +19,11 @@ export class LazyChannels {
    * has loaded.
    */
   channel<Message, Shared>(name: string): Channel<Message, Shared> {
+    // This call only validates the name.
     toNodeName('name', name)
     if (this.#parts.backend.connectRelay === undefined)
       throw new KeeperError('Unsupported', 'Channels are not available to a client of ZooKeeper servers.')
+    // `failed` reports an error to the channel, and returns true if loading should be retried.
     const open: OpenSubscription = (opened, failed) =>
       void this.#load()
         .then((code) => opened(code.open(`/${name}`)))

@@ -24,14 +24,14 @@ export async function reportBlockedServers(
 ): Promise<void> {
   await wait(SLOW_MS)
   if (signal.aborted || servers.status.every(({ open }) => open)) return
-  // A failed check is harmless: the page keeps connecting and reports that, only without this
-  // reason.
+  // If this check fails, the page still keeps trying to connect. Its notices then merely lack this
+  // explanation.
   await reportPermission(servers, tell, signal).catch(() => undefined)
 }
 
 /**
- * The peers that a page is still `connecting` to, and those that it is linked to (the keys of
- * `transferred`).
+ * The state of a page's links. `connecting` lists the peers that it is still connecting to, and the
+ * keys of `transferred` are the peers that it is linked to.
  */
 export interface LinkStatus {
   readonly connecting: readonly unknown[]
@@ -39,8 +39,9 @@ export interface LinkStatus {
 }
 
 /**
- * Describes which step of connecting to other browsers has failed: signaling or WebRTC. Returns
- * null if neither has, which means that the voters really are offline.
+ * For a page that reaches no quorum: describes which step of connecting to other browsers has
+ * failed, signaling or WebRTC. Returns null if neither has failed, which means that the voters
+ * really are offline.
  */
 export function failedStep(servers: SignalServers | null, { connecting, transferred }: LinkStatus): string | null {
   const [first] = servers?.status ?? []

@@ -13,7 +13,10 @@ import { urlOf } from '../page/url.ts'
  * anyone who has it can join.
  */
 export interface Invitation {
-  /** The ensemble's name and id. For a guest: the queue's name, and the id of the link. */
+  /**
+   * The ensemble's name and id. For a guest, they are the queue's name and the id of the invitation
+   * link.
+   */
   readonly ensemble: string
   readonly id: EnsembleId
   readonly role: 'member' | 'client' | 'worker'
@@ -34,8 +37,8 @@ export interface Invitation {
    */
   readonly server?: string | undefined
   /**
-   * Only for a guest: `route` is the ensemble's routing key at signaling servers (see `routeOf`),
-   * and `until` is when the link expires, in milliseconds since 1970.
+   * Only for a guest: `route` is the hash by which signaling servers know the ensemble's name (see
+   * `routeOf`), and `until` is when the invitation expires, in milliseconds since 1970.
    */
   readonly route?: string | undefined
   readonly until?: number | undefined
@@ -89,14 +92,15 @@ export function findInvitation(given: string | URL): Invitation | null {
   const text = given instanceof URL ? given.href : given
   if (typeof text !== 'string' || !/tk1|tabkeeper/.test(text)) return null
   if (text.length > LENGTH_MAX) throw refuse('invitation', `is in a text of more than ${LENGTH_MAX} characters`)
-  // Undo percent-encoding, even if repeated. Then remove invisible characters, and line breaks with
-  // their quote marks.
+  // Undo percent-encoding, even if repeated. Then remove invisible characters, and line breaks
+  // together with the `>` that quotes the next line of a mail.
   const plain = text
     .replace(/%(?:25)*([0-7][\da-f])/gi, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
     .replace(/[\u00ad\u200b-\u200d]|=?[ \t]?\r?\n[> \t]*/g, '')
   // The JSON of every invitation begins with `{"`, which is `eyJ` in base64.
   const candidates = [...plain.matchAll(/tk1-(eyJ[\w-]*)/g)].map(([, encoded = '']) => encoded)
-  // A link that was made from another link has the newer invitation last.
+  // Try the last one first: a link that was made from another link has the newer invitation at its
+  // end.
   for (const encoded of candidates.reverse()) {
     const read = parseStart(encoded)
     if (read !== null) return read

@@ -3,20 +3,22 @@ import { livenessLockOf } from '../../base/liveness-locks.ts'
 import type { FormerSession } from '../../replica/service/service-api.ts'
 
 /*
- * Records the sessions that pages of this browser have opened, keyed by the name of each session's
- * Web Lock. The next page that opens ends the recorded sessions whose lock is free. The records are
- * in localStorage because its writes are synchronous, and work even while a page is closing.
+ * Records the sessions that pages of this browser have opened. A page holds a Web Lock for its
+ * session, and the lock's name is the key of the record. A free lock means that the page is gone,
+ * so the next page that opens ends that session without waiting for its timeout. The records are in
+ * localStorage because its writes are synchronous, and work even while a page is closing.
  */
 
 /**
- * The locks of this document's own sessions, which it must not end. It holds no locks while it is
- * in the back/forward cache, but may resume those sessions afterwards.
+ * The lock names of this page's own sessions. The page must not end these sessions even if their
+ * locks are free: it holds no locks while it is in the back/forward cache, but may resume the
+ * sessions afterwards.
  */
 const own = new Set<string>()
 
 /**
- * Records a session. The state `left` means that its page is being left, and is notifying the other
- * members.
+ * Records a session. The state `left` means that its page is closing gracefully, and is notifying
+ * the other members itself. A session whose page has crashed stays `open`.
  */
 export function markSession(lock: string, state: 'open' | 'left'): void {
   own.add(lock)
@@ -53,8 +55,8 @@ function isSessionLock(name: string): boolean {
 }
 
 /**
- * Runs `use` on localStorage, and ignores errors. If localStorage is forbidden or full, the
- * sessions that only the next page could end last until their timeout.
+ * Runs `use` on localStorage, and ignores errors. If localStorage is forbidden or full, the next
+ * page cannot end a dead page's session early, and the session lasts until its timeout.
  */
 function inStorage(use: (storage: Storage) => void): void {
   try {

@@ -1,5 +1,6 @@
-// The gateway's transaction log (`TxnLog`) in LevelDB. To write to a log, a replica first *claims*
-// it. Each claim raises the log's *incarnation* number, which fences off earlier writers.
+// The transaction log (`TxnLog`) of a gateway, an always-on replica in Node, stored in LevelDB. To
+// write to a log, a replica first *claims* it. Each claim raises the log's *incarnation* number,
+// which fences off earlier writers. `store.inTurn` runs its callbacks one at a time.
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { KeeperError } from '../../base/errors.ts'
@@ -26,8 +27,9 @@ export interface NewIdentity {
 
 export interface LevelLogOptions {
   /**
-   * Called if the directory is empty. Returns the identity of the new replica. `entries` are the
-   * first log entries of the ensemble that it creates, or empty if it joins an existing one.
+   * Called if the directory is empty. Returns the ids of the new replica and its ensemble. If the
+   * replica creates the ensemble, `entries` are the first log entries; if it joins an existing one,
+   * they are empty.
    */
   newIdentity(): Promise<NewIdentity> | NewIdentity
   /**
@@ -68,7 +70,8 @@ export async function openLevelLog(
 
 /**
  * Makes the caller the only writer of an open store's log: logs from earlier claims can no longer
- * write. Closing the log leaves the store open.
+ * write. `demand` sees the stored log, and throws to refuse it. Closing the log leaves the store
+ * open.
  */
 export const claimLevelLog = (
   store: LevelStore,
@@ -80,8 +83,8 @@ export const claimLevelLog = (
   })
 
 /**
- * The bytes of a snapshot that go into one LevelDB write. With smaller parts, the snapshot of a
- * large tree would take long while large values are being written, and the log would grow
+ * The bytes of a snapshot that go into one LevelDB write. The parts alternate with log writes. If
+ * they were smaller, a large snapshot would take long under heavy load, and the log would grow
  * meanwhile.
  */
 const PART_BYTES = 2_000_000
@@ -105,14 +108,16 @@ function levelTxnLog(store: LevelStore, incarnation: number, layout: Layout): Tx
       const before = layout.state.committed
       for (const { committed } of group) layout.noteCommitted(committed)
       const steps = layout.planAll(group)
-      // Each log record carries the committed zxid. So a higher one needs a write of the state
-      // record (epochs, snapshot position) only if the batch has no steps.
+      // The state record holds the epochs, the snapshot's position and the committed zxid. Each log
+      // record carries the committed zxid too. So an increase of that zxid needs a write of the
+      // state record only if the batch contains nothing else.
       const stateChanged = layout.takeStateChanged() || (steps.length === 0 && layout.state.committed > before)
       const batch = new WriteBatch(store.db, layout.state.committed)
       for (const step of steps) await batch.add(step)
       if (stateChanged) {
         batch.put(STATE, encodeState(layout.state))
-        // The lineage, which replica led each epoch, is a part of the state with a key of its own.
+        // The lineage (which replica led each epoch) belongs to the state, but is stored under its
+        // own key.
         batch.put(LINEAGE, encodeLineage(layout.state))
       }
       await batch.write(!group.every(({ relaxed }) => relaxed))

@@ -36,7 +36,10 @@ const FLAGS: Flags = {
 const OPEN_TIMEOUT = 30_000
 const PROGRESS_EVERY = 2000
 
-/** Reads an environment variable. An empty one counts as unset, as many hosts unset it that way. */
+/**
+ * Reads an environment variable. An empty one counts as unset, because many hosting platforms unset
+ * a variable by emptying it.
+ */
 const variable = (name: string): string | undefined => process.env[name] || undefined
 
 /**
@@ -59,8 +62,8 @@ export function signalOptionsOf(args: readonly string[]): SignalOptions & { read
       }),
     )
   const [path, token, data, keep, origins] = ['path', 'token', 'data', 'keep', 'origin'].map(text)
-  // These variables must not be empty. If the host failed to fill in a secret, the server would
-  // otherwise run unprotected, or without its data.
+  // For these variables, empty does not count as unset, but is an error. If the hosting platform
+  // failed to fill one in, the server would otherwise run unprotected, or without its data.
   for (const flag of ['token', 'keep', 'origin'])
     if (process.env[variableOf(flag)] === '' && values[flag] === undefined)
       throw refuse(variableOf(flag), 'is empty: give it a value, or unset it to run without')
@@ -129,8 +132,9 @@ export async function init(args: readonly string[]): Promise<number> {
   const [keep] = parsePlaces(args, {}).places
   const stores = await ServerStores.open({ keep }, 'create', logLine)
   try {
-    // WHOLE declares the record of existing ensembles complete, which it is for a new store. The
-    // server then need not pause at startup for members to report theirs.
+    // A server that may not know all existing ensembles pauses at startup, so that members can
+    // report theirs. A new store has no ensembles, so the key WHOLE marks its list as complete, and
+    // no pause is needed.
     if (stores.isNew) await stores.marks.swap({ key: WHOLE, expected: null, value: '1' })
   } finally {
     await stores.close()
@@ -184,7 +188,10 @@ export async function backup(args: readonly string[]): Promise<number> {
   return 0
 }
 
-/** Runs `act` through the server that has the folder open, or else opens the store directly. */
+/**
+ * Runs `act` with access to the store `keep`. If a running server has that folder open, `act` works
+ * through that server. Otherwise the store is opened directly.
+ */
 async function withAdmin(keep: string, data: string | undefined, act: (admin: Admin) => Promise<void>): Promise<void> {
   const remote = isPostgresUrl(keep) ? null : await remoteAdmin(keep)
   if (remote !== null) return act(remote)
@@ -193,7 +200,8 @@ async function withAdmin(keep: string, data: string | undefined, act: (admin: Ad
     const terms = { limits: DEFAULT_LIMITS, founding: GRANT_TERMS, isComplete: false, keepsLogs: true }
     // A Hub is the server's logic. This one gets no connections, and only lists and deletes logs.
     const hub = new Hub({ ...terms, notice: logLine })
-    // `alwaysOn` keeps this command from counting as a day of server uptime, by which logs expire.
+    // Logs expire after a number of days of server uptime. `alwaysOn` keeps this command from being
+    // recorded as such a day.
     await hub.open({ ...stores, alwaysOn: true })
     await act(localAdmin(hub, stores))
   } finally {

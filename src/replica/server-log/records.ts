@@ -1,7 +1,9 @@
 // The records of the server log, the copy of an ensemble's log at a signaling server. A record is a
-// snapshot or a batch of entries, plus the log's end position. A leader writes committed entries;
-// the witness, the voter whose log this is, also writes uncommitted ones. A lineage lists, for each
-// epoch of a log, its leader and the zxid after which it began.
+// snapshot or a batch of entries, plus the log's end position.
+//
+// There are two kinds of writer. A leader writes only committed entries. A *witness* is a voter
+// that uses the server log as its own disk, so it also writes uncommitted ones. A *lineage* lists,
+// for each epoch of a log, its leader and the zxid after which it began.
 import { concat, fromBase64, owned, toBase64 } from '../../base/bytes.ts'
 import { type EnsembleId, isEnsembleId, isReplicaId, type ReplicaId } from '../../base/ids.ts'
 import { LIMITS } from '../../base/limits.ts'
@@ -54,8 +56,8 @@ export interface ServerLogRecord {
   /** A `ServerLogEnd`, as JSON. */
   readonly end: string
   /**
-   * True if this snapshot would overwrite data that the leader's log lacks. The page saves a copy
-   * first (`setRecordsAside`).
+   * True if this snapshot would overwrite data in the server log that the leader's own log lacks.
+   * The page then saves a copy of the old records first (`setRecordsAside`).
    */
   readonly replaces?: boolean
   readonly content: readonly Uint8Array[]
@@ -68,7 +70,10 @@ export interface ServerLogHistory {
   /** The zxid that `entries` follow. `config` is the configuration in force there. */
   readonly base: Zxid
   readonly config: Entry | null
-  /** The snapshot. Null if the records have none; then `base` is in the reader's own log. */
+  /**
+   * The chunks of the snapshot. Null if the records have no snapshot; they then continue the
+   * reading replica's own log at `base`.
+   */
   readonly chunks: readonly Uint8Array[] | null
   readonly entries: readonly Entry[]
 }
@@ -116,7 +121,8 @@ export function snapshotFrame(snapshot: ServerLogSnapshot, chunks: readonly numb
 
 /** Builds a snapshot record, which supersedes all earlier records. */
 export function snapshotRecord(end: ServerLogEnd, snapshot: ServerLogSnapshot, replaces: boolean): ServerLogRecord {
-  // Each chunk gets a buffer of its own, because the whole buffer is copied to the page.
+  // Each chunk gets a buffer of its own, because posting a view to the page would copy the whole
+  // underlying buffer.
   const chunks = Array.from(snapshot.chunks, owned)
   const { head, entries } = snapshotFrame(
     snapshot,
@@ -148,9 +154,10 @@ export const configOfServerLog = (entry: Entry | null): StoredWitness['config'] 
   entry && [entry.zxid, toBase64(entry.bytes)]
 
 /**
- * True if the witness is the only voter, according to its own log. Then none of its entries is ever
- * truncated. This is false while the vote is moving, because the ensemble may then continue without
- * the witness: through a page that has the end of that reconfiguration, or reverts it.
+ * True if the witness is the only voter, according to its own log. The ensemble then cannot
+ * continue without it, so none of its entries is ever truncated. This is false during a
+ * reconfiguration that moves the vote, because a page may complete or revert that change, and
+ * continue without the witness.
  */
 export function isNeeded(witness: StoredWitness): boolean {
   const entry = configOfWitness(witness)
@@ -168,8 +175,8 @@ export const committedIn = ({ last, witness }: ServerLogEnd): Zxid =>
 export type WholeServerLog = ServerLogHistory & { readonly chunks: readonly Uint8Array[] }
 
 /**
- * Replays the records, starting at the last snapshot. With `all`, the result includes the entries
- * of the last epoch that a witness does not know to be committed. Throws DecodeError.
+ * Replays the records, starting at the last snapshot. A witness's log may end with entries that are
+ * not known to be committed; the result includes those only with `all`. Throws DecodeError.
  */
 export function readRecords(records: readonly ServerLogRecord[], all = false): WholeServerLog {
   const from = records.findLastIndex(({ snapshot }) => snapshot)
@@ -193,8 +200,9 @@ export function readRecords(records: readonly ServerLogRecord[], all = false): W
 }
 
 /**
- * Replays the records after the first one, whose end must lie in the reader's own log. `own` is the
- * lineage of that log. Throws DecodeError.
+ * Replays records that continue the reading replica's own log, so no snapshot is needed. The
+ * replica already has everything up to the end of the first record, which only marks the starting
+ * point. `own` is the lineage of the replica's log. Throws DecodeError.
  */
 export function readLastRecords(own: Lineage, records: readonly ServerLogRecord[], all: boolean): ServerLogHistory {
   const end = readEnd(records[0]?.end ?? '')
@@ -228,8 +236,9 @@ function extended(start: ServerLogHistory, records: readonly ServerLogRecord[], 
     return zxid
   }, base)
   if (end.last !== (entries.at(-1)?.zxid ?? base)) throw new DecodeError('a server log with a wrong end')
-  // A page enters the epoch with this log, so it must keep the epoch's whole initial history: the
-  // entries up to `begun`, which the leader had when the epoch began.
+  // `begun` is where the leader's log ended when the last epoch began. A replica that takes this
+  // log enters that epoch, and Zab then requires it to have all entries up to `begun`. So keep
+  // them, even if they are not known to be committed.
   const begun = Math.min(end.led?.after ?? end.last, end.last)
   const last = all ? end.last : (Math.max(committedIn(end), begun) as Zxid)
   return { end: { ...end, last }, lineage, base, config, chunks, entries: entries.filter(({ zxid }) => zxid <= last) }

@@ -24,7 +24,7 @@ export interface AdoptionParts {
   now(): number
   /**
    * Acquires the right to run the replicas of dead tabs, which only one tab per browser has at a
-   * time. Resolves with null if another tab has it.
+   * time. Resolves with null if another tab has that right.
    */
   acquireRight(): Promise<{ release(): void } | null>
   /**
@@ -46,24 +46,28 @@ export interface AdoptionParts {
 interface Adopted {
   readonly replica: Replica
   readonly hello: Hello
-  /** The replicas that it is linked to, excluding those that were adopted after it. */
+  /**
+   * The replicas that this one has a link to. A link between two adopted replicas is listed only at
+   * the one that was adopted later.
+   */
   readonly linked: Set<ReplicaId>
-  /** When its vote stopped being needed, in milliseconds, or null. */
+  /** When its vote stopped being needed, in milliseconds. Null while the vote is needed. */
   unneededSince: number | null
 }
 
-/** Links within this worker are numbered from here; those of the LinkAcceptor count from 1. */
-const FIRST_LINK_ID = 2 ** 40
 /**
- * An adopted replica ends when the configuration without it has been in force for this number of
- * milliseconds.
+ * The first id for links within this worker. Links to other workers count from 1, so the ids never
+ * collide.
  */
+const FIRST_LINK_ID = 2 ** 40
+/** An adopted replica is closed this many milliseconds after it has stopped being a voter. */
 const UNNEEDED_MS = 1000
 /**
- * An adopted replica has links only within this worker. So its vote may be useless here, while
- * another page of this browser could form a quorum with it. A page that cannot serve requests for
- * this many milliseconds therefore releases its adopted replicas, and adopts none for equally long.
- * Up to 7 s are added to both times, depending on the replica's id, so that the pages take turns.
+ * If a page still cannot serve requests this many milliseconds after adopting, it releases its
+ * adopted replicas, and adopts none for the same time. The reason is that adopted replicas have
+ * links only within this worker: their votes may be useless here, but complete a quorum in another
+ * page of this browser. Up to 7 s are added to both times, depending on the replica's id, so that
+ * the pages take turns.
  */
 const UNSERVED_MS = 10_000
 /**
@@ -87,8 +91,9 @@ export class Adoption {
   /** Logs that could not be read, and when to try them again. */
   readonly #unreadable = new Map<ReplicaId, number>()
   /**
-   * The page's own replica's state. `electorate` lists all replicas that may be needed to elect a
-   * leader, and `joint` is true during a reconfiguration.
+   * The state of the page's own replica. `serving` is true while it can serve requests,
+   * `electorate` lists all replicas that may be needed to elect a leader, and `joint` is true
+   * during a reconfiguration.
    */
   #state: Pick<StateChange, 'serving' | 'electorate' | 'joint'> | null = null
   /** Since when the page's own replica cannot serve requests, or null while it can. */
@@ -141,15 +146,16 @@ export class Adoption {
   }
 
   /**
-   * Returns how long the replica must be unable to serve before it adopts votes, in milliseconds. A
-   * page whose own replica is a voter goes first, because with that vote it may have a quorum, and
-   * other members have links to it.
+   * Returns how long the page's own replica must be unable to serve before this page adopts others,
+   * in milliseconds. A page without a vote waits twice as long if it is linked to a voter. The
+   * voter's page should adopt first, because its own vote counts towards the quorum too, and other
+   * members have links to it.
    */
   #waitingTime(): number {
     const { hello, main } = this.#parts
     const electorate = this.#state?.electorate ?? []
     const { links } = main.peer
-    // If the voters are not known, any linked member may be one.
+    // If the voters are not known, any linked member may be a voter.
     const isAfterVoters =
       electorate.length === 0
         ? links.size > 0

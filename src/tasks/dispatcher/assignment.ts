@@ -77,17 +77,18 @@ const ASSIGN_BATCH = 32
 const AVOID_FOR = 10_000
 
 /**
- * True if the worker's browser is the first in `near`, the list of browsers that store the task's
- * files. That browser received the second copy. The browser that added the task also has the files,
- * but does not count here because it has tasks of its own.
+ * True if the worker runs in the preferred browser for the task's files. `near` lists the browsers
+ * that store them, the preferred one first. The browser that added the task comes last, because it
+ * has tasks of its own. So the preferred browser is the one that received a copy, if there is a
+ * copy.
  */
 const hasFiles = (worker: WorkerLoad, { near }: TaskFacts): boolean => distanceOf(worker, near) === 0
 
 /**
  * Delay scheduling: returns true if a new task should wait for a *holder*, a busy worker that
- * already has its files. It waits until `nearUntil`, which is about as long as a transfer to
- * another worker would take. Otherwise that other worker would in turn be busy when a task for its
- * own files arrives.
+ * already has its files. The task waits until `nearUntil`, about as long as it would take to
+ * transfer the files to another worker. Assigning the task to that other worker would cost a
+ * transfer, and would keep it from the tasks whose files it does have.
  */
 function waitsForHolder({ workers, now, wakeAt }: AssignParts, task: TaskFacts, demand: DemandQueue): boolean {
   if (wakeAt === null || now >= task.nearUntil) return false
@@ -110,7 +111,7 @@ export function assignToFree(parts: AssignParts): readonly Assign[] {
     const isBusy = (one: WorkerLoad): boolean => one.used + (speculating.get(one.wid) ?? 0) >= one.slots || isSlow(one)
     const chooseWithout = (skips: (one: WorkerLoad) => boolean): WorkerLoad | null =>
       chooseWorker(workers.all(), demand, { affinity, near, avoid, now, skips }, workers.open())
-    // A speculative run loses its slot only if no other worker is free.
+    // Take the slot of a speculative run only if no other worker is free.
     const worker = chooseWithout(isBusy) ?? (speculating.size > 0 ? chooseWithout(isSlow) : null)
     if (worker !== null) return hasFiles(worker, task) || !waitsForHolder(parts, task, demand) ? worker.wid : null
     // No worker takes the task now. If every worker with its handler and labels has declared itself
@@ -136,9 +137,10 @@ export function prefetch(parts: AssignParts): readonly Assign[] {
     for (const line of forecast.due) {
       const worker = workers.get(line.wid)
       if (worker === undefined || reserved.has(line) || !canDo(worker, demand)) continue
-      // A task that must not be prefetched needs a free slot, which it would never get if later
-      // tasks were prefetched. Other tasks skip slow workers, and those whose last run of this
-      // handler failed (`row` counts consecutive failures).
+      // A task that must not be prefetched needs a free slot. Reserve the worker, or later tasks
+      // would be prefetched to it, and no slot would ever become free. Other tasks skip slow
+      // workers, and workers whose last run of this handler failed (`row` counts consecutive
+      // failures).
       if (!task.mayPrefetch) reserved.add(line)
       else if (!worker.failures.get(demand.name)?.row && !tail.isTooSlow(worker, demand)) {
         if (task.near === undefined || hasFiles(worker, task)) return line.wid
@@ -151,8 +153,9 @@ export function prefetch(parts: AssignParts): readonly Assign[] {
 }
 
 /**
- * Assigns up to ASSIGN_BATCH tasks, ordered by the groups' fair-share turns, then by priority, then
- * by age. A task that finds no worker blocks only the tasks with the same demand.
+ * Assigns up to ASSIGN_BATCH tasks. Groups of tasks take turns for fairness; within that order,
+ * tasks go by priority and then by age. A task that finds no worker blocks only the tasks with the
+ * same demand.
  */
 function assignBatch({ tasks, workers, onAssign }: AssignParts, { isPrefetched, hasRoom, choose }: Strategy): Assign[] {
   const assigns: Assign[] = []
@@ -171,8 +174,9 @@ function assignBatch({ tasks, workers, onAssign }: AssignParts, { isPrefetched, 
     const task = ready.next(demand)
     if (task === null) continue
     if (demand.top() !== first) {
-      // The demand's first task has changed: its group has meanwhile started a task of another
-      // demand, or reached a limit. Requeue the demand, because another one may be next.
+      // The demand's first task has changed, because that task's group has meanwhile used its turn
+      // for another demand, or has reached a limit. Requeue the demand, because another demand may
+      // now come first.
       addCandidate(demand)
       continue
     }

@@ -7,8 +7,8 @@ import { gainsByPrefetch, PREFETCH_WAIT_MAX, type WorkerPace, type WorkerRecord 
 import { Heap } from './heap.ts'
 
 /**
- * The safety margin by which a prefetched lease should arrive early: this fraction of the task's
- * duration plus the lag, but at most MARGIN_MAX milliseconds.
+ * The safety margin by which a prefetched lease should arrive early is `MARGIN_SHARE * (duration +
+ * lag)`, but at most MARGIN_MAX milliseconds.
  */
 const MARGIN_SHARE = 0.25
 const MARGIN_MAX = 400
@@ -25,7 +25,10 @@ const NEVER = Number.POSITIVE_INFINITY
 
 export interface ForecastRun {
   readonly lease: TaskLease
-  /** When the dispatcher learned that the run started, or the earliest time at which it could. */
+  /**
+   * When the dispatcher learned that the run had started. Until then, the earliest time at which it
+   * can expect to learn that.
+   */
   startsAt: number
 }
 
@@ -36,8 +39,8 @@ export interface Timeline {
   /** The worker's leases by task id, in the order of assignment. */
   readonly runs: Map<string, ForecastRun>
   /**
-   * True if a prefetched lease came back unstarted and no run has ended since. Prefetch is then
-   * suspended.
+   * True if a prefetched lease came back unstarted and no run has ended since. The worker then gets
+   * no prefetched leases.
    */
   isStalled: boolean
   /** When the worker should get its next prefetched lease. */
@@ -128,7 +131,9 @@ export class Forecast {
     this.#plan(line)
   }
 
-  /** Removes a lease. `hasExisted` is false if its assignment was refused. */
+  /**
+   * Removes a lease. `hasExisted` is false if the transaction that was to create the lease failed.
+   */
   leaseGone({ wid, id }: TaskLease, hasExisted: boolean): void {
     const wasPrefetched = this.#prefetched.delete(id)
     const line = this.#lines.get(wid)
@@ -158,8 +163,8 @@ export class Forecast {
   }
 
   /**
-   * Returns the prefetched leases to recall now, and when to check again. A lease that still exists
-   * after another RECALL_AFTER is returned again.
+   * Returns the prefetched leases to recall now, and when to check again. If a recalled lease still
+   * exists after another RECALL_AFTER, a later call lists it again.
    */
   takeRecalls(): { readonly leases: readonly TaskLease[]; readonly nextAt: number } {
     const leases: TaskLease[] = []
@@ -192,14 +197,16 @@ function dueAt({ record: { slots, pace }, runs, isStalled }: Timeline): number {
   if (pace === undefined || !gainsByPrefetch(pace) || isStalled) return NEVER
   if (slots === 0 || ahead < 0 || ahead >= PREFETCHED_MAX) return NEVER
   const { duration, lag } = pace
-  // `lead` is how early the lease must be sent. `queued` is the time that the full rounds of
-  // waiting leases take, one lease per slot in each round.
+  // `lead` is how long before a slot is free the lease must be sent. The leases that already wait
+  // run in rounds, one lease per slot in each round, and `queued` is the time that the full rounds
+  // take.
   const lead = lag + Math.min(MARGIN_MAX, MARGIN_SHARE * (duration + lag))
   const queued = Math.floor(ahead / slots) * duration
   // Even if its runs are overdue, a worker gets no more tasks than it can run within the lead time.
   if (queued > lead) return NEVER
-  // Slots become free in the order of their runs. The remaining waiting leases take the first
-  // `skip` of them, and the new lease gets the next.
+  // Assume that slots become free in the order in which their runs were assigned. The waiting
+  // leases beyond the full rounds take the first `skip` of those slots, and the new lease gets the
+  // next one.
   let skip = ahead % slots
   for (const { startsAt } of runs.values()) if (skip-- === 0) return Math.ceil(startsAt + duration + queued - lead)
   return NEVER

@@ -3,13 +3,15 @@ import { LARGE_FILE } from '../../files/limit-concurrency.ts'
 
 /**
  * The limit for the total weight of concurrent copies. A copy weighs from 1 to LARGE_FILE, by its
- * size. So two large files are copied at the same time, and the uplink is not idle between two.
+ * size. The limit allows two large files at a time, so that the uplink stays busy when one of them
+ * finishes.
  */
 const WEIGHT_MAX: number = 2 * LARGE_FILE
 
 /**
- * A permit from the CopyQueue: to copy a task's files to another browser or, if `isHeadStart`, to
- * write the task before they are copied. Disposing of it is idempotent.
+ * A permit from the CopyQueue. It allows copying a task's files to another browser or, if
+ * `isHeadStart`, adding the task to the task queue before they are copied. Disposing of the permit
+ * returns it, and is idempotent.
  */
 export interface CopyTurn extends Disposable {
   readonly isHeadStart: boolean
@@ -22,13 +24,14 @@ interface Waiting {
 }
 
 /**
- * Limits how many tasks copy their files to a second browser concurrently. Normally a task is
- * *written* (added to the task queue) only after that copy, so that its files survive the loss of
- * this browser. Tasks wait in FIFO order.
+ * Limits how many tasks copy their files to a second browser concurrently. Normally a task is added
+ * to the task queue only after that copy, so that its files survive the loss of this browser. Tasks
+ * wait for a permit in FIFO order.
  *
- * The task at the front gets a *head start* instead, if fewer tasks have one than this browser has
- * worker slots for it: it is written before its files are copied. So local workers need not wait
- * for the uplink, and the files of tasks that they finish in time are never uploaded.
+ * A task may get a *head start* instead: it is added before its files are copied. So local workers
+ * need not wait for the uplink, and if they finish the task in time, its files are never uploaded.
+ * The first waiting task gets a head start if the number of current head starts is below the number
+ * of this browser's worker slots that can run it.
  */
 export class CopyQueue {
   readonly #waiting = new Set<Waiting>()

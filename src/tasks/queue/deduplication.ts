@@ -55,20 +55,25 @@ interface HolderState {
   readonly hasEnded: boolean
   /** For `rerun`: true if the holder waits for a task that has not ended. */
   readonly isBlocked: boolean
-  /** For `rerun`: true if the holder's first attempt may have started. */
+  /**
+   * For `rerun`: true if the holder's first attempt may have started, because the holder is due.
+   */
   readonly hasBegun: boolean
   /** Milliseconds since the holder took the key. */
   readonly age: number
 }
 
 /**
- * Decides what to do with a new task whose key has a holder. Apart from `add`, `join` and `reject`:
+ * Decides what to do with a new task whose key has a holder. The result is not the mode, although
+ * some names are the same:
  *
- * - `overtake`, for `replace` and `debounce`: no further attempt of an earlier task with the key
- *   may start.
- * - `replace`, for `rerun`: the holder is cancelled in the same transaction, and the new task
- *   inherits its dependencies.
- * - `follow`, for `rerun`: the new task waits until the holder has ended.
+ * - `add`: the key is free, so the new task is simply added.
+ * - `join` and `reject`: as the modes of these names.
+ * - `overtake` (modes `replace` and `debounce`): the new task is added, and no further attempt of
+ *   an earlier task with the key may start.
+ * - `replace` (mode `rerun`): the holder has not started. It is cancelled in the same transaction,
+ *   and the new task inherits its dependencies.
+ * - `follow` (mode `rerun`): the new task waits until the holder has ended.
  */
 function dedupChoice(
   { mode, throttle }: DedupRule,
@@ -114,8 +119,8 @@ export async function keyHolder(
 }
 
 /**
- * Either the operations on the key's node and on its holder, with the record for the new task, or
- * the id of the task to join.
+ * Either the id of the task to join, or what to commit: the new task's record, and the operations
+ * on the key's node and on its holder.
  */
 type KeyPlan = { readonly ops: readonly Op[]; readonly record: TaskRecord } | { readonly join: string }
 
@@ -133,8 +138,8 @@ export async function planKey(
   if (key === null) return { ops: [{ op: 'create', path, data: id }], record }
   const writeKey: Op = { op: 'setData', path, data: id, version: key.stat.version }
   const named = key.data === null ? '' : fromUtf8(key.data)
-  // The key already names this id: an earlier try added the task and its reply was lost, or a task
-  // with this id was added before. If its record exists, the caller finds it.
+  // The key already names this id. Either an earlier try added the task and its reply was lost, or
+  // a task with this id was added before. The caller checks whether that task still exists.
   if (named === id) return { ops: [writeKey], record }
   const found = named === '' ? null : await keyHolder(context, paths, record.dedup, named)
   if (found === null) return { ops: [writeKey], record }
@@ -179,7 +184,8 @@ const hasDelay = ({ attempt, delay, runAt }: TaskRecord): boolean => delay > 0 |
 
 /**
  * Returns the operations that prevent any further attempt of an earlier task with the key. `latest`
- * is the id of the last such task. If it is a `rerun`, its predecessor may be unfinished, too.
+ * is the id of the last such task. If it was added with the mode `rerun`, the task that it waits
+ * for may be unfinished too, and is handled in the same way.
  *
  * With `debounce`, a running task finishes its attempt, but gets no retries. Other unfinished tasks
  * are cancelled. A failed task stays failed, but is marked so that `retryDeadLetters` skips it.
@@ -194,7 +200,7 @@ async function overtake(
   const read = (id: string) => readTask(context.client, paths, id)
   const last = await read(latest)
   const earlier = [last, ...(await Promise.all(waitedFor(last).map(read)))]
-  // Reads the leases and the time on demand, once.
+  // `facts` reads the leases and the dispatcher's time when they are first needed, and caches them.
   const facts = new QueueFacts(context, paths)
   const ops: Op[] = []
   for (const one of earlier) {

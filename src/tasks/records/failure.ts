@@ -51,7 +51,7 @@ function toFailure(thrown: unknown, depth: number, budget: Budget): TaskFailure 
   const errors = firstErrors(read(thrown, 'errors')).map((one) => toFailure(one, depth + 1, budget))
   return {
     ...failure,
-    // An error without a message gets those of its inner errors.
+    // An error without a message gets the messages of its inner errors.
     message: failure.message === '' ? cut(errors.map(shortText).join('; '), MESSAGE_MAX, budget) : failure.message,
     ...inner,
     ...(errors.length === 0 ? {} : { errors }),
@@ -115,8 +115,8 @@ export function textOf(value: unknown): string {
 
 /**
  * Serializes the object as JSON, with BigInts and repeated objects replaced by strings. If the JSON
- * is empty, describes the object by its `type` property instead. Returns null if it has no `type`
- * or cannot be read.
+ * shows nothing useful, as for a DOM event, it describes the object by its `type` property instead.
+ * Returns null if that is missing too, or if the object cannot be read.
  */
 function jsonText(value: object): string | null {
   const seen = new Set<unknown>()
@@ -132,7 +132,8 @@ function jsonText(value: object): string | null {
   try {
     const text = JSON.stringify(value, replace)
     if (text !== undefined && text !== '{}' && text !== '{"isTrusted":true}') return text
-    // Images, requests and databases often reject with an event.
+    // Images, XMLHttpRequest and IndexedDB often report a failure with an event instead of an
+    // error.
     const type = read(value, 'type')
     return typeof type === 'string' ? `${String(value)} ${type}` : null
   } catch {

@@ -86,8 +86,9 @@ export interface QueueConfig {
    * How many completed or cancelled tasks the queue keeps. Older ones are deleted, but not within
    * ten seconds of their end, nor before the tasks that depend on them have ended.
    *
-   * @defaultValue The latest 1000, plus those of the last five minutes while the total is at most
-   * 32 MiB. Cancelled tasks whose input has files are kept only for those five minutes.
+   * @defaultValue The latest 1000. Beyond those, tasks that ended in the last five minutes are kept
+   * too, while the total is at most 32 MiB. Cancelled tasks whose input has files are kept only for
+   * those five minutes.
    */
   readonly keep?: number
   /**
@@ -108,7 +109,8 @@ export interface QueueConfig {
 const COUNT_MAX: number = Number.MAX_SAFE_INTEGER
 const YEAR: number = 366 * 24 * 3600 * 1000
 
-// These tables list the known options, each with wrong names that get a "did you mean" hint.
+// In these tables, each key is a known option. Its value lists wrong names for that option, which
+// get a "did you mean" hint.
 const RATE: WrongNames<Rate> = { limit: 'max count', per: 'duration interval window' }
 const GROUP: WrongNames<GroupLimits> = {
   weight: 'share priority',
@@ -135,8 +137,8 @@ const CONFIG: WrongNames<QueueConfig> = {
 export type ConfigChange = { readonly [K in keyof QueueConfig]?: QueueConfig[K] | undefined }
 
 /**
- * Warns about unknown option names. Only changes are checked this way, because the stored
- * configuration may come from a newer version.
+ * Warns about unknown option names in a change. The stored configuration is not checked this way,
+ * because a newer version may have written options that this one does not know.
  */
 export function checkChange(change: ConfigChange): void {
   checkOptions(checkObject(change, 'config'), CONFIG as WrongNames<ConfigChange>)
@@ -211,7 +213,8 @@ export function checkConfig(config: QueueConfig): QueueConfig {
 export const encodeConfig = (config: QueueConfig): Uint8Array<ArrayBuffer> => utf8(JSON.stringify(config))
 
 /**
- * Parses the stored configuration. Returns one without limits if the data is missing or invalid.
+ * Parses the stored configuration. Returns an empty configuration, which has no limits, if the data
+ * is missing or invalid.
  */
 export function readConfig(bytes: Uint8Array | null): QueueConfig {
   if (bytes === null || bytes.length === 0) return {}

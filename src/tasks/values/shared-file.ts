@@ -11,16 +11,17 @@ type SharingParts = UploadParts & { readonly clock: Clock }
 type ProgressListener = (progress: FileProgress) => void
 
 /**
- * The shared files of each session, by Blob. A Blob is immutable, so its identity is a safe key.
+ * The shared files of each session, by Blob object. A Blob is immutable, so the same object always
+ * has the same content.
  */
 const known = new WeakMap<ZnodeClient, WeakMap<Blob, SharedFile>>()
 
 /**
  * The upload of one Blob, shared by all tasks of this session that have the Blob in their input. It
- * is stored and copied only once, and concurrent `add` calls share each step.
+ * is stored and copied only once, and concurrent `queue.add` calls share each step.
  *
  * A caller runs `use`, `store`, `copy` (to a second browser, for durability) and `publish`. It then
- * writes its task, and calls `named` and `release`.
+ * adds its task to the queue, and calls `named` and `release`.
  *
  * An ephemeral *reservation* node protects the file from cleanup until a task refers to it. The
  * file's *record* is a znode that lists its *holders*, the browsers that store it.
@@ -30,8 +31,8 @@ export class SharedFile {
   /** The reference count: how many calls are using the file now. */
   users = 0
   /**
-   * How long the second copy took in milliseconds, divided by the number of calls that waited for
-   * it.
+   * How long the copy to a second browser took in milliseconds, divided by the number of calls that
+   * waited for it. 0 if no copy was made.
    */
   copyTime = 0
   readonly #parts: SharingParts
@@ -44,8 +45,8 @@ export class SharedFile {
   /** The number of holders in the file's record. 0 until the record is written. */
   #published = 0
   /**
-   * `reserved`: no task refers to the file yet. `named`: a task does. `settled`: the reservation
-   * has been released, too.
+   * `reserved`: no task refers to the file yet. `named`: a task refers to it, and the reservation
+   * still exists. `settled`: a task refers to it, and the reservation has been released.
    */
   #state: 'reserved' | 'named' | 'settled' = 'reserved'
 
@@ -71,7 +72,7 @@ export class SharedFile {
 
   /**
    * Resolves when a second browser has stored the file, or no other browser has answered. `prefer`
-   * lists browsers that will probably need it.
+   * lists the browsers to try first, because they will probably need the file.
    */
   copy(prefer: readonly string[]): Promise<void> {
     this.#copying ??= this.store().then(async (upload) => {
@@ -106,8 +107,8 @@ export class SharedFile {
   }
 
   /**
-   * Ends one use. The last one aborts running transfers. It deletes the file if no task refers to
-   * it, and otherwise only the reservation.
+   * Ends one use. When the last use ends, running transfers are aborted. The file is then deleted
+   * if no task refers to it; otherwise only its reservation is deleted.
    */
   release(): void {
     if (--this.users > 0) return
@@ -133,12 +134,12 @@ export class SharedFile {
 }
 
 /**
- * Creates the file's record, or adds holders to it. Idempotent. A deleted record is ignored here;
- * the next task that uses the file detects it.
+ * Creates the file's record, or adds holders to it. Idempotent. If the record has been deleted
+ * meanwhile, this does nothing; the next task that uses the file notices that it is gone.
  */
 async function writeRecord(client: ZnodeClient, upload: Upload, isNew: boolean): Promise<void> {
   const path = recordPath(upload.ref.id)
-  // A shared file has no single task as its owner, so its record names its own path.
+  // A shared file belongs to no single task, so the `owner` in its record is the record's own path.
   const create = (): Promise<unknown> => client.create(path, upload.record(path))
   // Merge the lists, because the periodic file maintenance may have added a holder, too.
   const update = async (): Promise<void> => {

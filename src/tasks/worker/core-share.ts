@@ -10,11 +10,12 @@ export const machineCores = (): number => Math.min(platform().hardwareConcurrenc
 /**
  * Divides the machine's cores evenly among the task workers of this browser and origin that call
  * this function, until the signal aborts. `onShare` is called with this worker's share whenever a
- * worker joins or leaves. The share is at least 1, because other workers may have other handlers.
- * Without Web Locks, a worker gets all cores.
+ * worker joins or leaves. Every worker gets at least 1, even if there are more workers than cores,
+ * because it may have handlers that no other worker has. Without Web Locks, a worker gets all
+ * cores.
  *
- * Each worker holds a Web Lock, so the others notice its end even if its tab crashes. It announces
- * its arrival on a BroadcastChannel.
+ * Each worker announces its arrival on a BroadcastChannel. It also holds a Web Lock, so the others
+ * notice its end even if its tab crashes.
  */
 export function shareCores(id: string, signal: AbortSignal, onShare: (slots: number) => void): void {
   const { locks } = platform()
@@ -34,7 +35,8 @@ export function shareCores(id: string, signal: AbortSignal, onShare: (slots: num
     const all = [...new Set([own, ...names])].sort()
     // Divide evenly. The remainder goes to the workers whose lock names sort first.
     onShare(Math.max(1, Math.ceil((cores - all.indexOf(own)) / all.length)))
-    // A shared request for another worker's lock is granted when that worker leaves. Then recount.
+    // Watch the other workers: a request for a worker's lock in shared mode is granted when that
+    // worker leaves. Then count again.
     for (const name of all) {
       if (watched.has(name)) continue
       watched.add(name)

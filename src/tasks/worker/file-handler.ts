@@ -42,7 +42,10 @@ export interface StoredResult {
   readonly value: Value
   /** Operations that must be committed together with the task's completion. */
   readonly ops: readonly Op[]
-  /** True if neither an always-on gateway nor the browser that added the task has the files. */
+  /**
+   * True if the result may become unreadable when tabs close: for some file, neither an always-on
+   * gateway nor the browser that added the task has a copy.
+   */
   readonly mayBecomeUnreachable: boolean
 }
 
@@ -61,14 +64,16 @@ async function withoutBlame<T>(run: FileRun, files: Promise<T>): Promise<T> {
     }
     // Rethrow if the value itself is invalid, or the run has ended.
     if (hasCode(error, 'TooLarge', 'BadArguments', 'Unsupported') || run.task.signal.aborted) throw error
-    // This returns the task too, and keeps it away from this worker for a while (`true`).
+    // An UnfitError also returns the task to the queue. With `true`, the task avoids this worker
+    // only for a while.
     throw new UnfitError(`its files cannot be stored: ${(error as Error).message}`, true)
   }
 }
 
 /**
- * Fetches the files of an input. If no open browser has one of them, the task returns to the queue
- * after a while, and the promise stays pending until the run is aborted.
+ * Fetches the files of an input, and resolves with the decoded input. If no open browser has one of
+ * the files, the task is returned to the queue after a while. The promise then stays pending until
+ * the run is aborted.
  */
 export async function fetchInput(run: FileRun, value: Value): Promise<unknown> {
   if (!hasFiles(value)) return fromValue(value)
@@ -79,7 +84,7 @@ export async function fetchInput(run: FileRun, value: Value): Promise<unknown> {
     waiting.abort()
     waiting = new AbortController()
     if (missing === undefined) return
-    // If the write is refused, or the file arrives first, the run continues.
+    // If returning the task fails, or the file arrives first, the run continues.
     giveBackAfter(run, missingFileMessage(missing), waiting.signal).catch(() => undefined)
   }
   try {
@@ -90,8 +95,8 @@ export async function fetchInput(run: FileRun, value: Value): Promise<unknown> {
 }
 
 /**
- * Stores the files of a result. The second copy preferably goes to `origin`, the browser that added
- * the task.
+ * Stores the files of a result in this browser, and copies them to a second one. The copy
+ * preferably goes to `origin`, the browser that added the task.
  */
 export async function storeResult(
   run: FileRun,
@@ -121,8 +126,9 @@ export async function storeResult(
     const record = readRecord((await readNode(client, owner))?.data ?? null)
     if (record === null || !equalBytes(record.value.bytes, value.bytes)) await dropAll()
   }
-  // Once the lease is gone, the run has either completed or lost the task: drop the uploads unless
-  // the record refers to them. If the session ends first, their reservations end with it.
+  // Once the lease is gone, the run has either completed the task or lost it. Then delete the
+  // uploads, unless the task's record refers to them. If the session ends first, their reservations
+  // end with it.
   untilGone(client, task.token.path)
     .then(dropUnlessWritten)
     .catch(() => undefined)
@@ -193,8 +199,8 @@ async function giveBackAfter(
     } catch (error) {
       if (signal.aborted) return
       if (hasCode(error, 'ConnectionLoss')) await untilConnected(client, signal)
-      // The lease is gone: either this transaction deleted it and the reply was lost, or another
-      // one did.
+      // The lease is gone. Either this transaction deleted it and the reply was lost, or another
+      // transaction did.
       else if (failedOp(error)?.index === 0) return
       else if (!hasCode(error, 'BadVersion')) throw error
     }

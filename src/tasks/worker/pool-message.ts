@@ -28,7 +28,10 @@ export interface PoolJob {
   /** The key of a `shared` value to evict from the cache. */
   readonly forget?: string | undefined
   readonly index: number
-  /** Set for a batch of items. It replaces `input`, and the output is then a list. */
+  /**
+   * Set if the run covers a batch of items. `items` then replaces `input`, and the output is a
+   * list.
+   */
   readonly items?: Items | undefined
 }
 
@@ -40,7 +43,10 @@ export type ToPool =
       readonly input: unknown
       readonly id: string
       readonly attempt: number
-      /** Missing if the page runs an older version, which expects values unencoded. */
+      /**
+       * The id of the task worker. It is missing if the page runs an older version, which expects
+       * values unencoded.
+       */
       readonly worker?: string
       /** Set if the page accepts `files` with a result. Older versions do not. */
       readonly takesFiles?: true
@@ -51,21 +57,25 @@ export type ToPool =
       readonly job?: PoolJob | undefined
     }
   | { readonly kind: 'abort'; readonly code: RunEnd; readonly message: string }
-  /** The answer to the `save` (store a checkpoint) or `after` request with this `call` number. */
+  /**
+   * The answer to the Web Worker's request with this `call` number. Despite its name, it answers
+   * both `save` (store a checkpoint) and `after` (get the results of dependencies).
+   */
   | { readonly kind: 'saved'; readonly call: number; readonly failure: TaskFailure | null; readonly value?: unknown }
 
 /**
- * `isText` is true if the value was encoded with `toPageText`. Web Workers of older versions post
- * the value itself.
+ * `isText` is true if the message's value was encoded as text by `toPageText`. Otherwise the
+ * message has the value itself, which happens if either side runs an older version.
  */
 interface MayBeText {
   readonly isText?: boolean
 }
 
 /**
- * Messages from a Web Worker to its page. `ready` is sent first, and only once. `tellsEnd` promises
- * that the Web Worker sends `closes` before it closes itself, because the page gets no event for
- * that. Older versions do not send it.
+ * Messages from a Web Worker to its page. `ready` is sent first, and only once. It lists the
+ * handlers' `names`, and two features that older versions lack. With `tellsEnd`, the Web Worker
+ * sends `closes` before it closes itself, because the browser gives the page no event for that.
+ * With `knowsJobs`, it can run the items of a job.
  */
 export type FromPool =
   | {
@@ -84,7 +94,7 @@ export type FromPool =
       readonly output: unknown
       /** Operations to commit in the same transaction as the result. */
       readonly also: readonly Op[]
-      /** The Blobs and bytes of the output. Its text refers to them by number. */
+      /** The binary values of the output. The encoded `output` refers to them by number. */
       readonly files?: readonly unknown[]
       /** Set if a failing item ended the batch. */
       readonly failed?: PoolFailure & { readonly checkpoint: unknown }

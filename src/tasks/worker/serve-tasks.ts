@@ -23,8 +23,9 @@ const SEPARATE_BYTES_MIN = 1024
 /** An encoded progress value longer than this is certainly too large, so it is not sent at all. */
 const PROGRESS_TEXT_MAX: number = 32 * 1024
 /**
- * A run fails if it neither ends nor reports within this many milliseconds of an unhandled
- * rejection, because its handler is probably waiting for the operation that failed.
+ * After an unhandled rejection, a run has this many milliseconds to end or to report something
+ * (progress, a log line or a checkpoint). Otherwise it fails, because its handler is probably
+ * waiting for the operation that failed.
  */
 const STUCK_AFTER = 5000
 
@@ -36,8 +37,9 @@ const poolFailure = (error: unknown): PoolFailure => ({
 })
 
 /**
- * Collects Blobs and copies of large binary values in `files`, because postMessage can carry them
- * without encoding them as text.
+ * Returns a callback for the encoder, which moves Blobs and copies of large binary values into
+ * `files`, and leaves a numbered placeholder in the text. postMessage can carry them without
+ * encoding.
  */
 const collectBinary =
   (files: unknown[]): TakeBinary =>
@@ -122,7 +124,7 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
       after: () =>
         ask(false, (call) => {
           checkRunning()
-          // A page of the previous release would never answer.
+          // A page of the previous release does not know this request, and would never answer.
           if (request.knowsAfter !== true) throw new NotOnThisDevice('its page runs the previous release')
           scope.postMessage({ kind: 'after', call })
         }),
@@ -162,8 +164,8 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
     const message = data as ToPool
     if (message.kind === 'run') return void run(message)
     if (message.kind === 'abort') return abort.abort(new RunEndedError(message.code, message.message))
-    // The answer for a checkpoint also settles earlier checkpoints, which the ReportLimiter may
-    // have dropped.
+    // The message answers a request. The answer for a checkpoint also settles all earlier
+    // checkpoints, because the ReportLimiter may have dropped those without sending them.
     const isSave = waiting.get(message.call)?.isSave
     for (const [call, one] of waiting) {
       if (call > message.call) break

@@ -38,7 +38,9 @@ import type { Preempt, Slots } from './slots.ts'
 import { GivenBackError, UnfitError, unfitOf } from './unfit-error.ts'
 import { GIVEN_BACK, type Outcome, UNSTARTED, writeOutcome } from './write-outcome.ts'
 
-/** The lease that a run was started for, with the data that its watch event carried. */
+/**
+ * What a run starts from: its lease, and the data that came with the watch event for that lease.
+ */
 export interface RunOrder {
   readonly lease: TaskLease
   /**
@@ -47,7 +49,7 @@ export interface RunOrder {
   readonly leaseZxid: Zxid
   /** The task's record if the event included it. Otherwise the run reads it. */
   readonly task?: NodeData | undefined
-  /** True if the lease was announced as prefetched. */
+  /** True if the watch event showed that the lease is prefetched. */
   readonly isPrefetched?: boolean
 }
 
@@ -56,7 +58,10 @@ export interface RunPlan extends AttemptPlan {
   /** The worker's id. A run whose lease belongs to another worker is speculative. */
   readonly wid: string
   readonly slots: Slots
-  /** The time-limited permission to start prefetched and speculative runs. A pause ends it. */
+  /**
+   * The worker's time-limited permission to start prefetched and speculative runs. Pausing the
+   * queue revokes it.
+   */
   readonly right: RunRight
   /** Merges the transactions of concurrent runs. */
   readonly commits: GroupCommit
@@ -66,12 +71,13 @@ export interface RunPlan extends AttemptPlan {
   readonly handlerOf: (name: string) => Handler<unknown, unknown> | null
   readonly offer: Offer
   /**
-   * Resolves when the current offer (the worker's capacity) has been written to the worker's znode.
+   * Resolves when the current `offer`, the capacity that the worker advertises, has been written to
+   * the worker's znode.
    */
   readonly isOffered: () => Promise<void>
   /**
-   * Returns null normally. During a navigation, returns a promise that resolves if the page stays
-   * after all.
+   * Returns null unless the page is navigating away. Then it returns a promise that resolves if the
+   * page stays after all.
    */
   readonly leaving: () => Promise<void> | null
   /**
@@ -112,15 +118,16 @@ export class TaskRun {
   /** Owns the handler's abort signal and the attempt's timeout. */
   readonly #ending: RunEnding
   /**
-   * True if the run found its lease deleted. The dispatcher may have done that after a timeout or
-   * expiry, and then assigns this worker no tasks until the worker writes its znode.
+   * True if the run found its lease deleted. If the dispatcher deleted it because of a timeout or
+   * expiry, the dispatcher assigns this worker no more tasks until the worker writes its own znode
+   * again.
    */
   wasLeaseTaken = false
   /** True while the outcome is being committed, which deletes the lease. */
   isSettling = false
   /**
-   * The zxid of this run's write that marks a prefetched lease as started, or 0 if that write was
-   * refused. Null if the run made no such write.
+   * Resolves with the zxid of this run's start marker, or with 0 if that write was refused. Null if
+   * the run has written no start marker.
    */
   #startZxid: Promise<Zxid> | null = null
   /**
@@ -186,9 +193,10 @@ export class TaskRun {
   }
 
   /**
-   * Performs the run. Resolves when there is nothing more to write, or the session has ended. After
-   * QuotaExceeded or NoAuth it keeps retrying the outcome, and rejects only if the worker is
-   * closing and the task cannot be given back. Other errors reject immediately.
+   * Performs the run. Resolves when there is nothing more to write, or the session has ended. If
+   * writing the outcome fails with QuotaExceeded or NoAuth, the write is retried; those errors
+   * reject only if the worker is closing and cannot give the task back. Other errors reject
+   * immediately.
    */
   async run(): Promise<void> {
     try {
@@ -227,8 +235,8 @@ export class TaskRun {
     // version to 1.
     const outcome = await this.#handle(record, { czxid, version: this.#startZxid === null ? version : 1 }, journal)
     await journal.stop()
-    // A speculative run only writes a success. The original run decides whether the attempt has
-    // failed.
+    // A speculative run writes its outcome only if it has succeeded. Only the original run can fail
+    // the attempt.
     if (outcome === null || (isSpeculative && !outcome.isResult)) return false
     // This retries until the outcome is written, the lease is gone or the task has ended otherwise.
     // `failure` supplies the outcome to write instead if the result is refused.
@@ -311,8 +319,8 @@ export class TaskRun {
   }
 
   /**
-   * Occupies the slot that a queued run was granted. A speculative run registers for preemption by
-   * regular leases. A prefetched run marks its lease as started.
+   * Occupies the slot that a waiting run was granted. A speculative run registers a callback, by
+   * which a regular run can take the slot from it. A prefetched run writes its start marker.
    */
   #occupySlot(): void {
     const { slots, commits } = this.#plan
@@ -400,7 +408,8 @@ export class TaskRun {
    */
   async #leaveHandler(ended: RunEnd, handling: Promise<unknown>): Promise<void> {
     const { offer, isOffered } = this.#plan
-    // After a cancellation, the run has already waited as long as it may, so the slot is freed.
+    // After a cancellation, `#ending` has already given the handler all the time that it gets. So
+    // abandon the handler, and free its slot.
     if (ended === 'Cancelled') return offer.giveUp(this.lease.id, handling)
     const keepSlot = async (): Promise<void> => {
       await Promise.race([handling, sleep(this.#context.clock, HANDLER_GRACE)])
@@ -426,14 +435,16 @@ export class TaskRun {
       if (handler === null) throw new UnfitError(`it has no handler for ${record.name}`)
       const { input, checkpoint } = readParts(record)
       const attempt = new Attempt(this.#context, this.#paths, this.#plan, context, record, this.#by)
-      // Some attempts skip the handler: a task may still have to wait for a job (`queue.map`), and
-      // a failed batch of a job's items is only split.
+      // Some attempts end without calling the handler. The task may still have to wait for a job
+      // (`queue.map`), or it is a failed batch of a job's items, which is split up instead of being
+      // run again.
       const check = attempt.withoutHandler()
       const early = check && (await check)
       if (early !== null) return early
       // Reserve a Web Worker. A task that has crashed a page before runs alone.
       if (pool) release = await pool.take(context, record.timeout > 0, record.crashes > 0)
-      // The extra turn lets the worker process watch events that arrived with the reply.
+      // Renew the permission to start. Then wait one turn of the event loop, so that the worker
+      // first handles the watch events, such as a pause, that arrived with the reply.
       if (this.#needsRight && !right.isThere) await right.obtain().then(() => new Promise<void>(this.#plan.nextTurn))
       while (this.#checkingStop !== null) await this.#checkingStop
       // Nothing may be awaited between this check and the handler.
@@ -467,8 +478,9 @@ export class TaskRun {
       await this.#untilPageStays()
       return this.#failure(error)
     }
-    // The record lists unfit workers. For a temporary problem the entry includes the worker's
-    // *edition*, a counter that the worker increments after a backoff to get such tasks again.
+    // The task's record lists the workers that are unfit for it. For a temporary problem, the entry
+    // also names the worker's current *edition*, a counter. The worker increments it after a
+    // backoff, so the entry no longer matches, and the worker can get the task again.
     const worker = unfit?.isForNow ? thisEdition(wid, offer) : wid
     if (unfit?.isForNow) offer.unfitForNow()
     // The worker may have fewer slots now. Publish that first, or the dispatcher would fill them.
@@ -501,8 +513,9 @@ export class TaskRun {
   #failure(error: unknown): Outcome {
     const failure = failureOf(error)
     const { guest, wid: worker } = this.#plan
-    // A guest (an untrusted page that runs this worker's handlers) must not be able to fail a task,
-    // for example by stalling or by a result that cannot be stored.
+    // A guest is an untrusted page that runs the handlers for this worker. It must not be able to
+    // fail a task, for example by stalling or by a result that cannot be stored. So the task is
+    // given back, and this worker is recorded as unfit for it.
     if (guest !== undefined)
       return { ...GIVEN_BACK, record: (before) => transitions.unfitRecord(before, { worker, why: failure.message }) }
     const final = isFinal(error)

@@ -41,18 +41,21 @@ const NOT_LOADED =
 const WASM_NOT_LOADED =
   /fetching of the wasm failed|failed to load wasm binary|WebAssembly.*(HTTP status code|MIME type)|wasm.*(bad HTTP status|unsupported MIME type)|expected magic word.*found 3c/i
 
-/** True if the Web Worker in which a handler has failed like this must not be used again. */
+/**
+ * True if this failure of a handler may have left its Web Worker broken, so that the Web Worker
+ * must not be used again. A `RuntimeError` is a WebAssembly trap.
+ */
 export const breaksWorker = ({ name, message, cause }: TaskFailure): boolean =>
   name === 'RuntimeError' ||
   name === 'UnhandledRejection' ||
-  // Libraries such as ffmpeg.wasm pass a trap on as text.
+  // Libraries such as ffmpeg.wasm report a trap only in the text of the message.
   /^RuntimeError\b|^Aborted\(/.test(message) ||
   WASM_NOT_LOADED.test(message) ||
   (cause !== undefined && breaksWorker(cause))
 
 /**
- * Returns an UnfitError if the error is this page's fault rather than the task's, and null
- * otherwise.
+ * Returns an UnfitError if a handler's error is this page's fault rather than the task's, and null
+ * otherwise. `input` is the task's encoded input.
  */
 export function unfitOf(error: unknown, input: Value): UnfitError | null {
   if (isInstance(error, UnfitError)) return error
