@@ -1,6 +1,6 @@
 // `npm run test:rest`: the other tests that every commit to the main branch must pass. All seeds
-// are fixed. `.ci/run` calls `npm test` and this, and then tests with a whole browser, with other
-// browsers, and with Apache ZooKeeper.
+// are fixed. `.ci/run` calls `npm test` and this, and then tests with servers, with Apache
+// ZooKeeper, with a whole browser and with other browsers.
 import { browserTests, npm, runStages, sim, vitest } from './stages.mjs'
 
 /** Mutants that the simulator kills within seconds. `npm run sim -- --mutations` plays all. */

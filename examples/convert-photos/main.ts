@@ -13,7 +13,7 @@ const complain = (error: unknown) =>
 function open() {
   const onNotice = ({ code, message }: { code: string; message: string }) =>
     say('notice', code === 'Over' ? '' : message)
-  // This server introduces the browsers to each other. Start your own by: npx tabkeeper signal
+  // Put the address of your signaling server here: see the guide "Other browsers and devices".
   const signaling = [`${location.origin.replace('http', 'ws')}/signal`]
   const onInvitation = () => confirm('Open the photos of this link instead of yours?')
   return Keeper.openGroup({ name: 'photos', signaling, onInvitation, onNotice })

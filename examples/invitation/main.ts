@@ -12,7 +12,7 @@ const READY = 'What you write here, the other browser shows.'
 try {
   const keeper = await Keeper.openGroup({
     name: 'note',
-    // This server introduces the browsers to each other. Start your own by: npx tabkeeper signal
+    // Put the address of your signaling server here: see the guide "Other browsers and devices".
     signaling: [`${location.origin.replace('http', 'ws')}/signal`],
     onInvitation: () =>
       (!note.disabled && note.value === '') || confirm('Open the note of this link instead of yours?'),

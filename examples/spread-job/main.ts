@@ -1,4 +1,5 @@
-// A job in forty parts. All open tabs work on it. If one closes, others do its parts.
+// Work in forty plain tasks. All open tabs take some; if one closes, others do its tasks. For a job
+// with `queue.map` and a shared value, see convert-photos.
 import { Keeper } from 'tabkeeper'
 
 const PART = 200_000

@@ -20,7 +20,7 @@ const FILES = (): Readonly<Record<string, string>> => ({
             "index": "src/index.html",
             "browser": "src/main.ts",
             "tsConfig": "tsconfig.json",
-            "assets": [${ofGuide(/^(\{ "glob": .*\})$/m)}]
+            "assets": [${ofGuide(/^ *(\{ "glob": .*\})$/m)}]
           }
         }
       }

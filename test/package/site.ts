@@ -7,11 +7,14 @@ import { launchChromium } from '../browser/chromium.ts'
 
 const BASE = '/some/path/'
 
-/** Returns the links and images of all pages whose file or anchor does not exist. */
-function deadLinks(folder: string): string[] {
+/** Returns the HTML of all pages by their paths. */
+function readPages(folder: string): ReadonlyMap<string, string> {
   const names = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.html'))
-  const pages = new Map(names.map((name) => [join(folder, name), readFileSync(join(folder, name), 'utf8')]))
-  expect(pages.size).toBeGreaterThan(100)
+  return new Map(names.map((name) => [join(folder, name), readFileSync(join(folder, name), 'utf8')]))
+}
+
+/** Returns the links and images whose file or anchor does not exist. */
+function deadLinks(pages: ReadonlyMap<string, string>): string[] {
   return [...pages].flatMap(([page, html]) =>
     [...html.matchAll(/<(?:a|img)\b[^>]* (?:href|src)="(?!https?:|data:)([^"#?]*)(?:#([^"]+))?/g)]
       .filter(([, path = '', anchor]) => {
@@ -19,7 +22,7 @@ function deadLinks(folder: string): string[] {
         if (path.startsWith('/') || !existsSync(file)) return true
         return anchor !== undefined && !pages.get(file)?.includes(` id="${decodeURIComponent(anchor)}"`)
       })
-      .map(([, path, anchor = '']) => `${page.slice(folder.length)}: ${path}#${anchor}`),
+      .map(([, path, anchor = '']) => `${page}: ${path}#${anchor}`),
   )
 }
 
@@ -45,7 +48,11 @@ async function visit(page: Page, address: string): Promise<void> {
 
 /** `profile` is a folder for the browser. */
 export async function checkSite(folder: string, profile: string): Promise<void> {
-  expect(deadLinks(folder)).toEqual([])
+  const pages = readPages(folder)
+  expect(pages.size).toBeGreaterThan(100)
+  expect(deadLinks(pages)).toEqual([])
+  const withRawMarkdown = [...pages].filter(([, html]) => /```|\{@link|>## /.test(html)).map(([page]) => page)
+  expect(withRawMarkdown).toEqual([])
   const server = await preview({
     configFile: false,
     appType: 'mpa',
