@@ -124,7 +124,7 @@ function checkConnecting({ signaling, secret, iceServers, iceTransportPolicy }: 
   } else if (signaling !== undefined && typeof signaling !== 'function' && !isSignaling(signaling))
     throw refuse(
       'signaling',
-      'must be a list of addresses of servers, a function that returns one, or have join, send and leave',
+      'must be a list of server URLs, a function that returns such a list, or an object with join, send and leave',
     )
   const isBytes = secret instanceof Uint8Array && secret.length >= 16 && secret.length <= 64
   if (secret !== undefined && secret !== null && !isBytes && (typeof secret !== 'string' || secret === ''))

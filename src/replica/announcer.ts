@@ -52,7 +52,7 @@ export class Announcer {
     const { acceptedEpoch: accepted, currentEpoch: current } = peer
     const announced = this.#announced
     const above = upstreamOf(peer)
-    /** The replica in another browser that gets the only vote when this page closes, or null. */
+    // This is a replica in another browser that needs this one's last messages, or null.
     const heir = heirElsewhere(peer)
     if (
       announced !== null &&

@@ -42,7 +42,7 @@ export async function forget(given: KeeperOpenOptions & { readonly force?: boole
   const { signal: _, onNotice: __, fork: ___, ...before } = openedWith(name) ?? checkOpenOptions({ ensemble: name })
   const options = { ...before, ...given }
   if (options.server !== undefined || options.role === 'client')
-    throw new KeeperError('Unsupported', 'A page without a replica holds nothing of its ensemble.')
+    throw new KeeperError('Unsupported', 'With `server` or the role client, a page stores no data to forget.')
   checkPlatform('member', false)
   // This browser stores no log. At most the entry that `Keeper.openGroup` writes to localStorage is
   // left, and `forgetGroup` removes it.
@@ -79,7 +79,7 @@ async function openHere(options: CheckedOptions, open: Open): Promise<Keeper> {
     return await open({ ...options, create: 'never', heldHere: true, signal, onNotice })
   } catch (error) {
     if (!late.aborted || options.signal?.aborted) throw error
-    throw refuse(`No page that could take over is here. ${why}`)
+    throw refuse(`No page that could take over is reachable. ${why}`)
   }
 }
 
@@ -121,7 +121,7 @@ async function theEnd(keeper: Keeper): Promise<KeeperError> {
       ? `${devices.join(', ')} could not go on without it`
       : 'it may have the only copy, and other devices could not go on without it'
   return refuse(
-    `No other browser is here that could take over from this one: ${whose}. Open "${keeper.ensemble}" there.`,
+    `No browser that could take over is reachable: ${whose}. Open "${keeper.ensemble}" in another browser.`,
   )
 }
 

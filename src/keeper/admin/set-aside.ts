@@ -106,6 +106,6 @@ function readsOf(id: string, held: SetAsideCopies): Omit<OwnCopy, 'setAside'> {
 async function refusal(path: string, id: string, held: SetAsideCopies): Promise<KeeperError> {
   const isThere = (await held.copies()).some((copy) => copy.id === id)
   return isThere
-    ? new KeeperError('NoAuth', `${path}: of a copy only nodes that all may read can be read.`, { path })
+    ? new KeeperError('NoAuth', `${path}: a copy only exposes nodes that everyone may read.`, { path })
     : new KeeperError('Closed', `${path}: this copy was removed.`, { path })
 }

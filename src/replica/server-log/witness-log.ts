@@ -304,7 +304,7 @@ export class WitnessLog implements TxnLog {
       case 'setAside':
         // The leader's history conflicts with this log. That should not happen, because the page
         // compares the logs before it runs the witness. The error ends the witness.
-        throw new KeeperError('StorageFailed', 'another history')
+        throw new KeeperError('StorageFailed', 'the logs have diverged')
     }
   }
 
