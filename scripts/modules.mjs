@@ -56,7 +56,7 @@ export function files() {
     'examples/tsconfig.json',
     tsconfigOf('examples', table.roots.examples, { compilerOptions: installed, exclude: ['vite.config.ts'] }),
   )
-  const roots = ['./src/tsconfig.json', './workers', './demo', './examples', './test']
+  const roots = ['./src/tsconfig.json', './workers', './demo', './examples', './scripts/site', './test']
   const all = [...modules.map(([name]) => `./src/${name}`), ...roots]
   out.set('tsconfig.json', json({ files: [], references: all.map((path) => ({ path })) }))
   return out

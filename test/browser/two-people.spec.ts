@@ -127,7 +127,7 @@ test("signing out on a group's last page is refused, naming the devices that dep
   await expect.poll(devices, { timeout: 10_000 }).toEqual(["Bob's phone"])
   await bob.close()
   const refusal = await forget(ann, 'diary')
-  expect(refusal).toMatch(/^BadArguments: .*Bob's phone could not go on without it/)
+  expect(refusal).toMatch(/^BadArguments: .*Bob's phone could not continue without it/)
   await ann.evaluate(() => window.keeper.create('/still-here').then(() => undefined))
   expect(await forget(ann, 'diary', true)).toBe('done')
   expect(await stored(ann)).toEqual([])

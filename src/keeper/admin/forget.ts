@@ -118,11 +118,9 @@ async function theEnd(keeper: Keeper): Promise<KeeperError> {
   const devices = await devicesElsewhere(keeper)
   const whose =
     devices.length > 0
-      ? `${devices.join(', ')} could not go on without it`
-      : 'it may have the only copy, and other devices could not go on without it'
-  return refuse(
-    `No browser that could take over is reachable: ${whose}. Open "${keeper.ensemble}" in another browser.`,
-  )
+      ? `${devices.join(', ')} could not continue without it`
+      : 'it may have the only copy, and other devices could not continue without it'
+  return refuse(`No browser that could take over is reachable: ${whose}. Open "${keeper.ensemble}" in another browser.`)
 }
 
 const refuse = (why: string): KeeperError =>

@@ -109,7 +109,7 @@ export async function changeSecret(
   const changed = await open({ ...options, secret: setup.key?.root ?? secret, join: change.child })
   const until = performance.now() + UPLOAD_WAIT
   const waits = (): boolean => performance.now() < until && changed.state !== 'closed' && signal?.aborted !== true
-  // `isKept` is true once the signaling servers have replaced the old log with the child's.
+  // This waits while the servers replace the old log. `isKept` is false if none stores logs.
   const isKept = await untilReplaced(change.child, waits)
   // If other devices are expected, wait until the signaling server has become the ensemble's voter.
   // Only then can another device write while this one is offline.
