@@ -1,9 +1,9 @@
 import type { Zxid } from './zxid.ts'
 
 /**
- * A change of one znode, as reported to the task dispatcher. A dispatcher in the leader's process
- * gets it as soon as it is *prepared* (validated and given a zxid), before it is proposed. Any
- * other dispatcher gets it once it is committed.
+ * A change of one znode, as reported to the dispatcher, which assigns tasks to workers. A
+ * dispatcher in the leader's process gets the change as soon as it is *prepared* (validated and
+ * given a zxid), before it is proposed. Any other dispatcher gets it once it is committed.
  */
 export interface PreparedChange {
   readonly kind: 'create' | 'setData' | 'delete'

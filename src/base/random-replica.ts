@@ -1,8 +1,8 @@
 import { isReplicaId, type ReplicaId } from './ids.ts'
 
 /**
- * Generates a random id for a new replica, or for a page or gateway that signals without a replica.
- * Pass `crypto` as `source`.
+ * Generates a random id for a new replica. A page or Node process without a replica also uses one,
+ * as its address in signaling. Pass `crypto` as `source`.
  */
 export function randomReplica(source: { getRandomValues(into: Uint32Array<ArrayBuffer>): Uint32Array }): ReplicaId {
   const [high = 0, low = 0] = source.getRandomValues(new Uint32Array(2))

@@ -7,8 +7,8 @@ export type { WorkerEnvironment } from './platform.ts'
 export { deleteEnsemble, type SignalWorker, type SignalWorkerOptions, signalWorker } from './worker.ts'
 
 /**
- * A ready-made Worker without `authorize`: `export { default, Ensemble } from
- * 'tabkeeper/cloudflare'`.
+ * A ready-made Cloudflare Worker that runs a signaling server without an `authorize` check:
+ * `export { default, Ensemble } from 'tabkeeper/cloudflare'`.
  */
 const worker: SignalWorker = signalWorker()
 export default worker

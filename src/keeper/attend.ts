@@ -8,9 +8,9 @@ import type { CheckedOptions } from './options.ts'
 import { keepStorage } from './tab/persistence.ts'
 
 /**
- * Starts the background work of an open keeper: prefetching lazy chunks, requesting persistent
- * storage, publishing the device name, and listening for `Keeper.forget`. `end` closes the keeper
- * with a reason.
+ * Starts the background work of an open keeper: prefetching lazily loaded code, requesting
+ * persistent storage, publishing the device name, and listening for `Keeper.forget`. `end` closes
+ * the keeper with a reason.
  */
 export function attend(keeper: Keeper, options: CheckedOptions, end: (reason: string) => void): void {
   const { device, onNotice, persist, role, server } = options

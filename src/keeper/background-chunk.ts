@@ -14,5 +14,6 @@ export { invitationOf, invite, joining, revoke } from './joining/invitation.ts'
 export { changeSecret } from './secret/change-secret.ts'
 export { finishChange } from './secret/handover.ts'
 
-// This lazy chunk holds the code that is not needed to open a keeper, but may be needed afterwards.
-// Every page loads it as soon as its keeper is open, because the page may be offline later.
+// This file is loaded with a dynamic `import()`, so bundlers put its code into a separate file (a
+// *chunk*). It holds what is not needed to open a keeper, but may be needed afterwards. Every page
+// loads it as soon as its keeper is open, because the page may be offline later.

@@ -2,9 +2,9 @@
 const IDLE_MAX = 1000
 
 /**
- * Prefetches the lazy chunks of channels, queues and leases when the page is idle, because it may
- * be offline at their first use. Failures are ignored here: the first use retries, and reports its
- * own failure.
+ * Prefetches the lazily loaded code of channels, queues and leases when the page is idle, because
+ * the page may be offline at their first use. Failures are ignored here: the first use retries, and
+ * reports its own failure.
  */
 export function loadAhead(): void {
   const load = (): void => {

@@ -1,7 +1,10 @@
 import { KeeperError } from '../base/errors.ts'
 import { pageClock } from './page/clock.ts'
 
-/** How long a chunk may take to load, in milliseconds. */
+/**
+ * How long a *chunk*, a dynamically imported part of the library, may take to load, in
+ * milliseconds.
+ */
 const LOAD_TIMEOUT_MS = 30_000
 
 /**

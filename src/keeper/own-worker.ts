@@ -22,7 +22,8 @@ export async function withOwnWorker<T>(start: (make: MakeWorker) => Promise<T>):
     return await start(make)
   } catch (error) {
     if (!(error instanceof WorkerUnreachable) || make !== fromFile) throw error
-    // If this chunk is missing too, the site has been redeployed since the page was loaded.
+    // If the file with the inline copy is missing too, the site has been redeployed since the page
+    // was loaded.
     const inline = await loadChunk('the replica', import('./inline-worker.ts'))
     const started = await start(inline.inlineWorker)
     make = inline.inlineWorker

@@ -7,6 +7,7 @@ import type { Negotiation } from '../signaling/signal.ts'
  * for this connection only.
  */
 export class Fingerprints {
+  /** The callback, which receives both fingerprints. */
   readonly #known: (mine: string, theirs: string) => void
   #mine: string | null = null
   #theirs: string | null = null
@@ -21,11 +22,15 @@ export class Fingerprints {
     return this.#reported
   }
 
+  /** Takes the fingerprint from a negotiation step that this end sends, if it contains one. */
   mine(step: Negotiation): void {
     this.#mine ??= fingerprint(step)
     this.#report()
   }
 
+  /**
+   * Takes the fingerprint from a negotiation step that the other end has sent, if it contains one.
+   */
   theirs(step: Negotiation): void {
     this.#theirs ??= fingerprint(step)
     this.#report()

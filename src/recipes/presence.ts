@@ -55,7 +55,7 @@ export async function keepPresent(
   if (options.signal?.aborted) leave()
   stop.signal.throwIfAborted()
   let current = data
-  // `session.client` stays the client of the current session. Later sessions have other clients.
+  // `session.client` is fixed to the session that is live now. A later session has another client.
   const session = pinSession(context)
   let node = new NamedEphemeral(session.client, path)
   // Runs once in each session: creates the node if the session is new, then watches it and

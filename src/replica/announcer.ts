@@ -52,7 +52,10 @@ export class Announcer {
     const { acceptedEpoch: accepted, currentEpoch: current } = peer
     const announced = this.#announced
     const above = upstreamOf(peer)
-    // This is a replica in another browser that needs this one's last messages, or null.
+    // If this replica's page closes, replicas in other browsers may need its last messages to keep
+    // a quorum: those messages hand its vote over, or help to remove it. `heir` is one such
+    // replica, or null. It is reported in advance, so that the page knows what to do when it is
+    // closed.
     const heir = heirElsewhere(peer)
     if (
       announced !== null &&
@@ -69,10 +72,12 @@ export class Announcer {
       announced.leads === leads
     )
       return
-    // A leader with the only vote logs its successor's configuration in advance, without putting it
-    // into effect. `config` includes such a prepared change, and `present` does not. So `voters`
-    // are those that vote now, and `electorate` all that may be needed to elect a leader. `joint`
-    // is true during a reconfiguration, when a quorum of the old voters is needed too.
+    // A page can be closed at any moment. So a leader with the only vote logs in advance a
+    // configuration that moves the vote to another replica, and ignores it until it leaves.
+    // `config` is the newest configuration in the log, even such an ignored one, and `present` is
+    // the one in effect. So `voters` are those that vote now, and `electorate` all that may be
+    // needed to elect a leader. `joint` is true during a reconfiguration, when a quorum of the old
+    // voters is needed too.
     const present = presentConfig(peer)
     this.#announced = {
       state: { role, leader, ...above, serving, heirElsewhere: heir },

@@ -7,7 +7,7 @@ import { upstreamOf } from './announcer.ts'
 import type { ReplicaState } from './api.ts'
 import type { PeerLinks } from './peer-links.ts'
 
-/** The replica's state as plain data, for `inspect()`. */
+/** Returns the replica's state as plain data, for `keeper.inspect()`. */
 export function inspectReplica(
   peer: Peer,
   server: ReplicaServer,

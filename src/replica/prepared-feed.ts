@@ -36,6 +36,7 @@ export class PreparedFeed {
   deliver(): boolean {
     if (this.#listener === null) return false
     const changes = this.#server.takePrepared?.() ?? []
+    // The listener returns true if it has sent requests.
     const hasAsked = changes.length > 0 && this.#listener(changes)
     this.#isWaiting = hasAsked && !this.#isWaiting
     return this.#isWaiting

@@ -2,8 +2,8 @@ import { KeeperError } from '../base/errors.ts'
 import type { FileKeeper, FileRef, StoredRef } from '../files/api.ts'
 
 /**
- * The file store of a TestEnsemble. It keeps the files of tasks in memory until the ensemble is
- * closed.
+ * The file store of a TestEnsemble, the in-memory ensemble for an application's tests. It keeps the
+ * files in tasks' inputs and results until the ensemble is closed.
  */
 export class MemoryFiles implements FileKeeper {
   readonly browser = 'test'

@@ -18,15 +18,23 @@ import type { MemoryServer } from './memory-server.ts'
  * server, channel relay and file store.
  */
 export class MemoryPage extends ClientBackend {
+  /** The server keeps the session alive, so the client sends no pings. */
   override readonly keptByHost = true
+  /**
+   * How many milliseconds channels wait for the last messages of a page that has left. In memory
+   * none can still be in flight, so the departure is reported immediately.
+   */
   readonly goneAfter = 0
   readonly files: FileKeeper
+  /** The notice that the keeper emits if it waits long for a session. */
   readonly lateNotice = { code: 'NoQuorum', message: 'The test ensemble does not answer.' } as const
+  /** The explanation in the `Unsupported` error of methods that need a replica. */
   protected override readonly why = 'this keeper is one of a TestEnsemble'
   readonly #name: string
   readonly #server: MemoryServer
   readonly #onClose: () => void
   readonly #relay: ChannelRelay
+  /** The page's end of its latest connection to the server. */
   #pipe: FramePipe | null = null
 
   constructor(
@@ -57,6 +65,7 @@ export class MemoryPage extends ClientBackend {
 
   readonly connectRelay = async (session: SessionId): Promise<RelayPort> => {
     const [port, there] = memoryPorts()
+    // `false`: the limits for thin clients (pages without a replica) do not apply to this page.
     this.#relay.serve(portByteChannel(there), session, false)
     return { port, signal: this.over.signal }
   }

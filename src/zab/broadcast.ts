@@ -47,6 +47,7 @@ export function startBroadcast(peer: Peer, role: Leading, orders: Order[]): void
   mark(orders, 'broadcast-began')
   peer.noQuorumReported = false
   peer.servedAt = peer.now
+  // Tell the linked replicas that do not follow this leader that it is now established.
   const message = currentNotification(peer)
   for (const [to, { link }] of peer.links) {
     if (!role.learners.has(to)) orders.push({ kind: 'send', to, link, message })
@@ -74,6 +75,7 @@ export function onRequested(peer: Peer, requests: readonly Uint8Array[], orders:
 export function forwardRequests(role: Following, orders: Order[]): void {
   if (role.requests.length === 0) return
   for (const requests of splitBySize(role.requests.splice(0), ({ length }) => length))
+    // `nonce` identifies this attempt to follow. All messages of the attempt carry it.
     sendToLeader(role, { kind: 'request', nonce: role.nonce, requests }, orders)
 }
 
@@ -83,6 +85,7 @@ export function forwardRequests(role: Following, orders: Order[]): void {
  *    exactly one txn, so zxids have no gaps. A leader whose own tree may be wrong prepares nothing.
  */
 export function prepareNext(peer: Peer, role: Leading, orders: Order[]): void {
+  // `handingOver` is set while this leader transfers the leadership to another replica.
   if (role.preparing !== null || role.handingOver !== null || peer.diverged) return
   if (role.queueStart === role.queue.length) return
   if (role.counter - committedCounter(peer, role) >= peer.options.proposalsInFlightMax) return
@@ -101,10 +104,15 @@ export function prepareNext(peer: Peer, role: Leading, orders: Order[]): void {
 }
 
 /**
- * Returns the limit on uncommitted bytes. The limit is low while a witness (the voter whose log is
- * at a signaling server) votes. If that signaling server fills up, the witness's vote must be
- * removed, and the witness must first store all earlier proposals. The limit is 0 once the witness
- * has announced that its signaling server is full (`closing`).
+ * Returns the limit on uncommitted bytes, which is lower while a *witness* votes. A witness is a
+ * voter that stores its log at a signaling server, so that a page can have a quorum without other
+ * devices.
+ *
+ * That log has a quota. When it is used up, the leader must remove the witness's vote. The witness
+ * has to store that configuration entry, and therefore every proposal before it. The signaling
+ * server allows a small reserve beyond the quota for this, and the lower limit ensures that the
+ * proposals in flight fit into it. Once the witness has reported that its log is full (`closing` on
+ * its link), the limit is 0, so no further request is proposed.
  */
 function bytesInFlightMax({ history, links }: Peer): number {
   const witness = witnessOf(configOf(history))
@@ -198,7 +206,10 @@ export function onAppendStored(peer: Peer, orders: Order[]): void {
   } else if (
     role.kind === 'following' &&
     role.mode === 'follower' &&
-    // A former observer acknowledges only once its first fsynced write is durable.
+    // An observer writes without fsync. After it becomes a follower, it must not acknowledge those
+    // entries until an fsync has covered them. `ackBarrier` is the id of its first write with fsync
+    // (0 if it was no observer). That write is done once the oldest unfinished write, or else the
+    // next one, has a higher id.
     (peer.pending[0]?.write ?? peer.nextWrite) > role.ackBarrier &&
     (role.phase === 'broadcast' || role.phase === 'awaitingUpToDate')
   ) {
@@ -321,7 +332,8 @@ export function onTurnEnded(peer: Peer, orders: Order[]): void {
  * True if new entries should wait for the leader's current disk write, and then be proposed as one
  * batch. The followers' disks are just as busy and would write the entries together anyway, so
  * separate proposals would only cost messages. The batch does not wait if a quorum already has all
- * previous proposals, because then only the leader's own disk is slow.
+ * previous proposals, because then only the leader's own disk is slow. Nor does it wait if the
+ * leader is handing over or about to shut down (`closing`).
  */
 const holdsBatchBack = (peer: Peer, role: Leading): boolean =>
   peer.pending.length > 0 && role.inFlight.length > 0 && role.handingOver === null && !peer.closing

@@ -7,9 +7,14 @@ import type { TabListener } from '../tab/tab.ts'
 import { ProxyClient } from './proxy-client.ts'
 import { ThinClient } from './thin-client.ts'
 
-// The lazy chunk of pages without a replica.
+// The code for pages without a replica. It is a *chunk*, a separate file that is loaded with a
+// dynamic `import()`, so that other pages need not download it.
 
-/** Starts the backend of a thin client or a proxy client. `notice` reports why it cannot connect. */
+/**
+ * Starts the backend, which connects a keeper to whatever serves its session. A *thin client* uses
+ * another member's replica, and a *proxy client* uses ZooKeeper servers through a WebSocket proxy.
+ * `notice` reports why it cannot connect.
+ */
 export async function startClient(options: CheckedOptions, notice: TabListener['notice']): Promise<Backend> {
   const { ensemble, server } = options
   if (server !== undefined)

@@ -1,4 +1,5 @@
-// This is separate from lazy.ts to avoid an import cycle: the chunks that lazy.ts loads use it.
+// This is separate from lazy.ts to avoid an import cycle: the modules that lazy.ts imports
+// dynamically use it.
 import { loadChunk } from '../load-chunk.ts'
 
 /**

@@ -36,8 +36,8 @@ export function watchLock(name: string, signal: AbortSignal, gone: () => void): 
       () => {
         if (!signal.aborted) gone()
       },
-      // The request was aborted, or the browser refuses locks now. The worker's own events must
-      // then suffice.
+      // The request was aborted, or the browser refuses locks now. `gone` is then never called, and
+      // the caller must detect the holder's end in another way, such as a Worker's `error` event.
       () => undefined,
     )
 }

@@ -104,7 +104,7 @@ export class WebSocketProxy {
   #address: Address
   /** The number of connections for which no ZooKeeper server could be reached. */
   #failures = 0
-  /** True once `notice` was told that an address has reached its connection limit. */
+  /** True once `notice` was told that an address has exceeded its connection limit. */
   #reported = false
 
   /**

@@ -4,7 +4,10 @@ import { PEER_VERSION_MAX, PEER_VERSION_MIN } from '../../transport/codec.ts'
 import type { Hello } from '../../transport/peer-link.ts'
 import { HIGHEST_FORMAT } from '../../zab/membership.ts'
 
-/** Returns the Hello by which this replica identifies itself in the handshake of a link. */
+/**
+ * Returns the Hello, the handshake message by which this replica identifies itself on a new link (a
+ * connection to another replica).
+ */
 export const ownHello = (
   { ensemble, replica, incarnation }: Pick<Recovered, 'ensemble' | 'replica' | 'incarnation'>,
   browser: string,

@@ -4,9 +4,10 @@ interface Waiting {
 }
 
 /**
- * Limits how many queues a new dispatcher loads concurrently. Loading all of them together would
- * block the leader's thread for seconds, and no task could start before the last queue was loaded.
- * Queues that are urgent when a place frees up go first, and the others in FIFO order.
+ * Limits how many queues a new dispatcher, which assigns tasks to workers, loads concurrently.
+ * Loading all of them together would block the leader's thread for seconds, and no task could start
+ * before the last queue was loaded. When a load ends, waiting queues that are urgent at that moment
+ * go first, and the others in FIFO order.
  */
 export class Loads {
   readonly #concurrency: number

@@ -57,11 +57,13 @@ export class RateBook {
     if (from < 0) from = starts.length
     let started = 0
     for (let i = from; i < starts.length; i++) started += (starts[i] as Starts).count
-    // Uncounted starts before `since` are treated like a token bucket that was empty at that time.
+    // Uncounted starts before `this.since` are treated like a token bucket that was empty then.
+    // `bucket` is the later of the two times at which a bucket was empty.
     const bucket = Math.max(empty, this.since)
     // Let the starts leave the window one by one, oldest first, until another start fits.
     for (let at = now; ; from++) {
-      // The next start needs room in the window, and enough tokens in an older version's bucket.
+      // The next start needs room in the window. The bucket, which gains one token every `per /
+      // limit` milliseconds, must also have a token for it and for each start in the window.
       const ready = started < limit ? Math.max(at, bucket + (per * (started + 1)) / limit) : Number.POSITIVE_INFINITY
       const next = starts[from]
       // The tolerance of 0.001 ms absorbs floating-point rounding errors.

@@ -30,12 +30,17 @@ export interface GuestLink {
   readonly slots: number
   /** Milliseconds after which a guest that still holds a task is dropped. */
   readonly timeout: number
+  /**
+   * The worker labels of the link's guests, which tasks can require. They include `guest: true`.
+   */
   readonly labels: Labels
   /** When the link expires, in milliseconds since 1970; null for never. */
   readonly until: number | null
 }
 
+/** The name prefix of a link's znode. */
 export const LINK = 'link-'
+/** The name prefix of the znode in which a serving page reports the guests that it serves. */
 export const REPORT = 'page-'
 export const guestsPath = (queue: string): string => `/tk/guests/${checkWord('queue', queue)}`
 

@@ -44,8 +44,8 @@ export type ToPool =
       readonly id: string
       readonly attempt: number
       /**
-       * The id of the task worker. It is missing if the page runs an older version, which expects
-       * values unencoded.
+       * The id of the queue's worker in the page, on whose behalf this Web Worker runs the task. A
+       * missing id also shows that the page runs an older version, which expects values unencoded.
        */
       readonly worker?: string
       /** Set if the page accepts `files` with a result. Older versions do not. */

@@ -214,6 +214,7 @@ export class WorkerPool {
       context.alsoCommit(also)
       return { value: decode(output, isText, files), failed }
     } catch (error) {
+      // Here this error means that the Web Worker died, and this task may have caused that.
       if (error instanceof GivenBackError) this.#suspects.add(id)
       throw error
     }
