@@ -43,6 +43,8 @@ const stage = mkdtempSync(join(tmpdir(), 'tabkeeper-pack-'))
 try {
   run('tar', ['-xzf', pack(top, stage)], stage)
   unlinkMissing(join(stage, 'package'))
+  // The site's workspace is not in the package.
+  run('npm', ['pkg', 'delete', 'workspaces'], join(stage, 'package'))
   mkdirSync(join(top, 'out'), { recursive: true })
   console.log(`The package is ${pack(join(stage, 'package'), join(top, 'out'))}. CONTRIBUTING.md has the next steps.`)
 } finally {

@@ -93,8 +93,9 @@ const keyOf = (topic: string): string => PREFIX + topic.replace(/[\0\p{Surrogate
 
 /**
  * Decides which page may create the ensemble of a topic, so that pages that start together do not
- * create two. A topic is the signaling address that an ensemble's pages share. It is retired
- * (closed) when their secret changes.
+ * create two. A topic is the signaling address that an ensemble's pages share. It is
+ * derived from their shared secret, and the server may store their encrypted log under it. To change
+ * the secret, a page *retires* (closes) the topic and names the new log that replaces the old one.
  *
  * To *found* an ensemble means to create it. A page asks with `found` and gets a grant, then
  * confirms with `founded`; its `claim` identifies the attempt. The first confirmation wins, by
@@ -111,7 +112,7 @@ export class Bootstrap {
   #store: Store | null = null
   /** The end of the startup pause, in monotonic milliseconds. Nothing is granted before it. */
   #youngUntil: number
-  /** True if the key WHOLE is stored, or is not needed. A restart then needs no startup pause. */
+  /** True if the key WHOLE is stored, or with `alwaysOn`. A restart then needs no startup pause. */
   #hasWhole = false
   /**
    * How long the server was down before this start. It is estimated as the time since `newest`, the
@@ -128,7 +129,10 @@ export class Bootstrap {
    */
   size = 0
 
-  /** With `isComplete`, the store knows every existing ensemble, so there is no startup pause. */
+  /**
+   * `isComplete` is the caller's assurance that no ensemble exists which the store lacks. It skips
+   * the startup pause, as the stored key WHOLE does.
+   */
   constructor(terms: GrantTerms, refusals: Refusals, isComplete: boolean) {
     this.#terms = terms
     this.#refusals = refusals
@@ -284,7 +288,7 @@ export class Bootstrap {
 
   async #hasRoom(): Promise<boolean> {
     const { topicsMax, lease } = this.#terms
-    // A sweep reads every record, so limit how often a full server runs one.
+    // A sweep reads every record, so a full server waits 0.1 ms for each record between sweeps.
     if (this.size >= topicsMax) await this.sweep(Math.max(lease, topicsMax / 10))
     if (this.size < topicsMax) return true
     this.#refusals.atLimit('founding.topicsMax', `No page may create an ensemble: this server remembers ${topicsMax}`)

@@ -4,7 +4,7 @@ import { KeeperError } from '../../base/errors.ts'
  * Splits a line into words. As in zkCli.sh, a word that does not begin with a quote keeps its
  * quotes and backslashes, so that JSON and Windows paths are stored as they were typed. The
  * exception is a backslash before a blank, which keeps the blank in the word. A word that begins
- * with a quote is read as in sh.
+ * with a quote is read as in sh, except that between double quotes a backslash escapes anything.
  */
 export function tokenize(line: string): string[] {
   if (line.includes('\0'))

@@ -47,9 +47,10 @@ export interface WorkerPace {
 export const PREFETCH_WAIT_MAX = 1000
 
 /**
- * A worker starts prefetched tasks without asking the dispatcher, so it must know that the queue is
- * not paused. Each acknowledged write proves that it has missed no pause. It may rely on that proof
- * for this many milliseconds from when it sent the write (see RunRight).
+ * A worker starts prefetched tasks without asking the dispatcher. It has that permission, called its
+ * *right*, only while the queue is not paused. Watch events arrive before later replies, so the
+ * reply to a write proves that the worker knows of every earlier pause. The worker may rely on that
+ * proof for this many milliseconds from when it sent the write.
  */
 export const RIGHT_PROVEN_FOR = 1000
 
@@ -68,6 +69,7 @@ function readPace(pace: unknown): Pick<WorkerRecord, 'pace'> {
 
 export const SLOTS_MAX = 1024
 
+/** Encodes the record, with added labels that tell the dispatcher what this version supports. */
 export const encodeWorker = (worker: WorkerRecord): Uint8Array<ArrayBuffer> =>
   utf8(JSON.stringify({ v: 1, ...worker, labels: offerValuesLabel(worker.labels) }))
 
