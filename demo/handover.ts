@@ -15,7 +15,7 @@ export class Handover {
 
   /**
    * Whether to request a handover now: once in an epoch, when all voters are here, at least three.
-   * The first request comes at once, later ones only after a while, so that visitors can read what
+   * The first request is immediate, later ones only after a while, so that visitors can read what
    * became of the last killed leader.
    */
   isDue({ replica, leader, epoch, voters }: Status, frames: readonly number[], here: readonly number[]): boolean {

@@ -20,7 +20,7 @@ const keeper = await Keeper.open({
 show('status', 'Another tab asks the API.')
 const answer = keeper.cell<Answer>('answer')
 
-// When this tab closes, another one leads and goes on.
+// When this tab closes, another one takes over.
 const polling = keeper.election('poll').lead(
   async ({ signal }) => {
     while (!signal.aborted) {

@@ -6,8 +6,7 @@ export const ERROR_CODES = {
   /** This operation of a `multi` would have succeeded. Look for the other codes in `results`. */
   Ok: 0,
   /**
-   * The replica or the server failed in a way that it does not name. Report it if it comes from a
-   * page.
+   * The replica or the ZooKeeper server had an internal error. Report it if it comes from a page.
    */
   SystemError: -1,
   /**
@@ -15,75 +14,75 @@ export const ERROR_CODES = {
    * code in `results`.
    */
   RuntimeInconsistency: -2,
-  /** The replica cannot tell which changes a watch has missed. The client reads again by itself. */
+  /**
+   * The replica cannot tell which changes a watch has missed. The client reads again automatically.
+   */
   DataInconsistency: -3,
   /**
-   * The connection ended before the answer came. If `outcome` is `unknown`, look whether the write
-   * was applied before you repeat it.
+   * The connection ended before the reply arrived. If `outcome` is `unknown`, check whether the
+   * write was applied before you retry it.
    */
   ConnectionLoss: -4,
   /**
-   * The data have another form than the call reads, such as text where it expects JSON. Look at
-   * what the node holds.
+   * The data is not in the expected format, such as text instead of JSON. Check the node's data.
    */
   MarshallingError: -5,
-  /** The replica or the server does not know this operation. Update it, or do without. */
+  /**
+   * The replica or the ZooKeeper server does not support this operation. Update it, or avoid the
+   * operation.
+   */
   Unimplemented: -6,
   /** A ZooKeeper server took too long. Try again. */
   OperationTimeout: -7,
-  /** An argument is wrong, and `path` names it. The message says what it must be. */
+  /** An argument is invalid, and `path` names it. The message says what it must be. */
   BadArguments: -8,
-  /**
-   * The voters that `reconfig` names do not answer, or lack the newest data. Name members that are
-   * here.
-   */
+  /** The voters that `reconfig` names are unreachable or not caught up. Name connected members. */
   NewConfigNoQuorum: -13,
-  /** Another change of the voters is under way. Try again when it has ended. */
+  /** Another change of the voters is in progress. Try again when it has ended. */
   ReconfigInProgress: -14,
-  /** A ZooKeeper server failed with an error of its programming interface. Look into its log. */
+  /** A ZooKeeper server reported a generic API error. Check its log. */
   ApiError: -100,
   /** There is no node at this path, or its parent is missing. Create it first. */
   NoNode: -101,
   /**
-   * The node's access list does not allow it. Call `addAuth` with credentials that the list names.
+   * The node's ACL does not allow the operation. Call `addAuth` with credentials that the ACL
+   * names.
    */
   NoAuth: -102,
   /**
-   * The node has changed since the version that the call names. Read it again, and repeat the
-   * change on what it holds now.
+   * The node has changed since the given version. Read it again, and retry with the new version.
    */
   BadVersion: -103,
   /** The parent is an ephemeral node, which cannot have children. Put the node elsewhere. */
   NoChildrenForEphemerals: -108,
-  /** There is a node at this path already. Use it, or choose another name. */
+  /** A node already exists at this path. Use it, or choose another name. */
   NodeExists: -110,
   /** The node has children, or the queue has workers. Remove them first. */
   NotEmpty: -111,
   /**
-   * The session is over, because the page was frozen, asleep or without a connection for too long.
-   * The keeper opens another one by itself; repeat what is still wanted.
+   * The session has expired, because the page was frozen, asleep or disconnected for too long. The
+   * keeper opens a new one automatically; retry what is still needed.
    */
   SessionExpired: -112,
   /** A ZooKeeper server never sends it, and this library does not use it. Report it. */
   InvalidCallback: -113,
   /**
-   * The access list is empty, malformed or too long, or names no credentials of this session.
-   * Correct it.
+   * The ACL is empty, malformed or too long, or names no credentials of this session. Correct it.
    */
   InvalidACL: -114,
   /**
    * The credentials were refused, and the session is over. Open a new keeper with the right ones.
    */
   AuthFailed: -115,
-  /** The session goes on at another server. Try again. */
+  /** The session has moved to another server. Try again. */
   SessionMoved: -118,
-  /** A ZooKeeper server that can only read was asked to write. Try again when it has a quorum. */
+  /** A read-only ZooKeeper server was asked to write. Try again when it has a quorum. */
   NotReadOnly: -119,
   /** A ZooKeeper server holds no ephemeral nodes for a local session. Change its configuration. */
   EphemeralOnLocalSession: -120,
-  /** There is no such watch to remove. Nothing is to be done. */
+  /** There is no such watch to remove. No action is needed. */
   NoWatcher: -121,
-  /** A ZooKeeper server has given the request up. Try again. */
+  /** The request has timed out at a ZooKeeper server. Try again. */
   RequestTimeout: -122,
   /**
    * A ZooKeeper client asked to change the voters, which servers refuse by default, and replicas
@@ -91,12 +90,14 @@ export const ERROR_CODES = {
    */
   ReconfigDisabled: -123,
   /**
-   * The ZooKeeper server wants SASL, which this library lacks. Let the server accept other clients.
+   * The ZooKeeper server requires SASL, which this library does not support. Configure it to accept
+   * other clients.
    */
   SessionClosedRequireSaslAuth: -124,
   /**
-   * A quota is used up, or the room for data on their way, or the 2^31 numbers for sequential nodes
-   * below one parent. Delete something, raise the quota, send less at once, or use another parent.
+   * A quota or limit is exhausted: of storage, of unsent data, of open channels, or of the 2^31
+   * sequence numbers below one parent. Delete or close something, raise the quota, send more
+   * slowly, or use another parent.
    */
   QuotaExceeded: -125,
   /**
@@ -110,10 +111,10 @@ export const ERROR_CODES = {
 export type LocalCode =
   /** The keeper, client or queue was closed by its owner. Open another one. */
   | 'Closed'
-  /** The caller's `AbortSignal` has fired; `cause` is its reason. Nothing is to be done. */
+  /** The caller's `AbortSignal` has aborted; `cause` is its reason. No action is needed. */
   | 'Aborted'
   /**
-   * A time limit has passed, the caller's or one of this library. The message says what it waited
+   * A timeout has expired, either the caller's or the library's. The message says what it waited
    * for.
    */
   | 'Timeout'
@@ -128,10 +129,10 @@ export type LocalCode =
    */
   | 'StorageFailed'
   /**
-   * The platform lacks something, or this page has no replica. The message says what is missing.
+   * The platform lacks a feature, or the call needs a replica. The message says what is missing.
    */
   | 'Unsupported'
-  /** The log has a later format, or builds do not fit together. Reload this page. */
+  /** The log has a newer format, or the versions are incompatible. Reload this page. */
   | 'UpdateNeeded'
   /** Another ensemble has the same name. Join it by an invitation, or choose another name. */
   | 'EnsembleMismatch'

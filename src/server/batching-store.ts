@@ -46,7 +46,9 @@ export abstract class BatchingStore implements Store {
   abstract get(key: string): Promise<Uint8Array | undefined>
   abstract entries(range: KeyRange): AsyncIterable<StoreEntry>
   abstract purge(ranges: readonly KeyRange[]): Promise<void>
-  /** Runs swaps of different keys in one durable transaction, and returns which of them succeeded. */
+  /**
+   * Runs swaps of different keys in one durable transaction, and returns which of them succeeded.
+   */
   protected abstract commit(swaps: readonly Swap[]): Promise<readonly boolean[]>
 
   swap({ key, expected, value, changes }: Swap): Promise<boolean> {

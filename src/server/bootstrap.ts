@@ -94,8 +94,9 @@ const keyOf = (topic: string): string => PREFIX + topic.replace(/[\0\p{Surrogate
 /**
  * Decides which page may create the ensemble of a topic, so that pages that start together do not
  * create two. A topic is the signaling address that an ensemble's pages share. It is
- * derived from their shared secret, and the server may store their encrypted log under it. To change
- * the secret, a page *retires* (closes) the topic and names the new log that replaces the old one.
+ * derived from their shared secret, and the server may store their encrypted log under it. To
+ * change the secret, a page *retires* (closes) the topic and names the new log that replaces the
+ * old one.
  *
  * To *found* an ensemble means to create it. A page asks with `found` and gets a grant, then
  * confirms with `founded`; its `claim` identifies the attempt. The first confirmation wins, by

@@ -74,8 +74,8 @@ export function onRequested(peer: Peer, requests: readonly Uint8Array[], orders:
 /** 1b. Learner: forwards the queued requests, in order, to the replica that it follows. */
 export function forwardRequests(role: Following, orders: Order[]): void {
   if (role.requests.length === 0) return
+  // `nonce` identifies this attempt to follow. All messages of the attempt carry it.
   for (const requests of splitBySize(role.requests.splice(0), ({ length }) => length))
-    // `nonce` identifies this attempt to follow. All messages of the attempt carry it.
     sendToLeader(role, { kind: 'request', nonce: role.nonce, requests }, orders)
 }
 

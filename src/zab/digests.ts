@@ -141,7 +141,9 @@ export function judgeTrees(peer: Peer, role: Leading, orders: Order[]): void {
   quarantineContradicting(peer, role.learners, orders)
 }
 
-/** Leader or relay: sends Quarantine ("fetch a snapshot") to learners that differed for too long. */
+/**
+ * Leader or relay: sends Quarantine ("fetch a snapshot") to learners that differed for too long.
+ */
 export function quarantineContradicting(peer: Peer, learners: ReadonlyMap<ReplicaId, Learner>, orders: Order[]): void {
   const wait = HEARTBEATS_TO_AGREE * peer.options.timing.heartbeat
   for (const learner of learners.values()) {

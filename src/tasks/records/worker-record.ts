@@ -47,8 +47,8 @@ export interface WorkerPace {
 export const PREFETCH_WAIT_MAX = 1000
 
 /**
- * A worker starts prefetched tasks without asking the dispatcher. It has that permission, called its
- * *right*, only while the queue is not paused. Watch events arrive before later replies, so the
+ * A worker starts prefetched tasks without asking the dispatcher. It has that permission, called
+ * its *right*, only while the queue is not paused. Watch events arrive before later replies, so the
  * reply to a write proves that the worker knows of every earlier pause. The worker may rely on that
  * proof for this many milliseconds from when it sent the write.
  */
