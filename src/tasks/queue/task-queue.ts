@@ -404,8 +404,9 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * @example
    * ```ts
    * const queue = keeper.queue('chores')
-   * await queue.schedule('nightly', { cron: '0 3 * * *', tz: 'UTC' }, { name: 'clean', input: null
-   * }) ```
+   * const task = { name: 'clean', input: null }
+   * await queue.schedule('nightly', { cron: '0 3 * * *', tz: 'UTC' }, task)
+   * ```
    */
   async schedule<K extends keyof M & string>(
     id: string,
