@@ -18,7 +18,6 @@ process.exitCode = await runStages(
   'npm run test:rest',
   [
     vitest('slow unit tests', '--project', 'slow'),
-    sim('branches of the core', '--coverage'),
     sim('small world', '--exhaustive'),
     sim('mutants', '--mutations', '--mutation', QUICK_MUTANTS),
     sim(
@@ -40,6 +39,7 @@ process.exitCode = await runStages(
   ],
   [
     half('browser, second half', 2),
+    sim('branches of the core', '--coverage'),
     { name: 'package', command: npm('test:package') },
     {
       name: 'commands of the guides, and the testing guide',

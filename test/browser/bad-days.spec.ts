@@ -239,7 +239,7 @@ test('when the worker dies, the keeper is lost, and no call hangs', { tag: '@sto
   expect(said.states.at(-1)).toBe('lost')
 })
 
-test('a blocked database is a StorageFailed, in time', async ({ tabs }) => {
+test('a blocked database is a StorageFailed, in time', { tag: '@slow' }, async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
   const refused = await page.evaluate(async () => {
     await new Promise((resolve) => {

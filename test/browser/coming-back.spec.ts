@@ -69,9 +69,9 @@ test('of two people, the one who closes the browser last can write alone when it
   await write(again, '/alone')
 })
 
-test('two browsers close simultaneously: whoever returns alone can write, or is told which device to open', async ({
-  browsers,
-}) => {
+test('two browsers close simultaneously: whoever returns alone can write, or is told which device to open', {
+  tag: '@slow',
+}, async ({ browsers }) => {
   test.setTimeout(120_000)
   for (const round of [0, 1, 2, 3]) {
     const ensemble = `in the same moment ${round}`

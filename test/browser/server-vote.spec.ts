@@ -99,7 +99,9 @@ test('whichever device falls silent, the other one resumes writing within second
   expect(waits.sort((a, b) => a - b)[2]).toBeLessThan(5000)
 })
 
-test('two people who are never online together take turns, and each has all that the other one saved', async () => {
+test('two people who are never online together take turns, and each has all that the other one saved', {
+  tag: '@slow',
+}, async () => {
   test.setTimeout(300_000)
   const acknowledged = new Map<string, number>()
   await browsers[0].start()
@@ -137,7 +139,9 @@ test('two people who are never online together take turns, and each has all that
   expect(server.find(['a text of Ann', 'quince-1', '/notes', 'plum-jam', SECRET])).toEqual([])
 })
 
-test('one device is unaffected by a server outage; two resume writing within seconds when it is back', async () => {
+test('one device is unaffected by a server outage; two resume writing within seconds when it is back', {
+  tag: '@slow',
+}, async () => {
   test.setTimeout(180_000)
   const acknowledged = new Map<string, number>()
   await browsers[0].start()
