@@ -119,7 +119,7 @@ export class MemoryTxnLog implements TxnLog {
 
   #check(): void {
     if (this.#failure === null && this.#disk.incarnation !== this.#incarnation) {
-      this.#failure = new KeeperError('StorageFailed', 'claimed anew: another worker has taken over this log')
+      this.#failure = new KeeperError('StorageFailed', 'another worker has taken over this log')
     }
     if (this.#failure !== null) throw this.#failure
   }

@@ -48,7 +48,7 @@ export class ObjectConnection implements Line {
     if (this.#isClosed) return
     this.#queue.push(data)
     this.#queuedBytes += data.length
-    if (this.#queuedBytes > QUEUED_BYTES_MAX) return this.close(CLOSE.overLimit, 'too much at once')
+    if (this.#queuedBytes > QUEUED_BYTES_MAX) return this.close(CLOSE.overLimit, 'too much queued')
     this.#deliver()
     await this.save()
   }

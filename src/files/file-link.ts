@@ -229,7 +229,7 @@ export class FileLink {
 
   /** Answers a request from the peer, with the data or with a refusal. */
   #answer(tag: number, ask: Request): void {
-    if (++this.#unanswered > LIMITS.fileRequestsMax) throw new DecodeError('too many requests for files at once')
+    if (++this.#unanswered > LIMITS.fileRequestsMax) throw new DecodeError('too many concurrent file requests')
     this.#parts.used()
     const work = async (): Promise<void> => {
       if (!this.#open) return

@@ -220,7 +220,7 @@ export class Dialing {
     if (peer === null || this.#dials(from) || attempt <= peer.lastAttempt) return orders
     peer.lastAttempt = attempt
     if (this.#full(from, peer)) return [...orders, { kind: 'full', to: from }]
-    if (peer.link !== null) orders.push(closing(from, peer.link, 'the other side dialled anew'))
+    if (peer.link !== null) orders.push(closing(from, peer.link, 'the other side dialled again'))
     peer.link = { attempt, since: now, open: false }
     orders.push({ kind: 'accept', peer: from, attempt })
     return orders
@@ -451,7 +451,7 @@ export class Dialing {
       return known
     }
     if (known === undefined && this.#peers.size >= DIALING.peersMax && !(matters && this.#makeRoom(wants))) return null
-    if (known?.link) orders.push(closing(from, known.link, 'it started anew'))
+    if (known?.link) orders.push(closing(from, known.link, 'it restarted'))
     const peer: Peer = {
       incarnation,
       heardAt: now,

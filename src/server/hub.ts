@@ -198,9 +198,9 @@ export class Hub {
     const now = performance.now()
     if (data.length > this.#options.limits.messageBytesMax)
       return this.#cutAtLimit(client, 'messageBytesMax', 'too large a message', CLOSE.tooLarge)
-    if (!client.messages.take(1, now)) return this.#cutAtLimit(client, 'messagesPerSecond', 'too much at once')
+    if (!client.messages.take(1, now)) return this.#cutAtLimit(client, 'messagesPerSecond', 'rate limit exceeded')
     if (!client.bytes.take(data.length, now))
-      return this.#cutAtLimit(client, 'signalBytesPerSecond', 'too much at once')
+      return this.#cutAtLimit(client, 'signalBytesPerSecond', 'rate limit exceeded')
     const message = typeof data === 'string' ? parseSignalMessage(data) : null
     if (message === null) return this.#cutForBadData(client, 'this protocol')
     this.#handle(client, message, data as string)

@@ -149,7 +149,7 @@ class IndexedDbTxnLog implements TxnLog {
     db.addEventListener('close', () => this.#lost('the browser closed the database'))
     db.addEventListener('versionchange', () => {
       db.close()
-      this.#lost('claimed anew: another worker takes over this log, or it is being deleted')
+      this.#lost('another worker has taken over this log, or it is being deleted')
     })
   }
 

@@ -90,7 +90,7 @@ export const OPFS: JournalFiles = {
     // synchronous flush.
     if ((handle.flush() as unknown) !== undefined) {
       handle.close()
-      throw new Error('files are not flushed at once here')
+      throw new Error('this browser does not flush files synchronously')
     }
     return {
       write: (bytes, options) => handle.write(bytes, options),

@@ -182,7 +182,7 @@ export function checkHello(self: Hello, peer: Hello, checks: HelloChecks): Hands
   if (peer.incarnation < known) {
     return refuse(
       'StorageFailed',
-      `replica ${peer.replica} was claimed anew: incarnation ${peer.incarnation} after ${known}`,
+      `replica ${peer.replica} was restarted or taken over: incarnation ${peer.incarnation} after ${known}`,
     )
   }
   return null

@@ -100,7 +100,7 @@ test('a later build upgrades the database: an open tab releases it, reports it, 
   expect(upgraded).toBe('upgraded')
   await expect
     .poll(() => page.evaluate(() => window.notices.join()), { timeout: 10_000, intervals: [50] })
-    .toContain('StorageFailed: claimed anew')
+    .toContain('StorageFailed: another worker has taken over this log')
   const refusedWrite = await page.evaluate(() => window.keeper.create('/more', null).catch((error) => error.code))
   expect(refusedWrite).toMatch(/^(?:ConnectionLoss|SessionExpired)$/)
   await page.evaluate(() => window.keeper.close())

@@ -189,7 +189,7 @@ export function txnLogContract(name: string, make: () => Promise<Subject>): void
       expect(again.entries).toEqual(run(1, 1, 3))
     })
 
-    it('refuses every write of a holder whose log was claimed anew', async () => {
+    it('refuses every write of a holder whose log was taken over', async () => {
       const subject = await make()
       const first = (await subject.open()).log
       await first.write([append(entry(1, 1))], STRICT)
@@ -201,7 +201,7 @@ export function txnLogContract(name: string, make: () => Promise<Subject>): void
       expect((await subject.open()).recovered.entries).toEqual([entry(1, 1), entry(2, 1)])
     })
 
-    it('keeps a prefix, the writes that resolved, when it is claimed anew in the midst of writing', async () => {
+    it('keeps a prefix, the writes that resolved, when it is taken over during a write', async () => {
       const subject = await make()
       const { log } = await subject.open()
       const outcomes: Promise<boolean>[] = []

@@ -47,7 +47,7 @@ async function ledBy(play: Play): Promise<[Page, Page, Page]> {
 }
 
 /**
- * Makes the page's new journal look as if it had been in use, and loads the page anew. A replica
+ * Makes the page's new journal look as if it had been in use, and reloads the page. A replica
  * would wait for a minute otherwise.
  */
 async function skipWaitForJournal(page: Page): Promise<void> {
@@ -245,7 +245,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
     return 'yes'
   },
 
-  async 'A tab is loaded anew'(play) {
+  async 'A tab is reloaded'(play) {
     const [one, two] = await play.pages(2)
     await one.do((keeper) => keeper.locks.acquire('mine').then(() => null))
     await write(one, '/before', 'reload')
@@ -265,7 +265,7 @@ export const STORIES: Readonly<Record<string, Story>> = {
     equal(await read(one, '/meanwhile'), 'written')
     await write(one, '/again', 'there')
     equal(await read(two, '/again'), 'there')
-    return (await one.do(() => 'isKept' in window)) ? 'kept' : 'loaded anew'
+    return (await one.do(() => 'isKept' in window)) ? 'kept' : 'reloaded'
   },
 
   async 'The user goes to another page in all tabs at once'(play) {

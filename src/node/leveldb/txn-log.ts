@@ -99,7 +99,7 @@ function levelTxnLog(store: LevelStore, incarnation: number, layout: Layout): Tx
 
   /** Must run within `inTurn`, so that no other claim can come between the check and the write. */
   const checkClaim = (): void => {
-    if (store.incarnation !== incarnation) throw storageFailed('claimed anew: another replica has taken over this log')
+    if (store.incarnation !== incarnation) throw storageFailed('another replica has taken over this log')
   }
 
   const commit = (group: readonly Write[]): Promise<void> =>

@@ -138,7 +138,7 @@ test('a replica whose log was claimed by another worker ends, and reports why', 
   await during(time, client.create('/a', 'x'))
   await time.until(() => third.ended)
   expect((await ghost.inspect()).role).toBe('stopped')
-  expect(third.notices.join()).toMatch(/StorageFailed.*claimed anew/)
+  expect(third.notices.join()).toMatch(/StorageFailed.*taken over this log/)
 })
 
 test('a peer that sends garbage loses its link, and the others continue', async () => {

@@ -171,7 +171,7 @@ it('a log reports once that its database was claimed again, but not if the log w
   const reported: string[] = []
   first.onlost = ({ code, message }) => reported.push(`${code}: ${message}`)
   const second = (await subject.open()).log
-  expect(reported).toEqual([expect.stringMatching(/^StorageFailed: claimed anew/)])
+  expect(reported).toEqual([expect.stringMatching(/^StorageFailed: another worker has taken over this log/)])
   second.onlost = first.onlost
   await second.close()
   await subject.open()
