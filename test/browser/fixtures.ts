@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type BrowserContext, test as base, chromium, type Page } from '@playwright/test'
 import { type Chromium, chromiumArgs, findChromium, launchChromium } from './chromium.ts'
+import { reportFailure } from './failure-report.ts'
 import { type Serving, serve } from './serve.ts'
 
 export { expect, type Page } from '@playwright/test'
@@ -89,10 +90,11 @@ export const test = base.extend<TestFixtures, WorkerFixtures>({
     },
     { auto: true },
   ],
-  context: async ({ browser, server, complaints }, use) => {
+  context: async ({ browser, server, complaints }, use, testInfo) => {
     const context = await browser.newContext({ baseURL: server.origin })
     listen(context, complaints)
     await use(context)
+    await reportFailure([context], testInfo)
     await context.close()
   },
   openPage: async ({ context }, use) => {
@@ -120,7 +122,7 @@ export const test = base.extend<TestFixtures, WorkerFixtures>({
     await context.close()
     rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
   },
-  browsers: async ({ browser, server, complaints }, use) => {
+  browsers: async ({ browser, server, complaints }, use, testInfo) => {
     const contexts: BrowserContext[] = []
     await use((count) =>
       Promise.all(
@@ -132,6 +134,7 @@ export const test = base.extend<TestFixtures, WorkerFixtures>({
         }),
       ),
     )
+    await reportFailure(contexts, testInfo)
     await Promise.all(contexts.map((context) => context.close()))
   },
   crash: async ({}, use) => {

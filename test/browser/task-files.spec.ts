@@ -81,14 +81,22 @@ const add = (page: Page, count: number) =>
     return (await queue.addAll(items)).map(({ id }) => id)
   }, count)
 
-/** The digests of what the tasks returned, and of what this page would have made. */
+/**
+ * The digests of what the tasks returned, and of what this page would have made. If a result does
+ * not arrive within 40 s, the error describes its task and the queue.
+ */
 const results = (page: Page, ids: readonly string[]) =>
   page.evaluate(async (tasks) => {
     const queue = window.keeper.queue<Jobs>('photos')
     const got: string[] = []
     const expected: string[] = []
     for (const [number, id] of tasks.entries()) {
-      got.push(await window.digest(await queue.handle('thumbnail', id).result()))
+      const handle = queue.handle('thumbnail', id)
+      const result = await handle.result({ timeout: 40_000 }).catch(async (error: unknown) => {
+        const state = JSON.stringify([await handle.report(), await queue.stats()])
+        throw new Error(`Photo ${number}: ${String(error)} ${state}`)
+      })
+      got.push(await window.digest(result))
       expected.push(await window.digest(await window.thumbnail(window.photo(number))))
     }
     return { got, expected }
