@@ -5,7 +5,7 @@ import { acrossSessions } from '../../recipes/across-sessions.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
 import { untilGone } from '../../recipes/node-change.ts'
-import { deleteNode } from '../../recipes/nodes.ts'
+import { deleteNode, type NodeData } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
 import { readNode } from '../nodes.ts'
@@ -53,7 +53,12 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
 
   /** Resolves with the job that has this id, or with null. */
   static async find<Out>(context: QueueContext, paths: QueuePaths, id: string): Promise<StoredJob<Out> | null> {
-    const record = readRecord((await readNode(context.client, paths.record(id)))?.data ?? null)
+    return StoredJob.of(context, paths, id, await readNode(context.client, paths.record(id)))
+  }
+
+  /** Returns the job whose head is this node, or null if the node is missing or a plain task. */
+  static of<Out>(context: QueueContext, paths: QueuePaths, id: string, node: NodeData | null): StoredJob<Out> | null {
+    const record = readRecord(node?.data ?? null)
     const head = headOf(record)
     return record && head && new StoredJob(context, paths, { job: id, prefix: prefixOf(id, record) }, head.name)
   }

@@ -2,7 +2,6 @@ import type { Op } from '../../client/api.ts'
 import { type ItemRange, itemValue, JOB_OPEN, rangeOf } from '../jobs/job-records.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
-import { hasRevisionLabel } from '../records/capabilities.ts'
 import { isInstance } from '../records/failure.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import type { Handler, TaskContext } from '../task-types.ts'
@@ -95,10 +94,9 @@ export class Attempt {
    */
   withoutHandler(): Promise<Outcome | null> | Outcome | null {
     const [range, record] = [this.#range, this.#record]
-    // The dispatcher cannot tell when a job has ended, so the worker checks that for a task that
-    // depends on one. Every such task requires the revision label, so tasks without it need no
-    // check.
-    if (range === null) return record.after.length > 0 && hasRevisionLabel(record.requires) ? this.#checkJobs() : null
+    // The dispatcher cannot tell when a job has ended, so the worker checks that. Any dependency
+    // may be a job, because the record has only their ids.
+    if (range === null) return record.after.length > 0 ? this.#checkJobs() : null
     if (range.count === 1 || record.fails + record.crashes === 0) return null
     // An earlier attempt of this batch failed or crashed, and the faulty item is unknown. Complete
     // the batch with no results. The last argument, null, adds a separate task for each item.

@@ -151,7 +151,14 @@ export async function checkJobs(
   paths: QueuePaths,
   { after, onDepFail }: TaskRecord,
 ): Promise<TaskFailure | null> {
-  const jobs = await Promise.all(after.map((id) => StoredJob.find(queue, paths, id)))
+  const jobs: (StoredJob<unknown> | null)[] = []
+  await readNodes(
+    queue.client,
+    after.map((id) => paths.record(id)),
+    (at, node) => {
+      jobs[at] = StoredJob.of(queue, paths, after[at] as string, node)
+    },
+  )
   for (const job of jobs) {
     if (job === null) continue
     const waits = { name: JOB_OPEN, message: `waits for the job ${job.id} to end` }

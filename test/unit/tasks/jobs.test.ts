@@ -251,6 +251,27 @@ test('a task that depends on a job and other tasks gets their results, even with
   expect(await tabs.until(lenient.result())).toEqual(['TaskFailed'])
 })
 
+test.each([
+  ['its id', (id: string) => id],
+  ['an object with its id', (id: string) => ({ id })],
+])('a task waits for a job that `after` names by %s, and fails with it', async (_, named) => {
+  await tabs.dispatch()
+  let finished = 0
+  const slow = async (n: number): Promise<void> => {
+    if (n < 0) throw new Error('bad')
+    await sleep(100)
+    finished++
+  }
+  await tabs.until(here.queue.worker({ slow, count: () => finished }, { slots: 2 }))
+  const job = await tabs.until(here.queue.map('slow', numbers(100)))
+  const count = await tabs.until(here.queue.add('count', undefined, { after: [named(job.id)] }))
+  expect(await tabs.until(count.result())).toBe(100)
+
+  const broken = await tabs.until(here.queue.map('slow', [1, -1]))
+  const strict = await tabs.until(here.queue.add('count', undefined, { after: [named(broken.id)] }))
+  expect(await tabs.errorOf(strict.result())).toMatchObject({ failure: { name: 'DependencyFailed' } })
+})
+
 test('a batch yields results as they finish, and protects unread ones from deletion', async () => {
   await tabs.dispatch()
   await tabs.until(here.queue.configure({ keep: 0 }))
