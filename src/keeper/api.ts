@@ -319,7 +319,8 @@ export interface KeeperOpenOptions {
    * expected, for example after {@link Keeper.invitation}. Without such a server, a closing page
    * hands the vote to a page that stays open.
    *
-   * Pass the same value on all pages.
+   * Pass the same value on all pages. With three or more browsers, also pass `voters: 1`.
+   * Otherwise three browsers get a vote each, and the home device cannot write alone.
    *
    * @defaultValue false
    */
