@@ -3,7 +3,8 @@ import { microtask } from './microtask.ts'
 
 /**
  * The two ends of a pipe within one thread. Each frame arrives in a microtask of its own, in order,
- * and is not copied. Frames that arrive before `onframe` is set wait for it.
+ * and is not copied. Frames that arrive before `onframe` is set wait for it, and so does the close
+ * for `onclose`.
  */
 export function memoryPipe(): [FramePipe, FramePipe] {
   const one = new PipeEnd()
@@ -15,10 +16,12 @@ export function memoryPipe(): [FramePipe, FramePipe] {
 
 class PipeEnd implements FramePipe {
   other: PipeEnd | null = null
-  onclose: ((reason: string) => void) | null = null
+  #onclose: ((reason: string) => void) | null = null
   #onframe: ((frame: Uint8Array) => void) | null = null
   #inbox: Uint8Array[] = []
   #closed = false
+  /** The reason for the close, until a listener has been called with it. */
+  #unreported: string | null = null
 
   get onframe(): ((frame: Uint8Array) => void) | null {
     return this.#onframe
@@ -27,6 +30,15 @@ class PipeEnd implements FramePipe {
   set onframe(listener: ((frame: Uint8Array) => void) | null) {
     this.#onframe = listener
     if (this.#inbox.length > 0) microtask(() => this.#drain())
+  }
+
+  get onclose(): ((reason: string) => void) | null {
+    return this.#onclose
+  }
+
+  set onclose(listener: ((reason: string) => void) | null) {
+    this.#onclose = listener
+    if (this.#unreported !== null) microtask(() => this.#reportClose())
   }
 
   send(frame: Uint8Array<ArrayBuffer>): void {
@@ -52,8 +64,16 @@ class PipeEnd implements FramePipe {
     microtask(() => {
       if (this.#closed) return
       this.#closed = true
-      this.onclose?.(reason)
+      this.#unreported = reason
+      this.#reportClose()
     })
+  }
+
+  #reportClose(): void {
+    const reason = this.#unreported
+    if (reason === null || this.#onclose === null) return
+    this.#unreported = null
+    this.#onclose(reason)
   }
 
   #drain(): void {

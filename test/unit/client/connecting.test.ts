@@ -4,6 +4,7 @@ import type { SessionId } from '../../../src/base/ids.ts'
 import type { StateChange } from '../../../src/client/api.ts'
 import { Client } from '../../../src/client/client.ts'
 import type { FramePipe } from '../../../src/client/frame-pipe.ts'
+import { memoryPipe } from '../../../src/client/memory-pipe.ts'
 import { ManualClock, ScriptedServer, settled } from './scripted-server.ts'
 import { errorOf, stage } from './stage.ts'
 
@@ -23,6 +24,21 @@ describe('connecting', () => {
     expect(server.last.kinds()).toEqual(['exists'])
     await server.last.refuse(1, ERROR_CODES.NoNode)
     expect(await read).toBeNull()
+  })
+
+  test('retries soon if a replica in the same thread closes the pipe before the client listens', async () => {
+    const clock = new ManualClock()
+    let tries = 0
+    const connect = async (): Promise<FramePipe> => {
+      const [near, far] = memoryPipe()
+      tries++
+      far.close()
+      return near
+    }
+    Client.connect(connect, { clock, random: () => 0.5 })
+    await settled()
+    await clock.advance(500)
+    expect(tries).toBeGreaterThan(1)
   })
 
   test('retries with backoff, and never gives up', async () => {
