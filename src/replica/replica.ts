@@ -252,7 +252,8 @@ export class Replica implements RunningReplica {
         else this.#handle(item, now)
       }
       if (this.#held.length > 0 && !this.#isLate) {
-        this.#inbox = this.#held
+        // The held events are older than those that this turn has enqueued.
+        this.#inbox = [...this.#held, ...this.#inbox]
         this.#held = []
         this.#scheduleTurn()
       }

@@ -1,4 +1,5 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { Server } from '../../../src/sessions/server.ts'
 import { linkAll, Tab } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
 
@@ -58,4 +59,19 @@ test('a leader that slept serves no stale reads, even before it knows of its suc
   release()
   const { data } = await during(time, read)
   expect(new TextDecoder().decode(data ?? undefined)).toBe('new')
+})
+
+test('a leader that slept and was replaced reports each closed connection to its state machine', async () => {
+  const { time, leader, hold, release } = await withBusyLeader()
+  const client = leader.client()
+  await during(time, client.create('/value'))
+  const closed = vi.spyOn(Server.prototype, 'connectionClosed')
+  onTestFinished(() => closed.mockRestore())
+  await hold(5000)
+  // The leader holds this read back until it knows whether it still leads.
+  const read = client.getData('/value')
+  await time.advance(50)
+  release()
+  await during(time, read)
+  expect(closed.mock.calls).toContainEqual([1])
 })
