@@ -20,11 +20,15 @@ async function stateOf(page: Page): Promise<string> {
     const { replica, role, leader, voters, zxid, sessions } = await window.keeper.inspect()
     return { replica, role, leader, voters, zxid, sessions }
   })
-  const [pageState, replicaState] = await Promise.all([describe(ofPage), describe(ofReplica)])
-  return `page: ${pageState}\nreplica: ${replicaState}`
+  // The library reports stalled tasks and files as warnings, which do not fail a test.
+  const warnings = page
+    .consoleMessages()
+    .then((all) => all.filter((one) => one.type() === 'warning').map((one) => one.text()))
+  const states = await Promise.all([ofPage, ofReplica, warnings].map(describe))
+  return ['page', 'replica', 'warnings'].map((label, i) => `${label}: ${states[i]}`).join('\n')
 }
 
-/** If the test has failed, prints the session state, notices and replica of each open page. */
+/** If the test has failed, prints the state, notices, replica and warnings of each open page. */
 export async function reportFailure(contexts: readonly BrowserContext[], testInfo: TestInfo): Promise<void> {
   if (testInfo.status === testInfo.expectedStatus) return
   const states = await Promise.all(contexts.flatMap((context) => context.pages()).map(stateOf))
