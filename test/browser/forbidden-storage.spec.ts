@@ -2,13 +2,12 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { SignalServer } from '../../src/node/signal/server.ts'
-import { launchChromium } from './chromium.ts'
+import { findWholeChromium, launchChromium } from './chromium.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { open } from './in-page.ts'
 
-test('a page whose browser blocks cookies is told what is forbidden and what helps; as a client it works', async ({
+test('a page whose browser blocks cookies is told what is forbidden and what helps; as a client it works @whole-browser', async ({
   server,
-  chromiumHere,
   browsers,
 }) => {
   const signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
@@ -20,7 +19,7 @@ test('a page whose browser blocks cookies is told what is forbidden and what hel
   // The setting "Block all cookies".
   const preferences = { profile: { default_content_setting_values: { cookies: 2 } } }
   writeFileSync(join(profile, 'Default/Preferences'), JSON.stringify(preferences))
-  const context = await launchChromium(profile, chromiumHere, server.origin)
+  const context = await launchChromium(profile, await findWholeChromium(), server.origin)
   try {
     const page = await context.newPage()
     await page.goto('/test/browser/pages/blank.html')

@@ -1,14 +1,15 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
+import { findWholeChromium } from './chromium.ts'
 import { expect, test } from './fixtures.ts'
 import { Puppets } from './puppets.ts'
 
-test('a page of a public site whose signaling server has a private address is told which permission it lacks, and opens once it has that', async ({
+test('a page of a public site whose signaling server has a private address is told which permission it lacks, and opens once it has that @whole-browser', async ({
   server,
 }) => {
   const signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
   // Chromium treats the site as public, and the signaling server as what it is.
   const { host } = new URL(server.origin)
-  const puppets = new Puppets(server.origin, [`--ip-address-space-overrides=${host}=public`])
+  const puppets = new Puppets(server.origin, [`--ip-address-space-overrides=${host}=public`], findWholeChromium)
   try {
     await puppets.start()
     const { page } = await puppets.open()
