@@ -41,6 +41,10 @@ export function settingsOf(env: WorkerEnvironment): Settings {
 function read(env: WorkerEnvironment): Settings {
   if (typeof env.ENSEMBLES?.idFromName !== 'function')
     throw refuse('ENSEMBLES', 'must be a Durable Object binding of the class Ensemble')
+  // An empty variable counts as unset, except for these two: if a deployment failed to fill one in,
+  // the Worker would run unprotected.
+  for (const name of ['token', 'origin'].map(variableOf))
+    if (Reflect.get(env, name) === '') throw refuse(name, 'is empty: give it a value, or unset it to run without')
   const text = (option: string): string | null => String(Reflect.get(env, variableOf(option)) ?? '') || null
   const limits = Object.entries(DEFAULTS).map(([name, standard]) => {
     const value = Number(text(name) ?? standard)

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { APPEND } from '../../src/base/server-log-protocol.ts'
 import { routeOf } from '../../src/node/index.ts'
 import { blocksOf } from '../documents.ts'
@@ -37,6 +37,15 @@ test('the Worker refuses other origins, and tells pages why it refuses them', as
   for (const url of [urlOf('ann', 'wrong'), urlOf('eve')])
     expect(await refusal(url, route)).toMatchObject({ code: 1013, reason: expect.stringContaining('not authorized') })
   expect(await refusal(urlOf('ann'), null)).toMatchObject({ code: 1013, reason: expect.stringContaining('reload') })
+})
+
+test.each(['token', 'origin'])('the Worker serves nobody if its %s is set but empty', async (flag) => {
+  const unprotected = new WorkerdHost()
+  onTestFinished(() => unprotected.end())
+  await unprotected.start(`--${flag}`, '')
+  await expect(Client.to(unprotected.url, await routeOf('ann'))).rejects.toThrow('500')
+  const health = await fetch(`${unprotected.url.replace('ws', 'http')}health`)
+  expect(await health.text()).toContain(`TABKEEPER_${flag.toUpperCase()} is empty`)
 })
 
 test('an object limits connections, sizes, rates and bytes', async () => {
