@@ -1,5 +1,5 @@
-// Runs the stages of `npm test`, `npm run test:rest` and `npm run test:full`. The output of each
-// stage goes into out/<stage>.log, and is printed only if the stage fails.
+// Runs the stages of `npm test` and of the longer test commands. The output of each stage goes into
+// out/<stage>.log, and is printed only if the stage fails.
 import { spawn } from 'node:child_process'
 import { createWriteStream, mkdirSync, readFileSync, rmSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'

@@ -1,6 +1,6 @@
 // `npm run test:full`: `npm test`, and everything that takes longer or needs more of the machine
 // (ZooKeeper, Firefox, coturn, root).
-import { browserTests, npm, runStages } from './stages.mjs'
+import { browserTests, npm, runStages, sim, vitest } from './stages.mjs'
 
 // Property tests explore new cases here, as the nightly simulation does.
 process.env['FRESH_SEEDS'] = '1'
@@ -13,6 +13,8 @@ process.exitCode = await runStages('npm run test:full', [
   { name: 'a whole browser', command: ['npx', 'tsx', 'scripts/chromium.ts', '--whole'] },
   { name: 'npm test', command: ['npm', 'test'] },
   { name: 'the rest', command: npm('test:rest') },
+  vitest('command of the simulator', 'teeth.test.ts'),
+  sim('branches of the core', '--coverage'),
   browserTests('slow browser tests, and those that need a whole browser', '--grep', '@slow|@whole-browser'),
   { name: 'the package in every set-up', command: npm('test:package', '--', '--all') },
   { name: 'nemesis', command: npm('test:nemesis', '--', '--seeds', '1-10', '--seconds', '300') },
@@ -24,7 +26,7 @@ process.exitCode = await runStages('npm run test:full', [
     name: 'simulation of a change of the secret',
     command: npm('sim', '--', '--profile', 'secret', '--seeds', '1-2000', '--jobs', '2'),
   },
-  { name: 'zookeeper', command: npm('test:zookeeper') },
+  { name: 'integration', command: npm('test:integration') },
   { name: 'devices', command: npm('test:devices', '--', '--long') },
   {
     name: 'simulation with tasks',

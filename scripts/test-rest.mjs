@@ -1,6 +1,5 @@
 // `npm run test:rest`: the other tests that every commit to the main branch must pass. All seeds
-// are fixed. `.ci/run` calls `npm test` and this, and then tests with servers, with Apache
-// ZooKeeper, with a whole browser and with other browsers.
+// are fixed. `.ci/run` calls `npm test`, this, and `npm run test:integration`.
 import { browserTests, npm, runStages, sim, vitest } from './stages.mjs'
 
 /** Mutants that the simulator kills within seconds. `npm run sim -- --mutations` plays all. */
@@ -17,19 +16,10 @@ const half = (name, shard) =>
 process.exitCode = await runStages(
   'npm run test:rest',
   [
-    vitest('slow unit tests', '--project', 'slow'),
-    sim('small world', '--exhaustive'),
-    sim('mutants', '--mutations', '--mutation', QUICK_MUTANTS),
-    sim(
-      'mutants of the small world',
-      '--mutations',
-      '--exhaustive',
-      '--mutation',
-      'followers-may-be-ahead,history-committed-early',
-    ),
+    // The test of the simulator's own command takes minutes, so `npm run test:full` runs it.
+    vitest('slow unit tests', '--project', 'slow', '--exclude', '**/teeth.test.ts'),
     sim('more simulation', '--seeds', '7-50'),
     sim('more simulation with clients', '--profile', 'tree', '--seeds', '1-35'),
-    sim('more simulation with tasks', '--profile', 'tasks', '--seeds', '3-30'),
     sim('simulation of a pool', '--profile', 'pool', '--seeds', '1-35'),
     sim('simulation of jobs', '--profile', 'jobs', '--seeds', '1-6'),
     sim('simulation of a change of the secret', '--profile', 'secret', '--seeds', '1-20'),
@@ -39,7 +29,16 @@ process.exitCode = await runStages(
   ],
   [
     half('browser, second half', 2),
-    sim('branches of the core', '--coverage'),
+    sim('small world', '--exhaustive'),
+    sim('mutants', '--mutations', '--mutation', QUICK_MUTANTS),
+    sim(
+      'mutants of the small world',
+      '--mutations',
+      '--exhaustive',
+      '--mutation',
+      'followers-may-be-ahead,history-committed-early',
+    ),
+    sim('more simulation with tasks', '--profile', 'tasks', '--seeds', '3-30'),
     { name: 'package', command: npm('test:package') },
     {
       name: 'commands of the guides, and the testing guide',

@@ -50,7 +50,7 @@ const isTold = (page: Page) =>
     .poll(() => page.evaluate(() => [window.keeper.state, ...window.notices].join()))
     .toMatch(/^closed.*SecretChanged: .*new secret or a new link/)
 
-// The stores that need other programs are tested by `.ci/run`, once those are installed.
+// The stores that need other programs are tested by `npm run test:integration`.
 for (const store of ['leveldb', 'postgres', 'cloudflare'] as const)
   test(`a tab of the previous release is removed on ${store}, and no acknowledged write is lost`, {
     tag: store === 'leveldb' ? [] : ['@slow', '@stores'],
