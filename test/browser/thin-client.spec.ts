@@ -147,7 +147,10 @@ const LEFT: Readonly<Record<string, (page: Page) => Promise<unknown>>> = {
 }
 
 for (const [how, leave] of Object.entries(LEFT)) {
-  test(`the session of a page without a replica ends immediately when the page is ${how}`, async ({ tabs }) => {
+  test(`the session of a page without a replica ends immediately when the page is ${how}`, {
+    // The browser ends a closed page's process quickly, so on busy cores its goodbye may not leave.
+    tag: how === 'closed' ? '@alone' : [],
+  }, async ({ tabs }) => {
     const data = mkdtempSync(join(tmpdir(), 'tabkeeper-left-'))
     const gateway = await Gateway.start({ listen: HERE, data })
     const proxy = await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address] })
@@ -174,7 +177,7 @@ for (const [how, leave] of Object.entries(LEFT)) {
   })
 }
 
-test('a page without a replica that is closed gives back the task that it runs', async ({ tabs }) => {
+test('a page without a replica that is closed gives back the task that it runs @alone', async ({ tabs }) => {
   const [member, guest] = (await tabs(2)) as [Page, Page]
   await open(member, 'returned')
   await open(guest, 'returned', { role: 'client' })
