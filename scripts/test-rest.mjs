@@ -20,6 +20,7 @@ process.exitCode = await runStages(
     vitest('slow unit tests', '--project', 'slow', '--exclude', '**/teeth.test.ts'),
     sim('more simulation', '--seeds', '7-50'),
     sim('more simulation with clients', '--profile', 'tree', '--seeds', '1-35'),
+    sim('more simulation with tasks', '--profile', 'tasks', '--seeds', '3-30'),
     sim('simulation of a pool', '--profile', 'pool', '--seeds', '1-35'),
     sim('simulation of jobs', '--profile', 'jobs', '--seeds', '1-6'),
     sim('simulation of a change of the secret', '--profile', 'secret', '--seeds', '1-20'),
@@ -38,7 +39,6 @@ process.exitCode = await runStages(
       '--mutation',
       'followers-may-be-ahead,history-committed-early',
     ),
-    sim('more simulation with tasks', '--profile', 'tasks', '--seeds', '3-30'),
     { name: 'package', command: npm('test:package') },
     {
       name: 'commands of the guides, and the testing guide',
