@@ -6,6 +6,7 @@ import { WebSocketProxy } from '../../src/node/proxy/proxy.ts'
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, open, settled, whenGone } from './in-page.ts'
+import { canStarve, starveWebRtc } from './starve-webrtc.ts'
 
 const HOST = '127.0.0.1'
 const HERE = { host: HOST, port: 0 }
@@ -148,7 +149,7 @@ const LEFT: Readonly<Record<string, (page: Page) => Promise<unknown>>> = {
 
 for (const [how, leave] of Object.entries(LEFT)) {
   test(`the session of a page without a replica ends immediately when the page is ${how}`, {
-    // The browser ends a closed page's process quickly, so on busy cores its goodbye may not leave.
+    // Chromium kills a closed page after 500 ms, so on busy cores its `pagehide` may never run.
     tag: how === 'closed' ? '@alone' : [],
   }, async ({ tabs }) => {
     const data = mkdtempSync(join(tmpdir(), 'tabkeeper-left-'))
@@ -176,6 +177,23 @@ for (const [how, leave] of Object.entries(LEFT)) {
     rmSync(data, { recursive: true, force: true })
   })
 }
+
+test('a closed page without a replica ends its session even if its WebRTC thread is late @alone', async ({
+  browser,
+  tabs,
+}) => {
+  // biome-ignore lint/suspicious/noSkippedTests: The test is skipped only where it cannot run.
+  test.skip(!canStarve(), 'This needs Linux, and the right to use real-time priority.')
+  const [member, client] = (await tabs(2)) as [Page, Page]
+  await open(member, 'late')
+  await open(client, 'late', { role: 'client' })
+  await client.evaluate(() => window.keeper.create('/here', null, { mode: 'ephemeral' }).then(() => undefined))
+  const gone = await whenGone(member, '/here')
+  await starveWebRtc(browser, 150)
+  const began = Date.now()
+  await client.close()
+  expect((await gone()) - began).toBeLessThan(3000)
+})
 
 test('a page without a replica that is closed gives back the task that it runs @alone', async ({ tabs }) => {
   const [member, guest] = (await tabs(2)) as [Page, Page]

@@ -24,6 +24,8 @@ export class ThinClient extends ClientBackend {
   readonly #connector: ThinClientConnector
   /** The newest connection's port for channel messages and RPC, until `connectRelay` takes it. */
   #talk: MessagePort | null = null
+  /** The data channel behind that port. */
+  #talkChannel: RTCDataChannel | null = null
   /** The `connectRelay` calls that wait for the next connection. */
   readonly #waiting: (() => void)[] = []
 
@@ -52,6 +54,7 @@ export class ThinClient extends ClientBackend {
       // for channel messages and RPC, which `relayed` wraps in a MessagePort.
       files: (channel) => files.connected(channel),
       talk: (channel) => {
+        this.#talkChannel = channel
         this.#talk = relayed(channel)
         for (const give of this.#waiting.splice(0)) give()
       },
@@ -80,6 +83,16 @@ export class ThinClient extends ClientBackend {
       if (persisted) this.#connector.hangUp()
     }
     addEventListener('pagehide', left, { signal: this.over.signal })
+  }
+
+  override whenPageCloses(end: () => void): void {
+    super.whenPageCloses(() => {
+      end()
+      // Chromium sends on another thread, and may kill the process before that thread has run.
+      // Closing a data channel blocks until the thread has sent what was queued. The channel of the
+      // session stays open, so that the member handles the last requests like any others.
+      this.#talkChannel?.close()
+    })
   }
 
   override async close(): Promise<void> {
