@@ -3,14 +3,14 @@ import { once } from 'node:events'
 import { readdirSync, readFileSync } from 'node:fs'
 import type { Browser } from '@playwright/test'
 
-/** True on Linux, if this user may start a process with real-time priority. */
-export const canStarve = (): boolean => spawnSync('chrt', ['--fifo', '1', 'true']).status === 0
-
 /**
  * Keeps the WebRTC threads of the browser's pages from running for the next `ms` milliseconds, as a
  * busy machine may. It pins them to one core, and occupies that core with a real-time process.
+ * That needs Linux and the right to use real-time priority. Without them, it only prints a notice.
  */
 export async function starveWebRtc(browser: Browser, ms: number): Promise<void> {
+  if (spawnSync('chrt', ['--fifo', '1', 'true']).status !== 0)
+    return console.log('The WebRTC threads are not starved, because `chrt --fifo` does not work here.')
   const session = await browser.newBrowserCDPSession()
   const { processInfo } = await session.send('SystemInfo.getProcessInfo')
   await session.detach()

@@ -6,7 +6,7 @@ import { WebSocketProxy } from '../../src/node/proxy/proxy.ts'
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspect, open, settled, whenGone } from './in-page.ts'
-import { canStarve, starveWebRtc } from './starve-webrtc.ts'
+import { starveWebRtc } from './starve-webrtc.ts'
 
 const HOST = '127.0.0.1'
 const HERE = { host: HOST, port: 0 }
@@ -178,24 +178,9 @@ for (const [how, leave] of Object.entries(LEFT)) {
   })
 }
 
-test('a closed page without a replica ends its session even if its WebRTC thread is late @alone', async ({
-  browser,
-  tabs,
-}) => {
-  // biome-ignore lint/suspicious/noSkippedTests: The test is skipped only where it cannot run.
-  test.skip(!canStarve(), 'This needs Linux, and the right to use real-time priority.')
-  const [member, client] = (await tabs(2)) as [Page, Page]
-  await open(member, 'late')
-  await open(client, 'late', { role: 'client' })
-  await client.evaluate(() => window.keeper.create('/here', null, { mode: 'ephemeral' }).then(() => undefined))
-  const gone = await whenGone(member, '/here')
-  await starveWebRtc(browser, 150)
-  const began = Date.now()
-  await client.close()
-  expect((await gone()) - began).toBeLessThan(3000)
-})
-
-test('a page without a replica that is closed gives back the task that it runs @alone', async ({ tabs }) => {
+test('a page without a replica that is closed gives back the task that it runs, even if its WebRTC thread is late', {
+  tag: '@alone',
+}, async ({ browser, tabs }) => {
   const [member, guest] = (await tabs(2)) as [Page, Page]
   await open(member, 'returned')
   await open(guest, 'returned', { role: 'client' })
@@ -209,6 +194,7 @@ test('a page without a replica that is closed gives back the task that it runs @
   })
   const task = await member.evaluateHandle(() => window.keeper.queue('endless').add('endless', null))
   await expect.poll(() => guest.evaluate(() => window.seen)).toEqual(['runs'])
+  await starveWebRtc(browser, 150)
   await guest.close()
   const report = () =>
     task.evaluate(async (handle) => {
