@@ -23,22 +23,25 @@ const nemesis = (store, seconds, ...options) => ({
 
 const wholeBrowser = browserTests('whole browser', '--grep', '@whole-browser', '--grep-invert', '@slow')
 
-// The first stage of each list mostly waits, so the other browsers have enough of the cores.
+/** The quicker parts of `npm run test:zookeeper`. `npm run test:full` runs the others too. */
+const QUICK_PARTS = ['zkcli', 'java', 'kazoo', 'beside-a-tab', 'suite', 'recipes', 'tasks']
+
 process.exitCode = await runStages(
   'npm run test:integration',
+  // Both stages build the package, and two builds in one checkout must not run concurrently.
   [
     { name: 'other browsers', command: npm('test:engines') },
-    { name: 'signaling server on each store', command: npm('test:servers') },
-    browserTests('change of the secret on each store', 'change-secret', '--grep', '@stores'),
-  ],
-  [
     ...ifInstalled(npm('test:zookeeper', '--', '--lacks'), {
       name: 'Apache ZooKeeper',
-      command: npm('test:zookeeper'),
+      command: npm('test:zookeeper', '--', ...QUICK_PARTS),
     }),
+  ],
+  [
     nemesis('leveldb', '30'),
     nemesis('postgres', '25', '--only', 'kill one process,crash the database,kill the browser'),
     nemesis('cloudflare', '15', '--only', 'kill the server,kill the browser'),
+    { name: 'signaling server on each store', command: npm('test:servers') },
+    browserTests('change of the secret on each store', 'change-secret', '--grep', '@stores'),
     ...ifInstalled(['npx', 'tsx', 'scripts/chromium.ts', '--whole'], {
       ...wholeBrowser,
       env: { ...wholeBrowser.env, ...ANY_CHROMIUM },
