@@ -27,7 +27,7 @@ process.exitCode = await runStages('npm run test:full', [
     command: npm('sim', '--', '--profile', 'secret', '--seeds', '1-2000', '--jobs', '2'),
   },
   { name: 'integration', command: npm('test:integration') },
-  { name: 'slow parts of ZooKeeper', command: npm('test:zookeeper', '--', 'vectors', 'random', 'kill') },
+  { name: 'slow parts of ZooKeeper', command: npm('test:zookeeper', '--', 'tasks', 'vectors', 'random', 'kill') },
   { name: 'devices', command: npm('test:devices', '--', '--long') },
   {
     name: 'simulation with tasks',

@@ -24,7 +24,7 @@ const nemesis = (store, seconds, ...options) => ({
 const wholeBrowser = browserTests('whole browser', '--grep', '@whole-browser', '--grep-invert', '@slow')
 
 /** The quicker parts of `npm run test:zookeeper`. `npm run test:full` runs the others too. */
-const QUICK_PARTS = ['zkcli', 'java', 'kazoo', 'beside-a-tab', 'suite', 'recipes', 'tasks']
+const QUICK_PARTS = ['zkcli', 'java', 'kazoo', 'beside-a-tab', 'suite', 'recipes']
 
 process.exitCode = await runStages(
   'npm run test:integration',

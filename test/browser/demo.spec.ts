@@ -44,7 +44,7 @@ test('opening the page is enough: a picture appears, others join, and all of it 
   await expect(page.getByRole('list', { name: 'Members' })).toContainText(new RegExp(`${leader}.*leads`))
 })
 
-test('the leader is killed: the page shows which tab took over and when, and that no tile was lost', async ({
+test('the leader is killed: the page shows which tab took over and when, and that no tile was lost @slow', async ({
   openPage,
 }) => {
   test.setTimeout(180_000)
@@ -66,7 +66,7 @@ test('the leader is killed: the page shows which tab took over and when, and tha
   expect((await stateOf(page)).complete).toBe(true)
 })
 
-test("a visitor's own picture is painted by the tabs", async ({ openPage }) => {
+test("a visitor's own picture is painted by the tabs @slow", async ({ openPage }) => {
   test.setTimeout(90_000)
   const page = await openDemo(openPage, '/?samples=1&frames=1')
   await complete(page)

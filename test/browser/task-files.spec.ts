@@ -154,7 +154,7 @@ async function meeting() {
 const withoutSockets = (complaints: string[]): void =>
   void complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 
-test('photos go from one browser to another, whose Web Workers make the thumbnails when the first one is gone', async ({
+test('photos go from one browser to another, whose Web Workers make the thumbnails when the first one is gone @slow', async ({
   browsers,
   complaints,
 }) => {
