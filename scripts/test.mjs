@@ -1,4 +1,4 @@
-// `npm test`: the quick tests of every module, within three minutes on two cores. All seeds are
+// `npm test`: the quick tests of every module, in about four minutes on two cores. All seeds are
 // fixed. The other tests that guard the main branch are in `npm run test:rest`; `.ci/run` calls
 // both.
 import { browserTests, npm, runStages, sim, vitest } from './stages.mjs'
