@@ -249,8 +249,12 @@ test('quick back and forward: the keeper reopens with the same replica and sessi
   expect(again.incarnation).toBeGreaterThan(incarnation)
 })
 
-test('a channel message of `pagehide` does not arrive when the page comes back @whole-browser', async () => {
-  const [stays, goes] = (await voters(puppets, 'last words', 3, 20_000)) as [Puppet, Puppet]
+/**
+ * One of three tabs posts a message in `pagehide`, leaves and comes back. Resolves with what
+ * another tab hears, or with null if the browser has loaded the page again instead of restoring it.
+ */
+async function postLeaveAndReturn(ensemble: string) {
+  const [stays, goes] = (await voters(puppets, ensemble, 3, 20_000)) as [Puppet, Puppet]
   const heard = await stays.page.evaluateHandle(() => {
     const events: unknown[] = []
     const room = window.keeper.channel('room')
@@ -267,7 +271,17 @@ test('a channel message of `pagehide` does not arrive when the page comes back @
   await noteReturns(goes)
   await goes.page.goto(`${puppets.origin}/test/browser/pages/platform.html`)
   await goBack(goes)
-  expect(await goes.page.evaluate(() => window.restored)).toBe(true)
+  return (await goes.page.evaluate(() => window.restored)) === true ? heard : null
+}
+
+test('a channel message of `pagehide` does not arrive when the page comes back @whole-browser', async () => {
+  // Chromium may evict a cached page at any time, for example when another tab requests its Web
+  // Locks. Only a restored page can show the bug, so the setup is repeated until there is one.
+  let restored = await postLeaveAndReturn('last words')
+  for (let again = 1; restored === null && again <= 3; again++)
+    restored = await postLeaveAndReturn(`last words ${again}`)
+  if (restored === null) throw new Error('The browser never restored the page from its back/forward cache.')
+  const heard = restored
   const sinceReturn = async (): Promise<unknown[]> =>
     (await heard.jsonValue()).slice(2).filter((one, at) => at > 0 || one !== 'bye')
   await expect.poll(sinceReturn, { timeout: 20_000 }).toEqual(['join', 'hello'])
