@@ -1,9 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { defineConfig } from 'vitest/config'
 import { workerTexts } from './scripts/worker-texts.ts'
-import { SLOW_TESTS } from './test/slow-tests.ts'
 
-const ALL = ['test/{unit,scenarios,conformance,simulation}/**/*.test.ts']
+const named = (suffix: string): string => `test/{unit,scenarios,conformance,simulation}/**/*${suffix}.test.ts`
 
 /** Tests of the modules that depend on no global state. */
 const PURE =
@@ -17,17 +16,22 @@ const SHARING = readdirSync(new URL('test', import.meta.url), { recursive: true,
   .filter((name) => name.endsWith('.test.ts') && PURE.test(name))
   .map((name) => `test/${name}`)
   .filter(
-    (path) => !SLOW_TESTS.includes(path) && !USES_GLOBALS.test(readFileSync(new URL(path, import.meta.url), 'utf8')),
+    (path) =>
+      !/\.(slow|nightly)\./.test(path) && !USES_GLOBALS.test(readFileSync(new URL(path, import.meta.url), 'utf8')),
   )
 
 export default defineConfig({
   plugins: [workerTexts()],
   test: {
-    // `npm test` runs the quick files, and `npm run test:rest` the slow ones.
+    // A file that takes more than about a second is `.slow`, and one that takes minutes `.nightly`.
     projects: [
       { extends: true, test: { name: 'quick', include: SHARING, isolate: false } },
-      { extends: true, test: { name: 'quick-isolated', include: ALL, exclude: [...SHARING, ...SLOW_TESTS] } },
-      { extends: true, test: { name: 'slow', include: [...SLOW_TESTS] } },
+      {
+        extends: true,
+        test: { name: 'quick-isolated', include: [named('')], exclude: [...SHARING, named('.{slow,nightly}')] },
+      },
+      { extends: true, test: { name: 'slow', include: [named('.slow')] } },
+      { extends: true, test: { name: 'nightly', include: [named('.nightly')] } },
     ],
     environment: 'node',
     // Only a test that hangs takes that long, also on a busy machine.

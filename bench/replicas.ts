@@ -1,6 +1,6 @@
 import { Client } from '../src/client/client.ts'
 import { nodeClock } from '../src/node/gateway/node-platform.ts'
-import { openThreeReplicas } from '../test/three-replicas.ts'
+import { openThreeReplicas } from '../test/fixtures/three-replicas.ts'
 import type { Contender } from './contest.ts'
 import { measure, prepare } from './workload.ts'
 

@@ -4,7 +4,7 @@ import { nodeClock } from '../src/node/gateway/node-platform.ts'
 import { LeadersDispatcher } from '../src/tasks/dispatcher/leaders-dispatcher.ts'
 import { TaskQueue } from '../src/tasks/queue/task-queue.ts'
 import type { QueueContext } from '../src/tasks/queue-context.ts'
-import { openThreeReplicas } from '../test/three-replicas.ts'
+import { openThreeReplicas } from '../test/fixtures/three-replicas.ts'
 import { type NoopTasks, noopItems } from './task-load.ts'
 
 const SLOTS = 32

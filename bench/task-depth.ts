@@ -4,7 +4,7 @@ import { Dispatcher } from '../src/tasks/dispatcher/dispatcher.ts'
 import { watchQueues } from '../src/tasks/dispatcher/watch-queues.ts'
 import { TaskQueue } from '../src/tasks/queue/task-queue.ts'
 import type { QueueContext } from '../src/tasks/queue-context.ts'
-import { Standalone } from '../test/standalone.ts'
+import { Standalone } from '../test/fixtures/standalone.ts'
 import { cpuMs } from './task-cpu.ts'
 import { type NoopTasks, noopItems } from './task-load.ts'
 

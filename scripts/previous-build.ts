@@ -1,5 +1,5 @@
-// Builds the fixtures of a release into test/releases/<commit>:
-// `npx tsx scripts/previous-build.ts <commit>`. test/releases/releases.ts describes the files.
+// Builds the fixtures of a release: `npx tsx scripts/previous-build.ts <commit or number>`.
+// test/fixtures/releases/releases.ts describes the files.
 import { execFileSync } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,8 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { rolldown } from 'rolldown'
 import { build } from 'vite'
-import { PREVIOUS_RELEASE } from '../test/releases/releases.ts'
+import commits from '../test/fixtures/releases/commits.json' with { type: 'json' }
+import { COMPATIBLE_RELEASES, RELEASES } from '../test/fixtures/releases/releases.ts'
 import { withBuildId } from './stamp-build.ts'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '..')
@@ -40,13 +41,18 @@ async function buildPage(source: string, outDir: string): Promise<void> {
   })
 }
 
-/** Bundles a module for Node into one file. Packages with native code remain imports. */
-async function buildForNode(source: string, entry: string, file: string): Promise<void> {
+/** Bundles a module into one file. Packages with native code remain imports. */
+async function buildModule(
+  source: string,
+  entry: string,
+  file: string,
+  platform: 'node' | 'browser' = 'node',
+): Promise<void> {
   const bundle = await rolldown({
     cwd: source,
     input: entry,
-    platform: 'node',
-    external: ['ws', 'classic-level', 'node-datachannel'],
+    platform,
+    external: ['ws', 'classic-level', 'node-datachannel', 'pg'],
     transform: { target: 'node20' },
   })
   await bundle.write({ file, format: 'es', minify: true, codeSplitting: false })
@@ -63,10 +69,11 @@ function examplesOf(commit: string): string {
   return `${sections.join('\n\n')}\n`
 }
 
-const [commit = ''] = process.argv.slice(2)
-// The commit names a folder that is emptied, so it must not contain a path.
-if (!/^[0-9a-f]{7,40}$/.test(commit)) throw new Error('Usage: tsx scripts/previous-build.ts <hash of a commit>')
-const into = join(top, 'test/releases', commit)
+const [named = ''] = process.argv.slice(2)
+const release = RELEASES.find((one) => one === named || named.startsWith(commits[one]))
+if (release === undefined) throw new Error('Name a release or a commit of test/fixtures/releases/commits.json.')
+const commit = commits[release]
+const into = join(top, 'test/fixtures/releases', release)
 const source = mkdtempSync(join(tmpdir(), 'tabkeeper-release-'))
 try {
   const sources = git('archive', commit, 'package.json', 'src', 'workers', 'scripts', 'tsconfig.base.json')
@@ -76,9 +83,11 @@ try {
   writeFileSync(name, withBuildId(readFileSync(name, 'utf8'), commit))
   rmSync(into, { recursive: true, force: true })
   await buildPage(source, join(into, 'page'))
-  await buildForNode(source, 'src/node/cli.ts', join(into, 'cli.js'))
+  await buildModule(source, 'src/node/cli.ts', join(into, 'cli.js'))
+  const worker = 'src/cloudflare/index.ts'
+  if (existsSync(join(source, worker))) await buildModule(source, worker, join(into, 'cloudflare.js'), 'browser')
   writeFileSync(join(into, 'examples.md'), examplesOf(commit))
-  if (commit === PREVIOUS_RELEASE) {
+  if (COMPATIBLE_RELEASES.includes(release)) {
     const parts = [
       'client/client',
       'files/host',
@@ -89,7 +98,7 @@ try {
       'tasks/worker/unfit-error',
     ]
     writeFileSync(join(source, 'tasks.ts'), parts.map((part) => `export * from './src/${part}.ts'\n`).join(''))
-    await buildForNode(source, 'tasks.ts', join(into, 'tasks.js'))
+    await buildModule(source, 'tasks.ts', join(into, 'tasks.js'))
   }
 } finally {
   rmSync(source, { recursive: true, force: true })

@@ -34,7 +34,7 @@ writeFileSync(build, readFileSync(build, 'utf8').replace(/(?<=RELEASE = 'tabkeep
 run('git', ['commit', '--all', '--allow-empty', '--message', `Release ${version}`])
 const commit = run('git', ['rev-parse', '--short=8', 'HEAD'])
 
-console.log(`Making the fixtures in test/releases/${commit}.`)
+console.log(`Making the fixtures in test/fixtures/releases/${commit}.`)
 run('npx', ['tsx', 'scripts/previous-build.ts', commit])
 
 console.log('Building and packing.')

@@ -13,7 +13,7 @@ process.exitCode = await runStages('npm run test:full', [
   { name: 'a whole browser', command: ['npx', 'tsx', 'scripts/chromium.ts', '--whole'] },
   { name: 'npm test', command: ['npm', 'test'] },
   { name: 'the rest', command: npm('test:rest') },
-  vitest('command of the simulator', 'teeth.test.ts'),
+  vitest('command of the simulator', 'teeth.nightly.test.ts'),
   sim('branches of the core', '--coverage'),
   browserTests('slow browser tests, and those that need a whole browser', '--grep', '@slow|@whole-browser'),
   { name: 'the package in every set-up', command: npm('test:package', '--', '--all') },

@@ -16,7 +16,7 @@ process.exitCode = await runStages(
   'npm run test:rest',
   [
     // The test of the simulator's own command takes minutes, so `npm run test:full` runs it.
-    vitest('slow unit tests', '--project', 'slow', '--exclude', '**/teeth.test.ts'),
+    vitest('slow unit tests', '--project', 'slow'),
     sim('more simulation', '--seeds', '7-50'),
     sim('more simulation with clients', '--profile', 'tree', '--seeds', '1-20'),
     sim('more simulation with tasks', '--profile', 'tasks', '--seeds', '3-15'),

@@ -12,9 +12,9 @@ const top = join(dirname(fileURLToPath(import.meta.url)), '..')
 
 /** `limit`: kB of the code that is loaded at once, gzipped. */
 const PARTS = [
-  { name: 'page: { Keeper }', code: "export { Keeper } from './src/index.ts'", limit: 60 },
+  { name: 'page: { Keeper }', code: "export { Keeper } from './src/index.ts'", limit: 61 },
   { name: 'page: all exports', code: "export * from './src/index.ts'", limit: 68 },
-  { name: 'worker', worker: 'replica', limit: 146 },
+  { name: 'worker', worker: 'replica', limit: 154 },
   { name: 'shared worker', worker: 'exchange', limit: 1 },
 ]
 

@@ -1,4 +1,4 @@
-import type { Tab } from '../../test/devices/device.ts'
+import type { Tab } from '../../test/integration/devices/device.ts'
 import { withBrowserPool } from './browser-pool.ts'
 import type { Job, JobResult } from './virtual-job.ts'
 

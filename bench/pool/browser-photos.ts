@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Tab } from '../../test/devices/device.ts'
-import type { Network } from '../../test/devices/network.ts'
+import type { Tab } from '../../test/integration/devices/device.ts'
+import type { Network } from '../../test/integration/devices/network.ts'
 import { percentile } from '../report.ts'
 import { idealOf, PHOTO_BYTES, PHOTO_MS, type PhotoJob, type PhotoResult, RESULT_BYTES } from './photo-job.ts'
 

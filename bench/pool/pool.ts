@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import { loadavg } from 'node:os'
-import { missing } from '../../test/devices/requirements.ts'
+import { missing } from '../../test/integration/devices/requirements.ts'
 import { machine } from '../report.ts'
 import { runBrowserJobs } from './browser-job.ts'
 import { type Job, type JobResult, runVirtualJob } from './virtual-job.ts'

@@ -1,7 +1,7 @@
 import type { AddressInfo } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { build, type InlineConfig, type Plugin, preview } from 'vite'
-import { blocksOf } from '../documents.ts'
+import { blocksOf } from '../fixtures/documents.ts'
 import { test as base, expect as hasty } from './fixtures.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))

@@ -1,7 +1,7 @@
 import type { KeeperOpenOptions } from '../../src/index.ts'
 import { Gateway } from '../../src/node/index.ts'
-import { PREVIOUS_RELEASE } from '../releases/releases.ts'
-import { HOSTS, type ServerHost } from '../servers/hosts.ts'
+import { LATEST_RELEASE } from '../fixtures/releases/releases.ts'
+import { HOSTS, type ServerHost } from '../integration/servers/hosts.ts'
 import { expect, type Page } from './fixtures.ts'
 import { loadRelease, open } from './in-page.ts'
 import { test as base, HERE } from './servers.ts'
@@ -70,7 +70,7 @@ for (const store of ['leveldb', 'postgres', 'cloudflare'] as const)
       page.on('websocket', (socket) =>
         socket.on('framereceived', ({ payload }) => typeof payload === 'string' || blocks.push(payload.length)),
       )
-    await open(await loadRelease(thief, PREVIOUS_RELEASE), 'notes', {
+    await open(await loadRelease(thief, LATEST_RELEASE), 'notes', {
       signaling: [`${server.url}?route=${route}`],
       secret: OLD,
     })

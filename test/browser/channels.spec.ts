@@ -1,5 +1,5 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
-import { PREVIOUS_RELEASE } from '../releases/releases.ts'
+import { LATEST_RELEASE } from '../fixtures/releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { loadRelease, open, settled } from './in-page.ts'
 
@@ -112,7 +112,7 @@ test('pages of the previous release and of this one hear each other, in order, i
   const server = await SignalServer.start({ listen: { host: HOST, port: 0 }, founding: { youth: 0 } })
   const signaling = [`ws://${HOST}:${server.address.port}/`]
   const [a, b, c, thin] = (await browsers(4)) as [Page, Page, Page, Page]
-  for (const page of [a, b]) await loadRelease(page, PREVIOUS_RELEASE)
+  for (const page of [a, b]) await loadRelease(page, LATEST_RELEASE)
   for (const page of [a, b, c]) await open(page, 'mixed', { signaling, secret })
   await settled([a, b, c])
   await open(thin, 'mixed', { signaling, secret, role: 'client' })

@@ -1,5 +1,5 @@
 import { transformWithOxc } from 'vite'
-import { docstringExamples } from '../documents.ts'
+import { docstringExamples } from '../fixtures/documents.ts'
 import { run } from './examples.ts'
 import { expect, test } from './fixtures.ts'
 

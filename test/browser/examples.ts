@@ -1,4 +1,4 @@
-import { blocksOf, codeBlocks } from '../documents.ts'
+import { blocksOf, codeBlocks } from '../fixtures/documents.ts'
 import { expect, type Page, test } from './fixtures.ts'
 
 declare global {

@@ -1,5 +1,5 @@
 import type { Guest } from '../../src/index.ts'
-import { blocksOf } from '../documents.ts'
+import { blocksOf } from '../fixtures/documents.ts'
 import { run } from './examples.ts'
 import { expect, type Page } from './fixtures.ts'
 import { open } from './in-page.ts'

@@ -1,5 +1,5 @@
 import type { Keeper, KeeperOpenOptions } from '../../src/index.ts'
-import { pageOf, type Release } from '../releases/releases.ts'
+import { pageOf, type Release } from '../fixtures/releases/releases.ts'
 import { expect, type Page } from './fixtures.ts'
 
 declare global {

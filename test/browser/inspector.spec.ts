@@ -1,5 +1,5 @@
 import type { BrowserContext } from '@playwright/test'
-import { blocksOf } from '../documents.ts'
+import { blocksOf } from '../fixtures/documents.ts'
 import { expect, type Page, test } from './fixtures.ts'
 
 declare global {

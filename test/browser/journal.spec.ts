@@ -1,11 +1,11 @@
 import { databaseName } from '../../src/storage/names.ts'
-import { PREVIOUS_RELEASE, pageOf } from '../releases/releases.ts'
+import { LATEST_RELEASE, pageOf } from '../fixtures/releases/releases.ts'
 import { expect, type Page, type Profile, test } from './fixtures.ts'
 import { childrenOf, inspectAll, open, settled } from './in-page.ts'
 
 /** A journal without records has at most so many bytes. */
 const EMPTY_BYTES = 2
-const FIRST_RELEASE = pageOf('6f141cc')
+const FIRST_RELEASE = pageOf('0.1')
 
 /** Three tabs that vote, whose logs have journals. */
 async function journaled(profile: Profile, ensemble: string): Promise<readonly Page[]> {
@@ -69,7 +69,7 @@ test('the whole browser ends while acknowledged writes are in journals only: one
 
 for (const [build, path] of [
   ['this build', '/test/browser/pages/blank.html'],
-  ['the previous release', pageOf(PREVIOUS_RELEASE)],
+  ['the previous release', pageOf(LATEST_RELEASE)],
 ] as const) {
   test(`the whole browser ends while journals overwrite moved records: one tab of ${build} has the last write`, async ({
     profile,

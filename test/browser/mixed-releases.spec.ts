@@ -1,9 +1,9 @@
 import type { Keeper } from '../../src/index.ts'
-import { PREVIOUS_RELEASE, pageOf } from '../releases/releases.ts'
+import { LATEST_RELEASE, pageOf } from '../fixtures/releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { inspect, inspectAll, open, settled } from './in-page.ts'
 
-const path = pageOf(PREVIOUS_RELEASE)
+const path = pageOf(LATEST_RELEASE)
 
 /** Offers to double numbers, and to do what only this page can. */
 const work = (page: Page, own: string) =>

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Gateway } from '../../src/node/gateway/gateway.ts'
 import { WebSocketProxy } from '../../src/node/proxy/proxy.ts'
-import { blocksOf } from '../documents.ts'
+import { blocksOf } from '../fixtures/documents.ts'
 import { run } from './examples.ts'
 import { expect, test } from './fixtures.ts'
 

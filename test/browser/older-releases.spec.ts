@@ -1,5 +1,5 @@
 // Open tabs and gateways that are older than the previous release are refused, with a notice.
-import { OLDER_RELEASES } from '../releases/releases.ts'
+import { REFUSED_RELEASES } from '../fixtures/releases/releases.ts'
 import { expect, type Page } from './fixtures.ts'
 import { childrenOf, loadRelease, open } from './in-page.ts'
 import { test } from './servers.ts'
@@ -14,7 +14,7 @@ const expectNotice = (page: Page, pattern: RegExp): Promise<void> =>
 const write = (page: Page, path: string): Promise<void> =>
   page.evaluate((at) => window.keeper.create(at).then(() => undefined), path)
 
-for (const release of OLDER_RELEASES) {
+for (const release of REFUSED_RELEASES) {
   test(`a new tab reports that a tab of ${release} has the only vote, and continues once that is closed`, async ({
     tabs,
   }) => {

@@ -1,5 +1,5 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
-import { blocksOf } from '../documents.ts'
+import { blocksOf } from '../fixtures/documents.ts'
 import { run } from './examples.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, open, settled } from './in-page.ts'

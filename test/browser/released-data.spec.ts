@@ -1,7 +1,7 @@
 // What a released build has stored opens with today's, and servers of the previous release work
 // together with today's pages.
-import { PREVIOUS_RELEASE, RELEASES, type Release } from '../releases/releases.ts'
-import { connected, overTcp } from '../zookeeper/clients.ts'
+import { LATEST_RELEASE, RELEASES, type Release } from '../fixtures/releases/releases.ts'
+import { connected, overTcp } from '../integration/zookeeper/clients.ts'
 import { expect, type Page } from './fixtures.ts'
 import { childrenOf, inspect, loadRelease, open, settled } from './in-page.ts'
 import { test } from './servers.ts'
@@ -57,9 +57,9 @@ test('pages and signaling servers of the previous release and of today take turn
 }) => {
   test.setTimeout(120_000)
   const turns: readonly (readonly [server: Release | 'today', page: Release | 'today'])[] = [
-    [PREVIOUS_RELEASE, PREVIOUS_RELEASE],
-    [PREVIOUS_RELEASE, 'today'],
-    ['today', PREVIOUS_RELEASE],
+    [LATEST_RELEASE, LATEST_RELEASE],
+    [LATEST_RELEASE, 'today'],
+    ['today', LATEST_RELEASE],
     ['today', 'today'],
   ]
   let port = '0'
@@ -84,8 +84,8 @@ test('pages and signaling servers of the previous release and of today take turn
 })
 
 for (const [gatewayBuild, pageBuild] of [
-  [PREVIOUS_RELEASE, 'today'],
-  ['today', PREVIOUS_RELEASE],
+  [LATEST_RELEASE, 'today'],
+  ['today', LATEST_RELEASE],
 ] as const) {
   test(`a gateway of ${gatewayBuild} leads a page of ${pageBuild}, and dispatches its tasks`, async ({
     tabs,

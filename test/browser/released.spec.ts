@@ -6,8 +6,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Gateway } from '../../src/node/gateway/gateway.ts'
 import { WebSocketProxy } from '../../src/node/proxy/proxy.ts'
-import { Shell } from '../package/shell.ts'
-import { exampleOf, untestedExamples } from '../releases/examples.ts'
+import { exampleOf, untestedExamples } from '../fixtures/releases/examples.ts'
+import { Shell } from '../integration/package/shell.ts'
 import { run } from './examples.ts'
 import { expect, type Page } from './fixtures.ts'
 import { childrenOf, inspect, open } from './in-page.ts'
@@ -15,52 +15,52 @@ import { HERE, test } from './servers.ts'
 
 /** What each program prints, and what it prints after a reload if that differs. */
 const PROGRAMS: Readonly<Record<string, readonly [first: readonly string[], again?: readonly string[]]>> = {
-  '6f141cc README.md 4': [['changed /config']],
-  '6f141cc README.md 5': [
+  '0.1 README.md 4': [['changed /config']],
+  '0.1 README.md 5': [
     ['executing /tasks/task-0000000000 print hello'],
     ['executing /tasks/task-0000000001 print hello'],
   ],
-  '6f141cc README.md 6': [['hello world']],
-  '6f141cc README.md 7': [['this page leads; its fencing token is 4']],
-  '6f141cc recipes.md 1': [['1 exclusive']],
-  '6f141cc recipes.md 2': [['page A', 'nobody']],
-  '6f141cc recipes.md 3': [['a', '']],
-  '6f141cc recipes.md 4': [['asked: maintenance', 'true revoked']],
-  '6f141cc recipes.md 5': [['2', 'true']],
-  '6f141cc recipes.md 6': [
+  '0.1 README.md 6': [['hello world']],
+  '0.1 README.md 7': [['this page leads; its fencing token is 4']],
+  '0.1 recipes.md 1': [['1 exclusive']],
+  '0.1 recipes.md 2': [['page A', 'nobody']],
+  '0.1 recipes.md 3': [['a', '']],
+  '0.1 recipes.md 4': [['asked: maintenance', 'true revoked']],
+  '0.1 recipes.md 5': [['2', 'true']],
+  '0.1 recipes.md 6': [
     ['2', 'dark 0', '1'],
     ['4', 'dark 1', '101'],
   ],
-  '6f141cc recipes.md 7': [
+  '0.1 recipes.md 7': [
     ['round 1', 'missing 1'],
     ['round 2', 'missing 0'],
   ],
-  '6f141cc recipes.md 8': [['dark', 'put', 'put', 'ready']],
-  '6f141cc recipes.md 9': [['a true']],
-  '6f141cc recipes.md 10': [['a,b,c']],
-  '6f141cc recipes.md 11': [['desk null', 'hello']],
-  '6f141cc tasks.md 1': [['cat is 800 wide']],
-  '6f141cc tasks.md 2': [['a.o+b.o', 'Timeout', 'waiting: no worker has a handler for test']],
-  '6f141cc tasks.md 3': [['saved hello']],
-  '6f141cc tasks.md 4': [['row 0 in attempt 0', 'row 1 in attempt 0', 'row 2 in attempt 1', 'row 3 in attempt 1']],
-  '6f141cc tasks.md 6': [['the attempt took longer than its timeout', '49']],
-  '6f141cc tasks.md 7': [
+  '0.1 recipes.md 8': [['dark', 'put', 'put', 'ready']],
+  '0.1 recipes.md 9': [['a true']],
+  '0.1 recipes.md 10': [['a,b,c']],
+  '0.1 recipes.md 11': [['desk null', 'hello']],
+  '0.1 tasks.md 1': [['cat is 800 wide']],
+  '0.1 tasks.md 2': [['a.o+b.o', 'Timeout', 'waiting: no worker has a handler for test']],
+  '0.1 tasks.md 3': [['saved hello']],
+  '0.1 tasks.md 4': [['row 0 in attempt 0', 'row 1 in attempt 0', 'row 2 in attempt 1', 'row 3 in attempt 1']],
+  '0.1 tasks.md 6': [['the attempt took longer than its timeout', '49']],
+  '0.1 tasks.md 7': [
     ['send failed: no such address', '3 done, 1 failed, 0 waiting'],
     ['send failed: no such address', 'send failed: no such address', '6 done, 2 failed, 0 waiting'],
   ],
-  '6f141cc tasks.md 8': [['tidied the desk', 'report adds report', 'tidy adds tidy']],
-  '4eae6bf4 README.md 2': [['tile 1 is painted, tile 2 is painted, tile 3 is painted, tile 4 is painted']],
-  '4eae6bf4 data.md 1': [
+  '0.1 tasks.md 8': [['tidied the desk', 'report adds report', 'tidy adds tidy']],
+  '0.2 README.md 2': [['tile 1 is painted, tile 2 is painted, tile 3 is painted, tile 4 is painted']],
+  '0.2 data.md 1': [
     ['dark', '/theme has changed'],
     ['light', '/theme has changed'],
   ],
-  '4eae6bf4 data.md 2': [
+  '0.2 data.md 2': [
     ['executing /tasks/task-0000000000 print hello'],
     ['executing /tasks/task-0000000001 print hello'],
   ],
-  '4eae6bf4 recipes.md 8': [['dark', 'put', 'put', 'ready']],
-  '4eae6bf4 recipes.md 11': [['desk null', 'hello']],
-  '4eae6bf4 thin-clients.md 1': [['hello']],
+  '0.2 recipes.md 8': [['dark', 'put', 'put', 'ready']],
+  '0.2 recipes.md 11': [['desk null', 'hello']],
+  '0.2 thin-clients.md 1': [['hello']],
 }
 
 const tested: string[] = []
@@ -70,7 +70,7 @@ function example(name: string): string {
   return exampleOf(name)
 }
 
-const JOBS = example('6f141cc tasks.md 5')
+const JOBS = example('0.1 tasks.md 5')
 /** Fencing tokens vary, and after a reload the earlier page may still be given an attempt. */
 const comparable = (line: string): string =>
   line.replace(/token is \d+/, 'token is 4').replace('attempt 2', 'attempt 1')
@@ -97,10 +97,10 @@ const runFragment = (page: Page, code: string, signal = ''): Promise<string[]> =
   )
 
 for (const name of [
-  '6f141cc signaling.md 1',
-  '6f141cc turn.md 4',
-  '4eae6bf4 signaling.md 1',
-  '4eae6bf4 signaling.md 4',
+  '0.1 signaling.md 1',
+  '0.1 turn.md 4',
+  '0.2 signaling.md 1',
+  '0.2 signaling.md 4',
 ]) {
   const code = `const secret = 'correct horse battery staple'\n${example(name)}`
   test(`the example ${name} opens one ensemble in two browsers`, async ({ browsers, servers }) => {
@@ -116,8 +116,8 @@ for (const name of [
   })
 }
 
-const OWN_GROUP = example('8b3d6aa2 signaling.md 1')
-test('the own group of 8b3d6aa2 opens, and another browser joins by its link', async ({ browsers, servers }) => {
+const OWN_GROUP = example('0.3 signaling.md 1')
+test('the own group of 0.3 opens, and another browser joins by its link', async ({ browsers, servers }) => {
   const signal = await servers.signal()
   const [host, guest] = (await browsers(2)) as [Page, Page]
   const [link = ''] = await runFragment(host, OWN_GROUP, signal)
@@ -127,10 +127,10 @@ test('the own group of 8b3d6aa2 opens, and another browser joins by its link', a
   expect(await childrenOf(guest, '/')).toContain('note')
 })
 
-const [INVITE = '', JOIN = ''] = example('6f141cc signaling.md 4').split('\n')
-const [INVITE_CLIENT = '', JOIN_AS_CLIENT = ''] = example('6f141cc thin-clients.md 1').split('\n\n')
-const ADD_KEY = example('6f141cc thin-clients.md 2')
-test('the invitations of 6f141cc admit a member, and a client with a key', async ({ browsers, servers }) => {
+const [INVITE = '', JOIN = ''] = example('0.1 signaling.md 4').split('\n')
+const [INVITE_CLIENT = '', JOIN_AS_CLIENT = ''] = example('0.1 thin-clients.md 1').split('\n\n')
+const ADD_KEY = example('0.1 thin-clients.md 2')
+test('the invitations of 0.1 admit a member, and a client with a key', async ({ browsers, servers }) => {
   const [host, member, client] = (await browsers(3)) as [Page, Page, Page]
   await open(host, 'board', { signaling: [await servers.signal()], secret: 'open sesame' })
   const [link] = await run(host, `${INVITE}\nconsole.log(link)`)
@@ -142,8 +142,8 @@ test('the invitations of 6f141cc admit a member, and a client with a key', async
   expect(await childrenOf(member, '/')).toEqual(expect.arrayContaining(['present', 'scores']))
 })
 
-const [RECOVER = '', RECOVER_LATE = ''] = example('6f141cc disasters.md 1').split('\n\n')
-test('both ways to recover of 6f141cc continue with the data', async ({ browsers, crash, servers }) => {
+const [RECOVER = '', RECOVER_LATE = ''] = example('0.1 disasters.md 1').split('\n\n')
+test('both ways to recover of 0.1 continue with the data', async ({ browsers, crash, servers }) => {
   const signaling = [await servers.signal()]
   const [voter, present, late] = (await browsers(3)) as [Page, Page, Page]
   await open(voter, 'orders', { signaling, secret: null, voters: 1, keepVote: true })
@@ -161,8 +161,8 @@ test('both ways to recover of 6f141cc continue with the data', async ({ browsers
   for (const page of [present, late]) expect(await childrenOf(page, '/')).toContain('order')
 })
 
-const BEHIND_PROXY = example('6f141cc node.md 5')
-test('the page of 6f141cc behind a proxy is a client of its servers', async ({ tabs, servers }) => {
+const BEHIND_PROXY = example('0.1 node.md 5')
+test('the page of 0.1 behind a proxy is a client of its servers', async ({ tabs, servers }) => {
   const gateway = await Gateway.start({ listen: HERE, data: servers.folder })
   const proxy = await WebSocketProxy.start({ listen: HERE, zookeeper: [gateway.address], token: 'a-token' })
   const [page] = (await tabs(1)) as [Page]
@@ -185,11 +185,11 @@ const ATTACHED = [
 
 /** Programs for Node: what they take for granted, what uses them, and what that prints. */
 const FOR_NODE = {
-  '6f141cc node.md 7': ['', '', /^\d+\n$/],
-  '6f141cc signaling.md 3': ATTACHED,
-  '4eae6bf4 signaling.md 3': ATTACHED,
-  '8b3d6aa2 signaling.md 3': ATTACHED,
-  '6f141cc turn.md 3': ['', "console.log(turnServers('secret', 'user')[0].username)", /^\d+:user\n$/],
+  '0.1 node.md 7': ['', '', /^\d+\n$/],
+  '0.1 signaling.md 3': ATTACHED,
+  '0.2 signaling.md 3': ATTACHED,
+  '0.3 signaling.md 3': ATTACHED,
+  '0.1 turn.md 3': ['', "console.log(turnServers('secret', 'user')[0].username)", /^\d+:user\n$/],
 } as const
 for (const [name, [before, after, printed]] of Object.entries(FOR_NODE)) {
   const code = `${before}\n${example(name).replace('tabkeeper/node', source('index.ts'))}\n${after}`
@@ -201,13 +201,13 @@ for (const [name, [before, after, printed]] of Object.entries(FOR_NODE)) {
 }
 
 const COMMANDS = {
-  '6f141cc node.md 1': /serving ZooKeeper clients/,
-  '6f141cc node.md 2': /serving ZooKeeper clients/,
-  '6f141cc node.md 4': /serving pages at/,
-  '6f141cc signaling.md 2': /introducing pages at/,
-  '4eae6bf4 node.md 2': /serving ZooKeeper clients/,
-  '4eae6bf4 signaling.md 2': /introducing pages at/,
-  '8b3d6aa2 signaling.md 2': /introducing pages at/,
+  '0.1 node.md 1': /serving ZooKeeper clients/,
+  '0.1 node.md 2': /serving ZooKeeper clients/,
+  '0.1 node.md 4': /serving pages at/,
+  '0.1 signaling.md 2': /introducing pages at/,
+  '0.2 node.md 2': /serving ZooKeeper clients/,
+  '0.2 signaling.md 2': /introducing pages at/,
+  '0.3 signaling.md 2': /introducing pages at/,
 }
 for (const [name, printed] of Object.entries(COMMANDS)) {
   const lines = example(name)
@@ -232,7 +232,7 @@ for (const [name, printed] of Object.entries(COMMANDS)) {
 }
 
 // CI itself runs this one: `npm install && npm test`.
-example('6f141cc README.md 2')
+example('0.1 README.md 2')
 
 test('every example of a release runs here, or is still in the documents', () => {
   expect(untestedExamples(tested)).toEqual([])

@@ -1,5 +1,5 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
-import { blocksOf } from '../documents.ts'
+import { blocksOf } from '../fixtures/documents.ts'
 import { run } from './examples.ts'
 import { expect, type Page } from './fixtures.ts'
 import { HERE, test } from './servers.ts'

@@ -24,7 +24,7 @@ const PAGES = [
  * Released builds are served as they are. Vite would add its client, which connects to a fixed port
  * and complains if another run of tests had that port and has ended.
  */
-const RELEASED = /^\/test\/releases\/\w+\/page\/([\w-]+\.js)?$/
+const RELEASED = /^\/test\/fixtures\/releases\/[\d.]+\/page\/([\w-]+\.js)?$/
 /** The page in the folder of each released build. */
 const RELEASED_PAGE = `<!doctype html>
 <meta charset="utf-8" />

@@ -1,5 +1,5 @@
 // Today's pages and servers share a server log with those of the previous release.
-import { PREVIOUS_RELEASE } from '../releases/releases.ts'
+import { LATEST_RELEASE } from '../fixtures/releases/releases.ts'
 import { expect, type Page } from './fixtures.ts'
 import { loadRelease, open } from './in-page.ts'
 import { type Servers, test } from './servers.ts'
@@ -68,7 +68,7 @@ test('a page of the previous release reads, extends, votes with and compacts a l
   await compact(today, bytes)
   await takeTurn(today, 'one')
 
-  await open(await loadRelease(old, PREVIOUS_RELEASE), ENSEMBLE, options)
+  await open(await loadRelease(old, LATEST_RELEASE), ENSEMBLE, options)
   expect(await takeTurn(old, 'two')).toEqual(['one', 400_000])
   await open(today, ENSEMBLE, options)
   expect(await takeTurn(today, 'three')).toEqual(['two', 400_000])
@@ -84,7 +84,7 @@ test('today’s pages vote with a server of the previous release and compact its
   servers,
 }) => {
   test.setTimeout(120_000)
-  const old = await startServer(servers, PREVIOUS_RELEASE, '--first-start')
+  const old = await startServer(servers, LATEST_RELEASE, '--first-start')
   const [ann, bob, eve] = (await browsers(3)) as [Page, Page, Page]
   await found(ann, old.options)
   await compact(ann, old.bytes)

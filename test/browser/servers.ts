@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { SignalServer } from '../../src/node/signal/server.ts'
-import { cliOf, type Release } from '../releases/releases.ts'
+import { cliOf, type Release } from '../fixtures/releases/releases.ts'
 import { Command } from '../unit/node/command.ts'
 import { test as base } from './fixtures.ts'
 

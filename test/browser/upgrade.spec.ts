@@ -1,6 +1,6 @@
 import { databaseName } from '../../src/storage/names.ts'
 import { CLAIMS_PER_SCHEMA, SCHEMA_VERSION } from '../../src/storage/schema.ts'
-import { PREVIOUS_RELEASE, pageOf } from '../releases/releases.ts'
+import { LATEST_RELEASE, pageOf } from '../fixtures/releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { childrenOf, inspectAll, open, settled } from './in-page.ts'
 
@@ -13,7 +13,7 @@ declare global {
   }
 }
 
-const PREVIOUS = pageOf(PREVIOUS_RELEASE)
+const PREVIOUS = pageOf(LATEST_RELEASE)
 const CURRENT = '/test/browser/pages/blank.html'
 const TABS = [0, 1, 2]
 

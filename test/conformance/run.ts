@@ -1,4 +1,4 @@
-import { Standalone } from '../standalone.ts'
+import { Standalone } from '../fixtures/standalone.ts'
 import { differences } from './compare.ts'
 import { play } from './player.ts'
 import type { Scenario } from './scenario.ts'

@@ -6,7 +6,7 @@ import { Server } from '../../src/sessions/server.ts'
 import type { Recovered, TxnLog } from '../../src/storage/txn-log.ts'
 import type { Entry } from '../../src/zab/entry.ts'
 import type { DurableChange } from '../../src/zab/facts.ts'
-import { fc } from '../fast-check.ts'
+import { fc } from '../fixtures/fast-check.ts'
 
 export interface Subject {
   /** Claims the log anew, without closing what was opened before. */

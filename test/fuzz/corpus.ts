@@ -5,8 +5,8 @@ import { splitPackets } from '../../src/jute/packets.ts'
 import type { ServerOrder } from '../../src/sessions/orders.ts'
 import { play } from '../conformance/player.ts'
 import { loadScenarios } from '../conformance/scenario.ts'
-import { Standalone } from '../standalone.ts'
-import { openThreeReplicas } from '../three-replicas.ts'
+import { Standalone } from '../fixtures/standalone.ts'
+import { openThreeReplicas } from '../fixtures/three-replicas.ts'
 
 /** Recorded frames and messages. */
 export interface Corpus {

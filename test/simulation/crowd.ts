@@ -10,7 +10,7 @@ import { Replica } from '../../src/replica/replica.ts'
 import { Server } from '../../src/sessions/server.ts'
 import type { PeerLink } from '../../src/transport/peer-link.ts'
 import { HIGHEST_FORMAT } from '../../src/zab/membership.ts'
-import { MemoryDisk, MemoryTxnLog } from '../memory-txn-log.ts'
+import { MemoryDisk, MemoryTxnLog } from '../fixtures/memory-txn-log.ts'
 import { Network, type Station } from './network.ts'
 import { World } from './world.ts'
 

@@ -51,7 +51,7 @@ function newCopy(): string {
   const helpers = readdirSync(join(top, 'test'))
     .filter((name) => name.endsWith('.ts'))
     .map((name) => `test/${name}`)
-  const tests = ['test/releases', 'test/scenarios', 'test/simulation', 'test/unit', 'test/conformance']
+  const tests = ['test/fixtures/releases', 'test/scenarios', 'test/simulation', 'test/unit', 'test/conformance']
   for (const part of ['src', 'tsconfig.base.json', ...tests, ...helpers])
     cpSync(join(top, part), join(dir, part), { recursive: true })
   writeFileSync(join(dir, 'package.json'), '{ "type": "module" }\n')

@@ -2,7 +2,7 @@
  * Rare branches that hours of lives and walks must have taken: a branch that was not taken was not
  * tested. Situations that the simulator cannot reach are tested elsewhere: stolen locks in real
  * browsers; the limits of epochs, rounds and sizes in unit tests; messages in the wrong order in
- * test/unit/zab/hostile.test.ts.
+ * test/unit/zab/hostile.slow.test.ts.
  */
 export const REQUIRED_MARKS: readonly string[] = [
   // Elections.

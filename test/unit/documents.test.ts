@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { errorPage } from '../../scripts/error-page.ts'
 import { CONTENTS } from '../../scripts/site/contents.ts'
 import { ERROR_CODES } from '../../src/base/errors.ts'
-import { COPIED_FROM, codeBlocks } from '../documents.ts'
+import { COPIED_FROM, codeBlocks } from '../fixtures/documents.ts'
 
 const top = fileURLToPath(new URL('../..', import.meta.url))
 const read = (path: string): string => readFileSync(join(top, path), 'utf8')

@@ -3,7 +3,6 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { basename, dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, test } from 'vitest'
-import { SLOW_TESTS } from '../slow-tests.ts'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '../..')
 
@@ -119,12 +118,8 @@ describe('files', () => {
     expect(findCircle(files, (path) => codeImportedBy(path).filter((one) => files.includes(one)))).toBeNull()
   })
 
-  test('that are listed as slow exist', () => {
-    expect(SLOW_TESTS.filter((path) => !everything.includes(path))).toEqual([])
-  })
-
   test('import fast-check only through the file that fixes its seed', () => {
-    expect(everything.filter((path) => imported(path).includes('fast-check'))).toEqual(['test/fast-check.ts'])
+    expect(everything.filter((path) => imported(path).includes('fast-check'))).toEqual(['test/fixtures/fast-check.ts'])
   })
 
   test('import simple-peer in one place only', () => {

@@ -14,7 +14,7 @@ import { contentOf } from '../../unit/files/content.ts'
 import { Browser, type FileTab, link } from '../../unit/files/stage.ts'
 import type { Tab } from '../../unit/recipes/tabs.ts'
 import { QueueTabs } from '../../unit/tasks/queue-tabs.ts'
-import { PREVIOUS, type Release, TODAY } from '../tasks/releases.ts'
+import { RELEASE_0_3, type Release, TODAY } from '../tasks/releases.ts'
 import { Violation } from '../violation.ts'
 
 interface Jobs {
@@ -164,8 +164,8 @@ export class FilesRun {
   }
 
   async #enter(place: Place, healed = false): Promise<void> {
-    const release: Release = !healed && this.#seed % 2 === 0 && this.#is(0.4) ? PREVIOUS : TODAY
-    if (release === PREVIOUS) this.#count('previous')
+    const release: Release = !healed && this.#seed % 2 === 0 && this.#is(0.4) ? RELEASE_0_3 : TODAY
+    if (release === RELEASE_0_3) this.#count('previous')
     const page = await place.browser.tab(release)
     place.page = page
     page.host.startMaintenance()

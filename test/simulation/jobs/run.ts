@@ -6,7 +6,7 @@ import { MemoryFiles } from '../../../src/testing/memory-files.ts'
 import type { Tab } from '../../unit/recipes/tabs.ts'
 import { QueueTabs } from '../../unit/tasks/queue-tabs.ts'
 import type { FilesReport } from '../files/run.ts'
-import { PREVIOUS, type Release, TODAY } from '../tasks/releases.ts'
+import { RELEASE_0_3, type Release, TODAY } from '../tasks/releases.ts'
 import { Violation } from '../violation.ts'
 
 interface Plan {
@@ -118,7 +118,7 @@ export class JobsRun {
   }
 
   async #dispatch(): Promise<void> {
-    const release = this.#is(0.4) ? PREVIOUS : TODAY
+    const release = this.#is(0.4) ? RELEASE_0_3 : TODAY
     this.#count(release === TODAY ? 'dispatcher' : 'previous dispatcher')
     const tab = await this.#tabs.open(SESSION, true, release.Client)
     const dispatcher = new release.Dispatcher(release.watchQueues(tab), { onProblem: () => undefined })
@@ -152,11 +152,11 @@ export class JobsRun {
   }
 
   async #workAsPrevious(): Promise<void> {
-    const tab = await this.#tabs.open(600_000, true, PREVIOUS.Client)
+    const tab = await this.#tabs.open(600_000, true, RELEASE_0_3.Client)
     const work = (): void => {
       this.#violation ??= new Violation('J4', 'a worker of the previous release has got a task of a job')
     }
-    await this.#tabs.until(this.#queueOf(tab, PREVIOUS).worker({ work }))
+    await this.#tabs.until(this.#queueOf(tab, RELEASE_0_3).worker({ work }))
   }
 
   /** Adds the job in a new page, and again while it is incomplete. */

@@ -8,7 +8,7 @@ import type { Shape } from '../shape.ts'
 import { Violation } from '../violation.ts'
 import { audit, QUEUE } from './audit.ts'
 import { Dispatchers } from './dispatchers.ts'
-import { PREVIOUS, type Release, TODAY } from './releases.ts'
+import { RELEASE_0_3, type Release, TODAY } from './releases.ts'
 import { openPage, type SimulatedPage, violationOf } from './simulated-page.ts'
 
 interface PoolJobs {
@@ -66,7 +66,7 @@ export class PoolPages {
   }
 
   #release(): Release {
-    return this.done.mixed > 0 && this.#random.is(0.3) ? PREVIOUS : TODAY
+    return this.done.mixed > 0 && this.#random.is(0.3) ? RELEASE_0_3 : TODAY
   }
 
   readonly #broken = (error: unknown): void => {

@@ -5,7 +5,6 @@ import { Dispatcher } from '../../../src/tasks/dispatcher/dispatcher.ts'
 import { watchQueues } from '../../../src/tasks/dispatcher/watch-queues.ts'
 import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import { UnfitError } from '../../../src/tasks/worker/unfit-error.ts'
-import { PREVIOUS_RELEASE } from '../../releases/releases.ts'
 
 /** The code that a simulated tab runs. */
 export interface Release {
@@ -31,5 +30,8 @@ export const TODAY: Release = {
 }
 
 // The path is not a literal, because the generated file has no types.
-const path = `../../releases/${PREVIOUS_RELEASE}/tasks.js`
-export const PREVIOUS: Release = await import(path)
+const load = (release: string): Promise<Release> =>
+  import(new URL(`../../fixtures/releases/${release}/tasks.js`, import.meta.url).href)
+
+export const RELEASE_0_3 = await load('0.3')
+export const RELEASE_0_4 = await load('0.4')

@@ -7,7 +7,7 @@ import type { World } from '../world.ts'
 import { audit, QUEUE, SCHEDULE, WON } from './audit.ts'
 import { Dispatchers } from './dispatchers.ts'
 import { Ledger } from './ledger.ts'
-import { PREVIOUS, type Release, TODAY } from './releases.ts'
+import { RELEASE_0_3, type Release, TODAY } from './releases.ts'
 import { codeOf, openPage, type SimulatedPage, violationOf } from './simulated-page.ts'
 import { WrongClocks } from './wrong-clocks.ts'
 
@@ -108,8 +108,8 @@ export class TaskPages {
   }
 
   #release(earlier: number): Release {
-    const release = this.#isMixed && this.#releases.is(earlier) ? PREVIOUS : TODAY
-    if (release === PREVIOUS) this.#seen.earlier++
+    const release = this.#isMixed && this.#releases.is(earlier) ? RELEASE_0_3 : TODAY
+    if (release === RELEASE_0_3) this.#seen.earlier++
     return release
   }
 

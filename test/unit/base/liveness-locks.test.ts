@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { type EnsembleId, type ReplicaId, type SessionId, sessionFromHex, sessionToHex } from '../../../src/base/ids.ts'
 import { livenessLockOf, replicaLock, sessionLock } from '../../../src/base/liveness-locks.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 
 const ensemble = 'a1'.repeat(16) as EnsembleId
 

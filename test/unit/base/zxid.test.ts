@@ -11,7 +11,7 @@ import {
   nextZxid,
   ZXID_NONE,
 } from '../../../src/base/zxid.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 
 const epoch = fc.oneof(fc.nat(EPOCH_MAX), fc.constantFrom(0, 1, EPOCH_MAX))
 const counter = fc.oneof(fc.nat(COUNTER_MAX), fc.constantFrom(0, 1, COUNTER_MAX))

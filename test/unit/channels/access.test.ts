@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { ReplicaId, SessionId } from '../../../src/base/ids.ts'
 import { ChannelRelay } from '../../../src/replica/channels/relay.ts'
-import { memoryLinkPair } from '../../memory-link.ts'
+import { memoryLinkPair } from '../../fixtures/memory-link.ts'
 import { VirtualTime } from '../replica/virtual-time.ts'
 import { messages, Page, type Tab, World } from './world.ts'
 

@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest'
 import type { SessionId } from '../../../src/base/ids.ts'
 import { decodeValue } from '../../../src/keeper/channels/values.ts'
 import type { Functions } from '../../../src/recipes/calls.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 import { type Tab, World } from './world.ts'
 
 vi.mock('../../../src/keeper/channels/values.ts', async (original) => {

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { uncaught } from '../../../src/client/state-listeners.ts'
 import { Channel, type OpenSubscription } from '../../../src/keeper/channels/channel.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 import { messages, type Tab, World } from './world.ts'
 
 // An uncaught error would fail the run.

@@ -7,7 +7,7 @@ import { RemoteCalls } from '../../../src/keeper/channels/remote-calls.ts'
 import { ChannelRelay } from '../../../src/replica/channels/relay.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import type { IntroducingLink } from '../../../src/transport/peer-link.ts'
-import { memoryLinkPair } from '../../memory-link.ts'
+import { memoryLinkPair } from '../../fixtures/memory-link.ts'
 import { VirtualTime } from '../replica/virtual-time.ts'
 
 export interface Heard {

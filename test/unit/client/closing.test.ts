@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { Client } from '../../../src/client/client.ts'
 import { Locks } from '../../../src/recipes/locks.ts'
-import { Standalone } from '../../standalone.ts'
+import { Standalone } from '../../fixtures/standalone.ts'
 import { ManualClock } from './scripted-server.ts'
 
 const clock = new ManualClock()

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { KeeperError } from '../../../src/base/errors.ts'
 import { encodeEvent, encodeReply } from '../../../src/jute/protocol.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 import { STAT, settled } from './scripted-server.ts'
 import { connectedStage } from './stage.ts'
 

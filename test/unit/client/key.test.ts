@@ -2,7 +2,7 @@ import { afterEach, expect, test } from 'vitest'
 import { concat } from '../../../src/base/bytes.ts'
 import { Client } from '../../../src/client/client.ts'
 import { KEY_AUTH, keyId, proveKey } from '../../../src/client/key-auth.ts'
-import { Standalone } from '../../standalone.ts'
+import { Standalone } from '../../fixtures/standalone.ts'
 import { ManualClock } from './scripted-server.ts'
 
 const open: Client[] = []

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Acl } from '../../../src/client/api.ts'
 import { Client } from '../../../src/client/client.ts'
-import { Standalone } from '../../standalone.ts'
+import { Standalone } from '../../fixtures/standalone.ts'
 import { ManualClock } from './scripted-server.ts'
 
 test('a client may use a node that it can read and write, and any that does not exist', async () => {

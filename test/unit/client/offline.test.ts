@@ -4,7 +4,7 @@ import type { KeeperError } from '../../../src/base/errors.ts'
 import type { StateChange } from '../../../src/client/api.ts'
 import { Client, type ClientOptions } from '../../../src/client/client.ts'
 import { Server } from '../../../src/sessions/server.ts'
-import { Standalone } from '../../standalone.ts'
+import { Standalone } from '../../fixtures/standalone.ts'
 import { ManualClock, settled } from './scripted-server.ts'
 
 /** A suspended client, and its server, whose tree the client can still read. */

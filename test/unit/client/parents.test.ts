@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import { Client } from '../../../src/client/client.ts'
 import type { ClientOptions } from '../../../src/client/options.ts'
-import { Standalone } from '../../standalone.ts'
+import { Standalone } from '../../fixtures/standalone.ts'
 import { ManualClock } from './scripted-server.ts'
 
 const open: Client[] = []

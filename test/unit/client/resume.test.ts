@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test } from 'vitest'
 import type { WatchNotice } from '../../../src/client/api.ts'
 import { Client } from '../../../src/client/client.ts'
 import type { FramePipe } from '../../../src/client/frame-pipe.ts'
-import { Standalone, type StandaloneOptions } from '../../standalone.ts'
+import { Standalone, type StandaloneOptions } from '../../fixtures/standalone.ts'
 import { ManualClock } from './scripted-server.ts'
 
 /** A server and its clients. Replies can be held back, and are lost with the connection then. */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { Op } from '../../../src/client/api.ts'
 import { Client } from '../../../src/client/client.ts'
-import { Standalone } from '../../standalone.ts'
+import { Standalone } from '../../fixtures/standalone.ts'
 import { ManualClock } from './scripted-server.ts'
 
 const connect = (server: Standalone, chroot?: string): Client =>
@@ -14,7 +14,7 @@ const connect = (server: Standalone, chroot?: string): Client =>
 const create: Op = { op: 'create', path: '/x' }
 const remove: Op = { op: 'delete', path: '/' }
 
-// The results are those that test/zookeeper/java/RootProgram.java prints with Apache's server.
+// The results are those that test/integration/zookeeper/java/RootProgram.java prints with Apache's server.
 test('the server decides for each operation of a multi whether it is allowed on the root', async () => {
   const client = connect(new Standalone())
   await expect(client.multi([create, remove, create])).rejects.toMatchObject({

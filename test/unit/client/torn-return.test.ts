@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { Client } from '../../../src/client/client.ts'
 import type { FramePipe } from '../../../src/client/frame-pipe.ts'
 import { PacketBatch, splitPackets } from '../../../src/jute/packets.ts'
-import { Standalone } from '../../standalone.ts'
+import { Standalone } from '../../fixtures/standalone.ts'
 import { ManualClock } from './scripted-server.ts'
 
 /**

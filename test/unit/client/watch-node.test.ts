@@ -3,7 +3,7 @@ import { fromUtf8 } from '../../../src/base/bytes.ts'
 import type { WatchEvent, WatchNotice } from '../../../src/client/api.ts'
 import { Client } from '../../../src/client/client.ts'
 import { broughtBy } from '../../../src/client/watch-node.ts'
-import { Standalone } from '../../standalone.ts'
+import { Standalone } from '../../fixtures/standalone.ts'
 import { ManualClock } from './scripted-server.ts'
 
 const open: Client[] = []

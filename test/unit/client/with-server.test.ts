@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest'
 import type { WatchEvent, WatchNotice } from '../../../src/client/api.ts'
 import { Client } from '../../../src/client/client.ts'
-import { Standalone } from '../../standalone.ts'
+import { Standalone } from '../../fixtures/standalone.ts'
 import { ManualClock } from './scripted-server.ts'
 
 const open: Client[] = []

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { decodeMessage, encodeMessage, type Message } from '../../../src/files/messages.ts'
 import { DecodeError } from '../../../src/jute/reader.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 
 const tag = fc.integer({ min: 1, max: 2 ** 31 - 1 })
 const id = fc.stringMatching(/^[0-9a-f]{24}$/)

@@ -5,7 +5,7 @@ import type { MultiResult } from '../../../src/jute/multi.ts'
 import { OPCODES } from '../../../src/jute/opcodes.ts'
 import type { Request } from '../../../src/jute/protocol.ts'
 import type { ResponseKind, Responses } from '../../../src/jute/responses.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 
 const int = fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 })
 const long = fc.maxSafeNat()

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { PacketBatch, PacketSplitter, splitPackets } from '../../../src/jute/packets.ts'
 import { DecodeError } from '../../../src/jute/reader.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 
 const packets = fc.array(fc.uint8Array({ maxLength: 50 }), { maxLength: 10 })
 const join = (all: readonly Uint8Array[]): Uint8Array => {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { ReplicaId } from '../../../src/base/ids.ts'
 import { Dialing, type MeshOrder } from '../../../src/mesh/dialing.ts'
 import { DIALING } from '../../../src/mesh/dialing-limits.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 
 const LOW = 10 as ReplicaId
 const HIGH = 20 as ReplicaId

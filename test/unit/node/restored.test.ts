@@ -8,7 +8,7 @@ import { COPIES } from '../../../src/node/leveldb/set-aside-copy.ts'
 import { openLevelLog } from '../../../src/node/leveldb/txn-log.ts'
 import { deliverEntries } from '../../../src/replica/delivery.ts'
 import { Server } from '../../../src/sessions/server.ts'
-import { connected, overTcp } from '../../zookeeper/clients.ts'
+import { connected, overTcp } from '../../integration/zookeeper/clients.ts'
 
 const HERE = { host: '127.0.0.1', port: 0 }
 const never = () => {

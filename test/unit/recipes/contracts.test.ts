@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { CONTRACTS } from '../../recipe-contracts/contracts.ts'
-import { OURS } from '../../recipe-contracts/implementations.ts'
-import { NAIVE } from '../../recipe-contracts/naive.ts'
-import { forgetful, type Stage } from '../../recipe-contracts/stage.ts'
+import { CONTRACTS } from '../../fixtures/recipe-contracts/contracts.ts'
+import { OURS } from '../../fixtures/recipe-contracts/implementations.ts'
+import { NAIVE } from '../../fixtures/recipe-contracts/naive.ts'
+import { forgetful, type Stage } from '../../fixtures/recipe-contracts/stage.ts'
 import { Tabs } from './tabs.ts'
 
 let tabs: Tabs

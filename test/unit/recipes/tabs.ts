@@ -3,7 +3,7 @@ import type { Clock } from '../../../src/client/clock.ts'
 import type { FramePipe } from '../../../src/client/frame-pipe.ts'
 import { Sessions } from '../../../src/client/sessions.ts'
 import type { QueueContext } from '../../../src/tasks/queue-context.ts'
-import { Standalone } from '../../standalone.ts'
+import { Standalone } from '../../fixtures/standalone.ts'
 
 /** A page: a session with the server, over a connection that can be cut. */
 export interface Tab extends QueueContext {

@@ -5,7 +5,7 @@ import { Server } from '../../../src/sessions/server.ts'
 import type { TxnLog } from '../../../src/storage/txn-log.ts'
 import { configOf, makeHistory } from '../../../src/zab/history.ts'
 import type { Peer } from '../../../src/zab/peer.ts'
-import { MemoryTxnLog } from '../../memory-txn-log.ts'
+import { MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
 import { Tab } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
 

@@ -4,7 +4,7 @@ import { makeZxid } from '../../../src/base/zxid.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import { bootstrapEntries } from '../../../src/zab/membership.ts'
 import type { Message } from '../../../src/zab/messages.ts'
-import { memoryLinkPair } from '../../memory-link.ts'
+import { memoryLinkPair } from '../../fixtures/memory-link.ts'
 import { ENSEMBLE, helloOf, Tab } from './tabs.ts'
 import { VirtualTime } from './virtual-time.ts'
 

@@ -4,7 +4,7 @@ import { Introducer } from '../../../src/replica/links/introducer.ts'
 import { decodeIntroduction, encodeIntroduction, isIntroduction } from '../../../src/transport/introduction.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { IntroducingLink } from '../../../src/transport/peer-link.ts'
-import { memoryLinkPair } from '../../memory-link.ts'
+import { memoryLinkPair } from '../../fixtures/memory-link.ts'
 import { helloOf } from './tabs.ts'
 
 interface Member {

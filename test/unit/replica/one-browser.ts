@@ -6,7 +6,7 @@ import { Replica } from '../../../src/replica/replica.ts'
 import { type AdoptedLog, Adoption } from '../../../src/replica/service/adoption.ts'
 import { Server } from '../../../src/sessions/server.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
-import { type MemoryDisk, MemoryTxnLog } from '../../memory-txn-log.ts'
+import { type MemoryDisk, MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
 import { clientOf, helloOf, linkAll, Tab } from './tabs.ts'
 import { during, VirtualTime } from './virtual-time.ts'
 

@@ -6,7 +6,7 @@ import { PeerLinks } from '../../../src/replica/peer-links.ts'
 import { aboutOf } from '../../../src/transport/hello.ts'
 import type { Message } from '../../../src/zab/messages.ts'
 import { entry } from '../../conformance/txn-log.contract.ts'
-import { MemoryTxnLog } from '../../memory-txn-log.ts'
+import { MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
 import { helloOf, threeVoters } from './tabs.ts'
 import { during } from './virtual-time.ts'
 

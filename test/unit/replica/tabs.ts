@@ -10,8 +10,8 @@ import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { Hello } from '../../../src/transport/peer-link.ts'
 import { bootstrapEntries } from '../../../src/zab/membership.ts'
-import { memoryLinkPair } from '../../memory-link.ts'
-import { MemoryDisk, MemoryTxnLog } from '../../memory-txn-log.ts'
+import { memoryLinkPair } from '../../fixtures/memory-link.ts'
+import { MemoryDisk, MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
 import { VirtualTime } from './virtual-time.ts'
 
 export const ENSEMBLE = '0123456789abcdef0123456789abcdef' as EnsembleId

@@ -1,4 +1,4 @@
-// Two processes over one store. test/servers has the same with real ones.
+// Two processes over one store. test/integration/servers has the same with real ones.
 import { expect, test } from 'vitest'
 import { concat } from '../../../src/base/bytes.ts'
 import { LogStore } from '../../../src/server/log/log-store.ts'

@@ -3,7 +3,7 @@ import { ERROR_CODES } from '../../../src/base/errors.ts'
 import { TIMES } from '../../../src/base/limits.ts'
 import type { Request } from '../../../src/jute/protocol.ts'
 import { encodeConnectRequest } from '../../../src/jute/protocol.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 import { create } from '../tree/ensemble.ts'
 import { Pair } from './pair.ts'
 

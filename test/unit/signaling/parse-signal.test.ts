@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { EnsembleId, ReplicaId } from '../../../src/base/ids.ts'
 import { forWire, parseSignal } from '../../../src/signaling/parse-signal.ts'
 import type { Signal } from '../../../src/signaling/signal.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 
 const head = { ensemble: 'a'.repeat(32) as EnsembleId, from: 7 as ReplicaId, incarnation: 3 }
 const to = 9 as ReplicaId

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { expect, it } from 'vitest'
 import { checksum } from '../../../src/storage/checksum.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 
 it('is the CRC-32 of zlib, which stored logs carry, for a view of any length at any offset', () => {
   fc.assert(

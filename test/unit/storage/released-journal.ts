@@ -7,7 +7,7 @@ import { decodeEntries } from '../../../src/zab/entry-codec.ts'
 const HEADER_BYTES = 24
 
 /**
- * `journalTail` of the released build 4eae6bf4, whose tabs may open the log of a dead tab of this
+ * `journalTail` of the released build 0.2, whose tabs may open the log of a dead tab of this
  * build. Do not change it.
  */
 export function releasedTail(file: Uint8Array | null, generation: number, last: Zxid): Tail {

@@ -9,7 +9,7 @@ import { createLog } from '../../../src/storage/recover.ts'
 import { type Database, EMPTY_STATE, type LogRecord } from '../../../src/storage/schema.ts'
 import type { Entry } from '../../../src/zab/entry.ts'
 import { run, type Subject, txnLogContract } from '../../conformance/txn-log.contract.ts'
-import { MemoryDisk, MemoryTxnLog } from '../../memory-txn-log.ts'
+import { MemoryDisk, MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
 import { MemoryJournals } from './journals.ts'
 
 const ensemble = '0123456789abcdef0123456789abcdef' as EnsembleId

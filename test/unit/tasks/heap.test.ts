@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { Heap } from '../../../src/tasks/dispatcher/heap.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 
 test('a heap pops its items in order, however pushes and pops alternate', () => {
   fc.assert(

@@ -3,7 +3,7 @@ import { watchQueues } from '../../../src/tasks/dispatcher/watch-queues.ts'
 import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import { recordOfLease } from '../../../src/tasks/queue-paths.ts'
 import type { TaskType } from '../../../src/tasks/task-types.ts'
-import { Standalone } from '../../standalone.ts'
+import { Standalone } from '../../fixtures/standalone.ts'
 import { type Tab, Tabs } from '../recipes/tabs.ts'
 
 export interface Jobs {

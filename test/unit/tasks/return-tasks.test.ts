@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { multiPacket } from '../../../src/client/multi-packet.ts'
 import { returnTasks } from '../../../src/tasks/worker/return-tasks.ts'
-import { Standalone } from '../../standalone.ts'
+import { Standalone } from '../../fixtures/standalone.ts'
 import { QueueTabs } from './queue-tabs.ts'
 
 /** Pages whose server does what a replica does for a page that is being closed. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { guideExamples } from '../../package/testing/check.ts'
+import { guideExamples } from '../../integration/package/testing/check.ts'
 
 const ENTRIES: Readonly<Record<string, () => Promise<object>>> = {
   tabkeeper: () => import('../../../src/index.ts'),

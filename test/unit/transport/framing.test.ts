@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { equalBytes } from '../../../src/base/bytes.ts'
 import { DecodeError } from '../../../src/jute/reader.ts'
 import { Assembler, FrameQueue } from '../../../src/transport/framing.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 
 const drain = (queue: FrameQueue): Uint8Array[] => {
   const frames: Uint8Array[] = []

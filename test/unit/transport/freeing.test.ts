@@ -7,7 +7,7 @@ import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import { type Port, portByteChannel } from '../../../src/transport/port-byte-channel.ts'
 import type { Message } from '../../../src/zab/messages.ts'
-import { memoryLinkPair } from '../../memory-link.ts'
+import { memoryLinkPair } from '../../fixtures/memory-link.ts'
 
 // Node 20 has no `ArrayBuffer.transfer`. This one also empties the buffer, and counts.
 const native = Object.getOwnPropertyDescriptor(ArrayBuffer.prototype, 'transfer')

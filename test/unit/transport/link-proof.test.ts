@@ -5,8 +5,8 @@ import { encodeGreeting, type Greeting } from '../../../src/transport/hello.ts'
 import { type LinkSecret, linkProof, PROOF_BYTES } from '../../../src/transport/link-proof.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { Hello } from '../../../src/transport/peer-link.ts'
-import { fc } from '../../fast-check.ts'
-import { memoryLinkPair } from '../../memory-link.ts'
+import { fc } from '../../fixtures/fast-check.ts'
+import { memoryLinkPair } from '../../fixtures/memory-link.ts'
 
 const hello = (replica: number): Hello => ({
   ensemble: 'a'.repeat(32) as EnsembleId,

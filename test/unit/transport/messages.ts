@@ -2,7 +2,7 @@ import type { ReplicaId } from '../../../src/base/ids.ts'
 import { COUNTER_MAX, EPOCH_MAX, makeZxid, type Zxid } from '../../../src/base/zxid.ts'
 import { ENTRY_KINDS, type Entry } from '../../../src/zab/entry.ts'
 import type { Message } from '../../../src/zab/messages.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 
 const long = fc.maxSafeNat()
 const epoch = fc.integer({ min: 0, max: EPOCH_MAX })

@@ -11,7 +11,7 @@ import { openPeerLink, type PeerLinkOptions } from '../../../src/transport/open-
 import type { Hello, PeerLink } from '../../../src/transport/peer-link.ts'
 import { type Port, portByteChannel } from '../../../src/transport/port-byte-channel.ts'
 import type { Message } from '../../../src/zab/messages.ts'
-import { memoryLinkPair } from '../../memory-link.ts'
+import { memoryLinkPair } from '../../fixtures/memory-link.ts'
 
 const hello = (replica: number, more: Partial<Hello> = {}): Hello => ({
   ensemble: 'a'.repeat(32) as EnsembleId,

@@ -6,8 +6,8 @@ import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { Hello, IntroducingLink } from '../../../src/transport/peer-link.ts'
 import type { Message } from '../../../src/zab/messages.ts'
-import { fc } from '../../fast-check.ts'
-import { memoryLinkPair } from '../../memory-link.ts'
+import { fc } from '../../fixtures/fast-check.ts'
+import { memoryLinkPair } from '../../fixtures/memory-link.ts'
 
 const hello = (replica: number): Hello => ({
   ensemble: 'a'.repeat(32) as EnsembleId,

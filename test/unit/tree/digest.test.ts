@@ -106,6 +106,6 @@ test('the digest is that of released builds, with which a replica compares its o
     const txn = { session: (2n ** 62n + 7n) as SessionId, cxid: at, origin: 2 ** 47 + 3, time: 1_790_000_000_000 + at }
     state.apply((3 * 2 ** 32 + at + 1) as Zxid, { ...txn, repliesRead: at === 0 ? null : Math.min(at - 1, 1), body })
   }
-  // As the build 4eae6bf4 computes it.
+  // As the build 0.2 computes it.
   expect(state.digest).toBe('142afed8eba80ea9')
 })

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import type { AclRecord } from '../../../src/jute/records.ts'
 import { allows, fixedAcl, type Identity } from '../../../src/tree/acl.ts'
-import { fc } from '../../fast-check.ts'
-import { processorTime } from '../../steady-time.ts'
+import { fc } from '../../fixtures/fast-check.ts'
+import { processorTime } from '../../fixtures/steady-time.ts'
 
 const perms = 1
 

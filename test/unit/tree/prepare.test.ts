@@ -6,7 +6,7 @@ import { DecodeError } from '../../../src/jute/reader.ts'
 import { decodeTxn } from '../../../src/jute/txns.ts'
 import { OPEN_ACL } from '../../../src/tree/acl.ts'
 import type { Znode } from '../../../src/tree/znode.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 import { A, B, create, Machine, nodesOf } from './ensemble.ts'
 
 const names = ['a', 'b', 'a/x', 'b/x', 'a/x/y', 's-']

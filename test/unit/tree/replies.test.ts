@@ -3,7 +3,7 @@ import { ERROR_CODES } from '../../../src/base/errors.ts'
 import { LIMITS } from '../../../src/base/limits.ts'
 import type { Request } from '../../../src/jute/protocol.ts'
 import { State } from '../../../src/tree/state.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 import { A, create, Machine, nodesOf } from './ensemble.ts'
 
 const SEQUENTIAL = 2

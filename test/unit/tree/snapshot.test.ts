@@ -3,7 +3,7 @@ import { LIMITS } from '../../../src/base/limits.ts'
 import { DecodeError } from '../../../src/jute/reader.ts'
 import type { SnapshotChunks } from '../../../src/tree/snapshot.ts'
 import { State } from '../../../src/tree/state.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 import { A, B, create, Machine, nodesOf } from './ensemble.ts'
 
 const big = new Uint8Array(100_000).fill(7)

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { decideVoters, type VoterCandidate } from '../../../src/zab/autopilot.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 import { r } from './subject.ts'
 
 /**

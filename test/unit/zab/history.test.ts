@@ -15,7 +15,7 @@ import {
   makeHistory,
   truncate,
 } from '../../../src/zab/history.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 import { configEntry, txn, voters, z } from './subject.ts'
 
 /**

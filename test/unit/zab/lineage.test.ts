@@ -12,7 +12,7 @@ import {
   storedLineage,
   withEpoch,
 } from '../../../src/zab/lineage.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 
 const z = makeZxid
 const start = (epoch: number, incarnation: number, after: Zxid | null, leader = 9): EpochStart => ({

@@ -10,7 +10,7 @@ import {
   isVoter,
   votersOf,
 } from '../../../src/zab/membership.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 import { ENSEMBLE, r, voters, z } from './subject.ts'
 
 const ids = fc.uniqueArray(fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }).map(r), { minLength: 1, maxLength: 15 })

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { isVoter } from '../../../src/zab/membership.ts'
 import { hasQuorum, majority, quorumReached } from '../../../src/zab/quorum.ts'
-import { fc } from '../../fast-check.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 import { ENSEMBLE, r, voters, z } from './subject.ts'
 
 const config = (now: number[], oldVoters: number[] | null = null) => ({

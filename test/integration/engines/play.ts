@@ -1,0 +1,129 @@
+import type { Keeper } from '../../../src/index.ts'
+import type { Browser, Tab } from './browser.ts'
+import { processOf } from './process.ts'
+
+/** A tab with the application. */
+export interface Page {
+  /** Runs a function in the page. Its arguments and its result are JSON. */
+  do<A extends readonly unknown[], R>(run: (keeper: Keeper, ...args: A) => R, ...args: A): Promise<Awaited<R>>
+  reload(): Promise<void>
+  /** Goes to another page of the site. */
+  leave(): Promise<void>
+  /** Goes back from there. */
+  back(): Promise<void>
+  /**
+   * Stops the tab's process for so many milliseconds, as systems do with apps that nobody looks at.
+   */
+  sleep(ms: number): Promise<void>
+  /** Runs a function in the page like `do`, and kills the tab's process as soon as it has ended. */
+  crashAfter<R>(run: (keeper: Keeper) => R): Promise<Awaited<R>>
+  close(): Promise<void>
+}
+
+/** One story in one browser. */
+export class Play {
+  readonly #start: (profile: string) => Promise<Browser>
+  readonly #address: string
+  readonly #pages = new Set<Tab>()
+  #browser: Browser
+  #opened = 0
+
+  /**
+   * `address`: the application's, with the ensemble. `start` starts the browser over the profile of
+   * this name.
+   */
+  constructor(browser: Browser, start: (profile: string) => Promise<Browser>, address: string) {
+    this.#browser = browser
+    this.#start = start
+    this.#address = address
+  }
+
+  get browser(): Browser {
+    return this.#browser
+  }
+
+  /**
+   * Another ensemble, which two browsers share by a signaling server: this one, and a second one
+   * with a profile of its own.
+   */
+  async withOtherBrowser(signaling: string, story: (here: Play, there: Play) => Promise<void>): Promise<void> {
+    const address = `${this.#address}-shared&signaling=${signaling}`
+    const browser = await this.#start('other')
+    const plays = [new Play(this.#browser, this.#start, address), new Play(browser, this.#start, address)] as const
+    try {
+      await story(...plays)
+      for (const play of plays) await play.end()
+    } finally {
+      await browser.close()
+    }
+  }
+
+  /** Opens the application in new tabs, side by side. Resolves when each has its keeper. */
+  pages<const N extends number>(
+    count: N,
+  ): Promise<N extends 1 ? [Page] : N extends 2 ? [Page, Page] : N extends 3 ? [Page, Page, Page] : Page[]> {
+    return Promise.all(Array.from({ length: count }, () => this.#open())) as never
+  }
+
+  async #open(): Promise<Page> {
+    const number = ++this.#opened
+    const tab = await this.#browser.tab()
+    this.#pages.add(tab)
+    await tab.goto(this.#address)
+    const page: Page = {
+      do: (run, ...args) =>
+        tab.run(inPage(run, args)).catch((cause) => {
+          throw new Error(`Page ${number}: ${cause.message}`, { cause })
+        }) as never,
+      async reload() {
+        await tab.reload()
+        await tab.run('opened')
+      },
+      leave: () => tab.goto(new URL('elsewhere.html', this.#address).href),
+      async back() {
+        await tab.back()
+        await tab.run('opened')
+      },
+      async sleep(ms) {
+        const pid = await processOf(tab)
+        process.kill(pid, 'SIGSTOP')
+        await new Promise((resolve) => setTimeout(resolve, ms))
+        process.kill(pid, 'SIGCONT')
+      },
+      crashAfter: async (run) => {
+        const pid = await processOf(tab)
+        const result = await page.do(run)
+        process.kill(pid, 'SIGKILL')
+        this.#pages.delete(tab)
+        await tab.close().catch(() => undefined)
+        return result as never
+      },
+      close: () => this.#close(tab),
+    }
+    await tab.run('opened')
+    return page
+  }
+
+  /** Closes all tabs and the browser, and starts it again. */
+  async restart(): Promise<void> {
+    await this.end()
+    await this.#browser.close()
+    this.#browser = await this.#start('own')
+  }
+
+  /** Closes what is open. Throws if a page had an error that it did not catch. */
+  async end(): Promise<void> {
+    await Promise.all([...this.#pages].map((tab) => this.#close(tab)))
+  }
+
+  async #close(tab: Tab): Promise<void> {
+    this.#pages.delete(tab)
+    const troubles = (await tab.run('window.troubles ?? []')) as readonly string[]
+    await tab.close()
+    if (troubles.length > 0) throw new Error(`A page had errors:\n${troubles.join('\n')}`)
+  }
+}
+
+/** The compiler calls `__name` to keep the names of functions, and pages do not have it. */
+const inPage = (run: unknown, args: readonly unknown[]): string =>
+  `(globalThis.__name = (named) => named, ${run})(keeper, ...${JSON.stringify(args)})`

@@ -1,0 +1,54 @@
+// `npm run test:nemesis -- [--seeds A-B] [--seconds S] [--store leveldb|postgres|cloudflare]
+// [--only FAULT,…] [--mutant NAME]`
+// A black-box test of three browsers and a signaling server under faults: see docs/testing.md.
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { parseArgs } from 'node:util'
+import { serve } from '../../browser/serve.ts'
+import { MUTANTS } from '../../simulation/mutants.ts'
+import { HOSTS } from '../servers/hosts.ts'
+import { Cluster } from './cluster.ts'
+import { FAULTS } from './faults.ts'
+import { run } from './run.ts'
+
+const { values } = parseArgs({
+  options: {
+    seeds: { type: 'string', default: '1' },
+    seconds: { type: 'string', default: '60' },
+    store: { type: 'string', default: 'leveldb' },
+    only: { type: 'string' },
+    mutant: { type: 'string' },
+  },
+})
+const [from = Number.NaN, to = from] = values.seeds.split('-').map(Number)
+const seconds = Number(values.seconds)
+const store = values.store as keyof typeof HOSTS
+const possible = Object.keys(FAULTS).filter((name) => !FAULTS[name]?.needsPostgres || store === 'postgres')
+const names = values.only?.split(',') ?? possible
+const mutant = MUTANTS.find(({ name }) => name === values.mutant)
+
+function refuse(problem: string): never {
+  console.error(problem)
+  process.exit(2)
+}
+if (!(from <= to && seconds > 0))
+  refuse('--seeds takes a number or a range such as 1-10, and --seconds a positive number.')
+if (!(store in HOSTS)) refuse(`--store takes one of: ${Object.keys(HOSTS).join(', ')}`)
+if (names.some((name) => !possible.includes(name))) refuse(`--only takes some of: ${possible.join(',')}`)
+if (values.mutant !== undefined && mutant === undefined)
+  refuse('--mutant takes a name from test/simulation/mutants.ts.')
+
+const site = await serve(undefined, mutant)
+let failed = 0
+for (let seed = from; seed <= to; seed++) {
+  const { violations, summary, trace } = await run(new Cluster(site.origin, HOSTS[store]()), seed, seconds, names)
+  const broken = Object.entries(violations).filter(([, found]) => found.length > 0)
+  const file = `out/nemesis-${seed}.log`
+  mkdirSync('out', { recursive: true })
+  writeFileSync(file, `${trace.join('\n')}\n`)
+  console.log(`seed ${seed} ${broken.length === 0 ? 'passed' : `FAILED, see ${file}`}: ${summary}`)
+  for (const [promise, found] of broken) console.log(`  not true: ${promise} (${found.length}), such as: ${found[0]}`)
+  if (broken.length > 0) failed += 1
+}
+await site.close()
+console.log(`${to - from + 1 - failed} passed, ${failed} failed`)
+process.exitCode = failed > 0 ? 1 : 0

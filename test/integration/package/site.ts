@@ -1,0 +1,73 @@
+// Checks the folder that `npm run build:demo` writes, as a static host serves it below some path.
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { expect, type Page } from '@playwright/test'
+import { preview } from 'vite'
+import { launchChromium } from '../../browser/chromium.ts'
+
+const BASE = '/some/path/'
+
+/** Returns the HTML of all pages by their paths. */
+function readPages(folder: string): ReadonlyMap<string, string> {
+  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) => name.endsWith('.html'))
+  return new Map(names.map((name) => [join(folder, name), readFileSync(join(folder, name), 'utf8')]))
+}
+
+/** Returns the links and images whose file or anchor does not exist. */
+function deadLinks(pages: ReadonlyMap<string, string>): string[] {
+  return [...pages].flatMap(([page, html]) =>
+    [...html.matchAll(/<(?:a|img)\b[^>]* (?:href|src)="(?!https?:|data:)([^"#?]*)(?:#([^"]+))?/g)]
+      .filter(([, path = '', anchor]) => {
+        const file = path === '' ? page : join(dirname(page), path, path.endsWith('/') ? 'index.html' : '')
+        if (path.startsWith('/') || !existsSync(file)) return true
+        return anchor !== undefined && !pages.get(file)?.includes(` id="${decodeURIComponent(anchor)}"`)
+      })
+      .map(([, path, anchor = '']) => `${page}: ${path}#${anchor}`),
+  )
+}
+
+/** Goes from the demo to the manual, searches the reference, runs an example, and returns. */
+async function visit(page: Page, address: string): Promise<void> {
+  await page.goto(`${address}?frames=0&auto=0`)
+  await page.getByRole('link', { name: 'Manual' }).click()
+  await page.waitForLoadState('networkidle')
+  await page.getByRole('button', { name: 'Search' }).click()
+  await page.getByRole('searchbox').or(page.getByRole('combobox')).fill('getChildren')
+  await page.locator('a.result[href*="Keeper.html#getchildren"]').first().click()
+  await expect(page.getByRole('heading', { name: /^getChildren/ })).toBeInViewport()
+
+  await page.getByRole('link', { name: 'Examples', exact: true }).first().click()
+  await page.getByRole('link', { name: 'one-tab-polls' }).click()
+  const opened = page.waitForEvent('popup')
+  await page.getByRole('link', { name: 'Run this example' }).click()
+  await expect((await opened).locator('body')).toContainText(/1\D?729/, { timeout: 30_000 })
+
+  await page.getByRole('link', { name: 'Demo', exact: true }).first().click()
+  await expect(page.locator('#picture')).toBeVisible()
+}
+
+/** `profile` is a folder for the browser. */
+export async function checkSite(folder: string, profile: string): Promise<void> {
+  const pages = readPages(folder)
+  expect(pages.size).toBeGreaterThan(100)
+  expect(deadLinks(pages)).toEqual([])
+  const withRawMarkdown = [...pages].filter(([, html]) => /```|\{@link|>## /.test(html)).map(([page]) => page)
+  expect(withRawMarkdown).toEqual([])
+  const server = await preview({
+    configFile: false,
+    appType: 'mpa',
+    base: BASE,
+    build: { outDir: folder },
+    preview: { host: '127.0.0.1', port: 0 },
+  })
+  const browser = await launchChromium(profile)
+  try {
+    const address = server.resolvedUrls?.local[0] ?? ''
+    // The demo would otherwise connect to the signaling server that the build names.
+    await browser.routeWebSocket(/./, (socket) => socket.close())
+    await visit(await browser.newPage(), address)
+  } finally {
+    await browser.close()
+    await server.close()
+  }
+}

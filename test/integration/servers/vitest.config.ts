@@ -1,0 +1,13 @@
+import { defineConfig } from 'vitest/config'
+
+// `npm run test:servers`: the tests that need PostgreSQL, nginx and workerd. See docs/testing.md.
+export default defineConfig({
+  test: {
+    include: ['test/integration/servers/*.test.ts'],
+    fileParallelism: false,
+    testTimeout: 120_000,
+    // The first run installs Miniflare.
+    hookTimeout: 300_000,
+    expect: { poll: { timeout: 20_000 } },
+  },
+})

@@ -1,0 +1,90 @@
+import { execFileSync } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { rolldown } from 'rolldown'
+import { variableOf } from '../../../src/server/limits.ts'
+import type { ServerHost } from './hosts.ts'
+import { freePort, Program } from './process.ts'
+
+/** Later versions need Node 22. It is no dependency, because workerd has some 100 MB. */
+const MINIFLARE = 'miniflare@4.20260426.0'
+const pathOf = (name: string): string => new URL(`../../../${name}`, import.meta.url).pathname
+
+function installMiniflare(): string {
+  const folder = pathOf(`node_modules/.cache/${MINIFLARE}`)
+  if (existsSync(join(folder, 'package-lock.json'))) return folder
+  mkdirSync(folder, { recursive: true })
+  writeFileSync(join(folder, 'package.json'), '{}')
+  execFileSync('npm', ['install', '--no-audit', '--no-fund', '--ignore-scripts', MINIFLARE], { cwd: folder })
+  return folder
+}
+
+/** A Worker with the configuration of the example, in the real workerd. */
+export class WorkerdHost implements ServerHost {
+  readonly #folder = mkdtempSync(join(tmpdir(), 'tabkeeper-workerd-'))
+  readonly #entry: string
+  readonly #library: string
+  #program: Program | null = null
+  url = ''
+
+  /** `library`: the module that the Worker imports as `tabkeeper/cloudflare`. */
+  constructor(entry = 'examples/cloudflare/worker.ts', library = 'src/cloudflare/index.ts') {
+    this.#entry = pathOf(entry)
+    this.#library = pathOf(library)
+  }
+
+  get urls(): readonly string[] {
+    return [this.url]
+  }
+
+  get output(): string {
+    return this.#program?.output ?? ''
+  }
+
+  /** Flags of `tabkeeper signal` become variables. */
+  async start(...flags: string[]): Promise<void> {
+    const scriptPath = join(this.#folder, 'worker.js')
+    if (this.url === '') {
+      const made = await rolldown({ input: this.#entry, resolve: { alias: { 'tabkeeper/cloudflare': this.#library } } })
+      await made.write({ file: scriptPath, format: 'es' })
+      this.url = `ws://127.0.0.1:${await freePort()}/`
+    }
+    const config = JSON.parse(readFileSync(pathOf('examples/cloudflare/wrangler.json'), 'utf8'))
+    const [{ name, class_name: className }] = config.durable_objects.bindings
+    const pairs = flags.filter((flag) => flag !== '--first-start')
+    const options = {
+      ...{ scriptPath, modules: true, modulesRoot: this.#folder, compatibilityDate: config.compatibility_date },
+      port: Number(new URL(this.url).port),
+      durableObjects: { [name]: { className, useSQLite: config.migrations[0].new_sqlite_classes.includes(className) } },
+      durableObjectsPersist: join(this.#folder, 'objects'),
+      bindings: Object.fromEntries(
+        pairs.flatMap((flag, i) => (i % 2 ? [] : [[variableOf(flag.slice(2)), pairs[i + 1]]])),
+      ),
+    }
+    const args = [pathOf('test/integration/servers/miniflare.mjs'), installMiniflare(), JSON.stringify(options)]
+    // Miniflare leaves files behind when it is killed.
+    this.#program = new Program(process.execPath, args, { env: { ...process.env, TMPDIR: this.#folder } })
+    await this.#program.prints(/ready at/)
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    this.#program?.signal(signal)
+  }
+
+  /** An estimate by the largest database, because the objects have no common total. */
+  async bytes(): Promise<number> {
+    const folder = join(this.#folder, 'objects')
+    const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((one) => one.endsWith('.sqlite'))
+    return Math.max(...files.map((file) => statSync(join(folder, file)).size))
+  }
+
+  async kill(): Promise<void> {
+    await this.#program?.stop()
+  }
+
+  async end(): Promise<void> {
+    await this.kill()
+    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 })
+  }
+}

@@ -1,0 +1,257 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { isWitness } from '../../../src/base/witness-id.ts'
+import type { Zxid } from '../../../src/base/zxid.ts'
+import { configOfWitness, readEnd, readRecords } from '../../../src/replica/server-log/records.ts'
+import { ServerLogSync } from '../../../src/replica/server-log/server-log-sync.ts'
+import { Server } from '../../../src/sessions/server.ts'
+import { configOf } from '../../../src/zab/history.ts'
+import { type Config, decodeConfig } from '../../../src/zab/membership.ts'
+import { witnessOf } from '../../../src/zab/witness.ts'
+import { MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
+import { LogServer, WitnessPage } from './log-server.ts'
+import { ENSEMBLE, link, linkAll, Tab } from './tabs.ts'
+import { during, VirtualTime } from './virtual-time.ts'
+
+function pageOf(time: VirtualTime, id: number, keeper: LogServer) {
+  const server = new Server()
+  const tab = new Tab(time, id, { server })
+  return { tab, page: new WitnessPage(tab.replica, server, keeper, time) }
+}
+
+/** The first page, which leads, and a server that keeps its log by now. */
+async function begun() {
+  const time = new VirtualTime()
+  const keeper = new LogServer()
+  const { tab, page } = pageOf(time, 1, keeper)
+  await time.advance(500)
+  page.write()
+  return { time, keeper, tab, page }
+}
+
+/** By which configuration the witness votes. */
+function configAt({ end }: LogServer): Config | null {
+  const { witness } = readEnd(end as string)
+  const config = witness === undefined ? null : configOfWitness(witness)
+  return config && decodeConfig(config.bytes)
+}
+
+/** The disk of this page has nothing more until the result is called. */
+function slowDisk({ id }: Tab): () => void {
+  const { write } = MemoryTxnLog.prototype
+  let goOn: () => void = () => undefined
+  const slow = new Promise<void>((resolve) => {
+    goOn = resolve
+  })
+  vi.spyOn(MemoryTxnLog.prototype, 'write').mockImplementation(async function (this: MemoryTxnLog, ...given) {
+    if (this.recover().replica === id) await slow
+    await write.apply(this, given)
+  })
+  const end = (): void => {
+    vi.restoreAllMocks()
+    goOn()
+  }
+  onTestFinished(end)
+  return end
+}
+
+/** A page of another device, which has taken over all that the server has. */
+async function joined(time: VirtualTime, keeper: LogServer) {
+  let server = new Server()
+  const tab = new Tab(time, 2, {
+    get server() {
+      server = new Server()
+      return server
+    },
+  })
+  for (let left = 5; ; left--) {
+    expect(left).toBeGreaterThan(0)
+    const log = new ServerLogSync(
+      tab.replica,
+      { keepCopy: async () => undefined },
+      ENSEMBLE,
+      server,
+      () => new Server(),
+    )
+    if (!(await log.api.lacksRecords(keeper.end as string)))
+      return { tab, page: new WitnessPage(tab.replica, server, keeper, time) }
+    await log.api.takeRecords(keeper.records)
+    tab.reopen()
+  }
+}
+
+test('the witness of a server follows the leader in whose worker it runs, and its log is at the server', async () => {
+  const time = new VirtualTime()
+  const keeper = new LogServer()
+  const { tab, page } = pageOf(time, 1, keeper)
+  expect(page.run()).toBe(false)
+  await time.advance(500)
+  expect(page.run()).toBe(false)
+  page.write()
+  expect(page.run()).toBe(true)
+  const client = tab.client()
+  for (let i = 0; i < 20; i++) await during(time, client.create(`/${i}`, String(i)))
+  await time.advance(500)
+  const { zxid } = await tab.replica.inspect()
+  const { last, witness } = readEnd(keeper.end as string)
+  expect(last).toBe(zxid.last)
+  expect(isWitness(ENSEMBLE, witness?.replica as never)).toBe(true)
+  const { entries, base } = readRecords(keeper.records)
+  expect(entries.map((one) => one.zxid)).toEqual(tab.disk.entries.map((one) => one.zxid).filter((one) => one > base))
+  expect(tab.notices).toEqual([])
+})
+
+test('a long log at the server is replaced by a snapshot with what follows it', async () => {
+  const { time, keeper, tab, page } = await begun()
+  const client = tab.client()
+  for (let i = 0; i < 20; i++) await during(time, client.create(`/${i}`, String(i)))
+  page.write()
+  expect(keeper.records.length).toBeGreaterThan(1)
+  expect(page.run('long')).toBe(true)
+  await time.advance(500)
+  expect(keeper.records[0]?.snapshot).toBe(true)
+  const { base, chunks, entries } = readRecords(keeper.records)
+  const copy = new Server()
+  copy.restore(base, chunks)
+  for (const { zxid, bytes } of entries) copy.apply(zxid, bytes)
+  expect(copy.status().znodes).toBe((await tab.replica.inspect()).server.znodes)
+})
+
+test('the witness gets the only vote, and its leader keeps leading without a vote', async () => {
+  const { time, keeper, tab, page } = await begun()
+  expect(page.run()).toBe(true)
+  const client = tab.client()
+  await during(time, client.create('/before'))
+  await time.advance(3000)
+  const { voters, joint, role } = await tab.replica.inspect()
+  expect([voters.map((id) => isWitness(ENSEMBLE, id)), joint, role]).toEqual([[true], false, 'leading'])
+  await during(time, client.create('/after'))
+  expect(readEnd(keeper.end as string).last).toBe((await tab.replica.inspect()).zxid.last)
+  expect(tab.notices).toEqual([])
+})
+
+test('the only vote reaches the server although the page that had it ends before the first answer', async () => {
+  const { time, keeper, tab: ann, page } = await begun()
+  page.latency = 100
+  expect(page.run()).toBe(true)
+  await time.until(() => witnessOf(configOf(ann.replica.peer.history)) !== null)
+  page.late = true
+  await time.advance(500)
+  await ann.replica.endWith([], 0 as Zxid)
+  page.witness.end()
+  const { tab: bob, page: other } = await joined(time, keeper)
+  expect(other.run()).toBe(true)
+  await during(time, bob.client().create('/after'))
+})
+
+test('a page keeps its only vote if the server disconnects before the handover is binding', async () => {
+  const { time, tab: ann, page } = await begun()
+  page.latency = 100
+  expect(page.run()).toBe(true)
+  const { peer } = ann.replica
+  await time.until(() => peer.role.kind === 'leading' && peer.role.voterChange !== null)
+  const goOn = slowDisk(ann)
+  await time.until(() => witnessOf(configOf(peer.history)) !== null)
+  page.witness.end()
+  await time.advance(50)
+  goOn()
+  await during(time, ann.client().create('/after'))
+  expect((await ann.replica.inspect()).voters).toEqual([1])
+})
+
+test('a full server gives its vote back to the only page', async () => {
+  const { time, keeper, tab, page } = await begun()
+  expect(page.run()).toBe(true)
+  await time.advance(3000)
+  expect((await tab.replica.inspect()).voters).not.toEqual([1])
+  keeper.full = true
+  await time.advance(3000)
+  const { voters, joint, role } = await tab.replica.inspect()
+  expect([voters, joint, role]).toEqual([[1], false, 'leading'])
+  await during(time, tab.client().create('/after'))
+})
+
+test('a full server gives its vote back to three devices, of which one leads', async () => {
+  const { time, keeper, tab, page } = await begun()
+  expect(page.run()).toBe(true)
+  await linkAll([tab, new Tab(time, 2), new Tab(time, 3)])
+  await time.advance(3000)
+  expect(witnessOf(configOf(tab.replica.peer.history))).not.toBeNull()
+  keeper.full = true
+  await time.advance(3000)
+  const { voters, joint, role } = await tab.replica.inspect()
+  expect([voters.toSorted(), joint, role]).toEqual([[1, 2, 3], false, 'leading'])
+  await during(time, tab.client().create('/after'))
+})
+
+test('a page that takes over the log of a leader exposes no write that a sync at that leader may miss', async () => {
+  const { time, keeper, tab: ann, page } = await begun()
+  expect(page.run()).toBe(true)
+  const [writer, reader] = [ann.client(), ann.client()]
+  await during(time, Promise.all([writer.create('/before'), reader.sync()]))
+  await time.advance(3000)
+
+  // The server has an entry. Its answer is on its way to Ann's page, whose disk is slow.
+  const goOn = slowDisk(ann)
+  page.late = true
+  const written = writer.create('/new')
+  await time.advance(20)
+
+  const { tab: bob } = await joined(time, keeper)
+  const shown = ['/before', '/new'].map((path) => bob.replica.nodeAt(path) !== null)
+
+  const synced = reader.sync()
+  await time.advance(20)
+  page.arrive()
+  await during(time, synced)
+  const read = await during(time, Promise.all([reader.exists('/before'), reader.exists('/new')]))
+  expect([shown, read.map((stat) => stat !== null)]).toEqual([
+    [true, false],
+    [true, false],
+  ])
+  goOn()
+  await during(time, written)
+})
+
+test('a leader does not consider its server silent when the latency is two seconds', async () => {
+  const { time, tab: ann, page } = await begun()
+  expect(page.run()).toBe(true)
+  await time.advance(3000)
+  page.witness.end()
+  await time.advance(5000)
+  const { acceptedEpoch } = ann.replica.peer
+  page.latency = 2000
+  expect(page.run()).toBe(true)
+  await time.advance(20_000)
+  expect([ann.replica.peer.role.kind, ann.replica.peer.acceptedEpoch]).toEqual(['leading', acceptedEpoch + 1])
+})
+
+test('a page leaves the witness to the page that can win an election with it', async () => {
+  const { time, keeper, tab: ann, page } = await begun()
+  expect(page.run()).toBe(true)
+  const client = ann.client()
+  await during(time, client.create('/before'))
+  await time.advance(3000)
+
+  // The server falls silent while its vote goes back to Ann's page, which writes on.
+  page.latency = 100
+  keeper.full = true
+  const isJoint = (config: Config | null): boolean => config !== null && config.oldVoters !== null
+  await time.until(() => isJoint(configOf(ann.replica.peer.history)))
+  page.late = true
+  await time.until(() => isJoint(configAt(keeper)))
+  keeper.silent = true
+  // Today's leader would hold this write back. One of the previous release proposes it.
+  for (const one of ann.replica.peer.links.values()) one.closing = false
+  const written = client.create('/after')
+  written.catch(() => undefined)
+  await time.advance(3000)
+  const { tab: bob, page: other } = await joined(time, keeper)
+  await link(ann, bob)
+  await time.advance(12_000)
+  keeper.silent = page.late = false
+  expect([ann, bob].map(({ replica }) => replica.peer.role.kind)).toEqual(['looking', 'looking'])
+  expect(other.run()).toBe(false)
+  expect(page.run()).toBe(true)
+  await during(time, bob.client().create('/bob'))
+  expect((await ann.replica.inspect()).voters).toEqual([1])
+})
