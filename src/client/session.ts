@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import { NO_SESSION, type SessionId } from '../base/ids.ts'
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
@@ -241,7 +242,7 @@ export class Session {
     this.#connection.flush()
     this.#closing = true
     const cancel = this.#terms.clock.after(this.#timeout, () => closeCall.fail('ConnectionLoss', 'no answer'))
-    await answered.catch(() => undefined)
+    await answered.catch(swallow())
     cancel()
     this.finish('Closed', reason)
   }
@@ -390,7 +391,7 @@ export class Session {
   #proveKeys(connection: Connection, response: ConnectResponse): void {
     const proved = (proofs: readonly Uint8Array[]): void => {
       this.#hasProvenKeys = true
-      for (const proof of proofs) this.#credentials.add('key', proof).answered.catch(() => undefined)
+      for (const proof of proofs) this.#credentials.add('key', proof).answered.catch(swallow())
       if (this.#connection === connection) this.#established(connection, response)
     }
     this.#terms.prove(this.#id, this.#password).then(proved, (error) => connection.end(`no proof of a key: ${error}`))

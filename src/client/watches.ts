@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import { abortedBySignal, ERROR_CODES, hasCode, type KeeperError } from '../base/errors.ts'
 import { parentOf } from '../base/paths.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -327,6 +328,6 @@ export class Watches {
     this.#requests
       .ask({ kind: 'removeWatches', path, type: WATCHER_TYPES.any }, { path, read: () => undefined })
       // If this fails, the client ignores the events that the server still sends.
-      .catch(() => undefined)
+      .catch(swallow())
   }
 }

@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import { abortError } from '../client/abort.ts'
 import { DIGEST_BYTES, type Hash, pieceCount, pieceSpan, release } from './pieces.ts'
@@ -33,7 +34,7 @@ export async function copyIntoStore(
     const read = (i: number): Promise<Bytes> => {
       const bytes = readSlice(content, pieceSpan(size, i)[0], pieceSpan(size, i + READ_TOGETHER - 1)[1])
       // Avoid an unhandled rejection: a read-ahead is never awaited if an earlier step throws.
-      bytes.catch(() => undefined)
+      bytes.catch(swallow())
       return bytes
     }
     let next = count > 0 ? read(0) : null

@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import { hasCode, KeeperError } from '../base/errors.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
@@ -162,7 +163,7 @@ export class FileHost implements FileKeeper {
         return { ref: { id, digest, size, type, name: nameOf(content) }, holders: [browser] }
       } catch (error) {
         // No task refers to the file yet. If this removal fails too, maintenance removes it later.
-        await store.remove(id).catch(() => undefined)
+        await store.remove(id).catch(swallow())
         throw error
       }
     }
@@ -260,7 +261,7 @@ export class FileHost implements FileKeeper {
   close(): void {
     this.#over.abort(new KeeperError('Closed', 'The replica of this page has ended.'))
     this.#links.close()
-    this.#client?.close().catch(() => undefined)
+    this.#client?.close().catch(swallow())
   }
 
   #files(): Promise<FileStore> {
@@ -335,7 +336,7 @@ export class FileHost implements FileKeeper {
         // browsers, and one of them may have the file.
         const stop = clock.after(BEST_SOURCE_WITHIN, () => choose(best ?? []))
         // This only rejects when the transfer is over.
-        if (from === undefined) this.#seek(file, transfer, choose, done.signal).catch(() => undefined)
+        if (from === undefined) this.#seek(file, transfer, choose, done.signal).catch(swallow())
         this.#transfers.set(file.id, transfer)
         try {
           await transfer.run()
@@ -366,13 +367,13 @@ export class FileHost implements FileKeeper {
       return holders.filter(({ browser }) => browser !== this.browser)
     }
     // No need to wait: the transfer uses a link as soon as it opens.
-    const reach = (peer: FilePeer): void => void links.reach(peer, signal).catch(() => undefined)
+    const reach = (peer: FilePeer): void => void links.reach(peer, signal).catch(swallow())
     let holders = await findHolders()
     const isPassedOn = size > PASSED_ON_ABOVE && holders.length > 0
     // Browsers that fetch a large file pass it on to each other in a tree (`isPassedOn`), and
     // `parent` is this browser's source in that tree. If joining the tree fails, fetch from the
     // holders directly.
-    const parent = isPassedOn && (await joinTree(this.#session(), id, this.#parts, holders).catch(() => undefined))
+    const parent = isPassedOn && (await joinTree(this.#session(), id, this.#parts, holders).catch(swallow()))
     const first = parent ? [parent] : []
     const best = [...first, ...holders].find(({ browser }) => !links.isGone(browser))
     if (best === undefined || (await links.reach(best, signal, BEST_SOURCE_WITHIN)) === null) holders.forEach(reach)
@@ -439,7 +440,7 @@ export class FileHost implements FileKeeper {
         },
       )
     } catch (error) {
-      await removeUnused(this.#session(), await this.#files(), [id]).catch(() => undefined)
+      await removeUnused(this.#session(), await this.#files(), [id]).catch(swallow())
       throw error
     } finally {
       stop()

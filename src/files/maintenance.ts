@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import type { Clock } from '../client/clock.ts'
@@ -92,7 +93,7 @@ export async function removeUnused(
   const uses = await findUses(client, ids)
   for (const [id, { kind }] of uses) {
     // Some stores cannot remove a file that is being written or read. The next round tries again.
-    if (kind === 'unused') await store.remove(id).catch(() => undefined)
+    if (kind === 'unused') await store.remove(id).catch(swallow())
   }
   return uses
 }

@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import type { Folder, OpenFile, ReadableFile } from './folder-store.ts'
 
 /** How many bytes this origin may still store. */
@@ -27,7 +28,7 @@ async function reading<T>(
   read: (opened: FileSystemSyncAccessHandle) => T,
 ): Promise<T | null> {
   const open = file.createSyncAccessHandle as (options: typeof READ_ONLY) => Promise<FileSystemSyncAccessHandle>
-  const opened = await open.call(file, READ_ONLY).catch(() => null)
+  const opened = await open.call(file, READ_ONLY).catch(swallow(null))
   try {
     return opened && read(opened)
   } finally {

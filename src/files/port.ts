@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import { type ErrorCode, KeeperError } from '../base/errors.ts'
 import { abortError } from '../client/abort.ts'
 import type { FileKeeper, FileProgress, FileRef, OpenOptions, StoredRef } from './api.ts'
@@ -103,7 +104,7 @@ export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperEr
     else {
       const isAbandoned = abandoned.delete(data.tag)
       if (data.kind === 'failed') call?.settle(null, new KeeperError(data.code, data.message, { path: data.path }))
-      else if (isAbandoned) drop((data.value as StoredRef).ref.id).catch(() => undefined)
+      else if (isAbandoned) drop((data.value as StoredRef).ref.id).catch(swallow())
       else call?.settle(data.value)
     }
   }

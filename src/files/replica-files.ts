@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import type { Further } from '../base/link.ts'
 import { Client } from '../client/client.ts'
@@ -121,7 +122,7 @@ export class ReplicaFiles {
     const { signal } = this.#over
     while (!signal.aborted) {
       if (answerTo(replica)?.err === 0) return this.#host.startMaintenance()
-      await sleep(clock, LOOK_EVERY, signal).catch(() => undefined)
+      await sleep(clock, LOOK_EVERY, signal).catch(swallow())
     }
   }
 }

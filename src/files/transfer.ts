@@ -1,4 +1,5 @@
 import { equalBytes } from '../base/bytes.ts'
+import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
 import { abortError } from '../client/abort.ts'
 import type { Clock } from '../client/clock.ts'
@@ -109,7 +110,7 @@ export class Transfer {
   run(): Promise<void> {
     const running = this.#run()
     // The caller gets the error.
-    this.#running = running.catch(() => undefined)
+    this.#running = running.catch(swallow())
     return running
   }
 
@@ -129,7 +130,7 @@ export class Transfer {
     } finally {
       signal.removeEventListener('abort', this.wake)
       this.#over = true
-      const begun = await this.#begun?.catch(() => null)
+      const begun = await this.#begun?.catch(swallow(null))
       await begun?.draft.close()
       for (const wake of this.#waiters) wake()
     }

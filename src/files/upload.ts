@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
 import type { Op, ZnodeClient } from '../client/api.ts'
 import { nonce, type Random } from '../recipes/context.ts'
@@ -53,7 +54,7 @@ export class Upload {
       return new Upload(files, ref, holders, ref.id !== id)
     } catch (error) {
       // If this fails, the reservation ends with the session.
-      deleteEphemeral(client, reservationPath(id)).catch(() => undefined)
+      deleteEphemeral(client, reservationPath(id)).catch(swallow())
       throw error
     }
   }
@@ -94,7 +95,7 @@ export class Upload {
    * cleanup frees the space later.
    */
   drop(): Promise<void> {
-    return this.#files.drop(this.ref.id).catch(() => undefined)
+    return this.#files.drop(this.ref.id).catch(swallow())
   }
 }
 

@@ -1,4 +1,5 @@
 import './async-dispose.ts'
+import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { ReplicaId, SessionId } from '../base/ids.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -49,8 +50,6 @@ import type { TimedNotice } from './notices.ts'
 import { type KeeperParts, openKeeper, startMember } from './open-keeper.ts'
 import { type CheckedOptions, checkOpenOptions, ELECTION, IDS, warnOfUnused } from './options.ts'
 import type { ChangeSecretOptions } from './secret/change-secret.ts'
-
-const ignore = (): void => undefined
 
 /**
  * The part of {@link Keeper} that covers the znode tree and the ensemble's administration. It is an
@@ -175,7 +174,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     options: Omit<KeeperOpenOptions, 'ensemble' | 'role' | 'secret' | 'create' | 'server'> = {},
   ): Promise<Keeper> {
     // Preload the network code, because most invitations lead to other browsers.
-    networkChunk().catch(ignore)
+    networkChunk().catch(swallow())
     return Keeper.#open(await (await backgroundChunk()).joining(invitation, options))
   }
 
@@ -241,7 +240,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     const end = (reason: string): void => {
       keeper.#closing ??= keeper.#close(reason)
     }
-    Keeper.#attended = backgroundChunk().then(({ attend }) => attend(keeper, options, end), ignore)
+    Keeper.#attended = backgroundChunk().then(({ attend }) => attend(keeper, options, end), swallow())
     return keeper
   }
 
@@ -895,7 +894,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
 
   async #close(reason?: string): Promise<void> {
     const { sessions, backend } = this.#parts
-    const stopped = this.#stopDispatching?.().catch(() => undefined)
+    const stopped = this.#stopDispatching?.().catch(swallow())
     try {
       await sessions.close(reason)
       await stopped

@@ -1,5 +1,6 @@
 // Implements `Keeper.open`: starts the backend (the page's own replica, or a connection to another
 // server), creates the sessions on top of it, and routes notices and events to the keeper.
+import { swallow } from '../base/debug.ts'
 import { abortedBySignal, KeeperError } from '../base/errors.ts'
 import { sessionToHex } from '../base/ids.ts'
 import type { ZnodeClient } from '../client/api.ts'
@@ -125,7 +126,7 @@ export async function openKeeper<K extends OpenedKeeper>(
       const offer = (copy: OwnCopy): void => attempt(() => onCopy(copy))
       backgroundChunk()
         .then(({ offerCopies }) => offerCopies(copies, offered, offer))
-        .catch(() => undefined)
+        .catch(swallow())
     })
     keeper = make(parts)
     await sessions.connected({ signal })

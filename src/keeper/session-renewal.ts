@@ -1,6 +1,7 @@
 // A *keeper* is a page's connection to an ensemble. It opens a new session by itself when its
 // session is lost. This file has the related duties of the page: taking each session's Web Lock,
 // reporting slow connections, and closing keepers that the application has replaced.
+import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import { sessionToHex } from '../base/ids.ts'
 import { type Connector, SessionEndedError } from '../client/frame-pipe.ts'
@@ -53,7 +54,7 @@ export function attendSessions(
       sessionId = sessions.client.sessionId
       // Do not wait for the lock, which a frozen tab may be holding. Even without the lock, the
       // session ends promptly if this page closes normally, because the page announces that.
-      backend.holdSession(sessionToHex(sessionId), sessions.client.sessionTimeout).catch(() => undefined)
+      backend.holdSession(sessionToHex(sessionId), sessions.client.sessionTimeout).catch(swallow())
     }
   })
 }

@@ -1,6 +1,7 @@
 // Finds an ensemble's id from its name, before this process has a replica. Processes exchange
 // signals, which are small messages on a publish/subscribe topic, for example at a signaling
 // server. Members answer the signal `seek`, and each answer carries the id of their ensemble.
+import { swallow } from '../base/debug.ts'
 import { abortedBySignal, KeeperError } from '../base/errors.ts'
 import type { EnsembleId } from '../base/ids.ts'
 import { TIMES } from '../base/limits.ts'
@@ -99,7 +100,7 @@ export async function findOrCreate<T extends object>(
     const found = await findEnsemble(setup, terms)
     // After a change of the secret, the only process that answers may be a device that still has
     // the old one. So check whether a signaling server stores a log under our secret.
-    const ensemble = found === 'otherSecret' ? ((await setup.storedEnsemble?.().catch(() => null)) ?? found) : found
+    const ensemble = found === 'otherSecret' ? ((await setup.storedEnsemble?.().catch(swallow(null))) ?? found) : found
     if (ensemble === 'otherSecret')
       throw new KeeperError('WrongSecret', `Others use the name "${setup.name}" with another secret, or without one.`)
     if (ensemble !== null) return ensemble

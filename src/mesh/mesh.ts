@@ -1,4 +1,5 @@
 import { LINGER_MS } from '../base/closing-timeouts.ts'
+import { swallow } from '../base/debug.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import type { Negotiation, Signal, SignalHead } from '../signaling/signal.ts'
 import {
@@ -314,7 +315,7 @@ export class Mesh {
   #linkByPorts(peer: ReplicaId, attempt: number, ends: WorkerEnds, dialed: boolean, token: string): void {
     const connection: Connection = { signal: () => undefined, close: () => this.#listener.dropLink?.(peer, attempt) }
     this.#links.set(peer, { attempt, connection, fingerprints: null, transferred: true, opened: false })
-    this.#listener.addLink(peer, attempt, ends).catch(() => undefined)
+    this.#listener.addLink(peer, attempt, ends).catch(swallow())
     // In the handshake, both sides prove that they know the ensemble's secret. The proof covers a
     // name for each end, so that it is valid on this link only. WebRTC links use their certificate
     // fingerprints as names. This link has none, so it uses its random token.

@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import { abortError, unlessAborted } from '../client/abort.ts'
 
 /** Runs steps one at a time, in the order of the calls. */
@@ -13,7 +14,7 @@ export class AsyncMutex {
       if (signal?.aborted) throw abortError(signal)
       return step()
     })
-    this.#last = done.catch(() => undefined)
+    this.#last = done.catch(swallow())
     return unlessAborted(done, signal)
   }
 }

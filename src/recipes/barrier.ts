@@ -6,7 +6,9 @@
 // check whenever its watch fires. `settleOutcome` is a `sync`, after which reads show all earlier
 // writes. `waitSignal` merges `timeout` and `signal` into one signal. `pinSession` binds a context
 // to the current session, so that calls fail when it ends.
+
 import { fromUtf8 } from '../base/bytes.ts'
+import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -146,7 +148,7 @@ export class DoubleBarrier extends Opaque {
         // The round began without this page, so try the next one.
         await deleteEphemeral(client, own, wait.signal)
       } catch (error) {
-        deleteEphemeral(client, own).catch(() => {})
+        deleteEphemeral(client, own).catch(swallow())
         throw error
       }
     }
@@ -261,7 +263,7 @@ export class DoubleBarrier extends Opaque {
       }
       await deleteEphemeral(client, own, wait.signal)
     } catch (error) {
-      deleteEphemeral(client, own).catch(() => {})
+      deleteEphemeral(client, own).catch(swallow())
       throw error
     }
   }

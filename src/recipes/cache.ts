@@ -2,6 +2,7 @@
 // session expires. `untilAnswered` retries a step after a lost connection. `waitSignal` merges
 // `timeout` and `signal` into one signal. A `WrongNames` table lists the valid options, each with
 // wrong names for a "did you mean" warning.
+import { swallow } from '../base/debug.ts'
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -107,7 +108,7 @@ export class Cache extends Opaque implements AsyncDisposable {
       ready = resolve
       failed = reject
     })
-    this.#becomesReady.catch(() => undefined)
+    this.#becomesReady.catch(swallow())
     const closed = new KeeperError('Closed', `the cache of ${path} is closed`, { path })
     const run = ({ client }: RecipeContext): Promise<void> => this.#run(client, ready)
     this.#running = acrossSessions(context, run, this.#stop.signal).then(

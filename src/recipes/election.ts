@@ -5,7 +5,9 @@
 // ends. `untilAnswered` retries a step after a lost connection. `waitSignal` merges `timeout` and
 // `signal` into one signal. A `WrongNames` table lists the valid options, each with wrong names for
 // a "did you mean" warning.
+
 import { textOrEmpty } from '../base/bytes.ts'
+import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import type { Zxid } from '../base/zxid.ts'
@@ -164,7 +166,7 @@ export class Election extends Opaque {
       try {
         wait.signal.throwIfAborted()
         const stop = (): void => {
-          hold.release().catch(() => {})
+          hold.release().catch(swallow())
         }
         wait.signal.addEventListener('abort', stop, { signal: hold.signal })
         return await fn({
@@ -182,7 +184,7 @@ export class Election extends Opaque {
         })
       }
     } catch (error) {
-      deleteEphemeral(client, path).catch(() => {})
+      deleteEphemeral(client, path).catch(swallow())
       throw error
     }
   }

@@ -8,6 +8,7 @@
  *
  * The parameter `lease` is always the path of the lease's node.
  */
+import { swallow } from '../base/debug.ts'
 import type { Op, Stat } from '../client/api.ts'
 import type { RecipeContext } from './context.ts'
 import { fromJson } from './json.ts'
@@ -71,7 +72,7 @@ export class LeaseTimers {
       ]
       // A failure is harmless: the lease was renewed, released or taken over, or the session has
       // ended.
-      untilAnswered(client, () => client.multi(ops)).catch(() => undefined)
+      untilAnswered(client, () => client.multi(ops)).catch(swallow())
     })
     over.signal.addEventListener('abort', () => {
       cancel()

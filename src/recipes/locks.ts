@@ -6,6 +6,7 @@
 // Imported helpers: `untilAnswered` retries a step after a lost connection. `waitSignal` merges
 // `timeout` and `signal` into one signal. A `WrongNames` table lists the valid options, each with
 // wrong names for a "did you mean" warning.
+import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
 import { type SessionId, sessionToHex } from '../base/ids.ts'
 import { jsonable } from '../base/jsonable.ts'
@@ -224,7 +225,7 @@ export class Locks extends Opaque {
       return holdSet(holds)
     } catch (error) {
       // Not awaited: the caller's wait must end now, also if there is no connection.
-      for (const hold of holds) hold.release().catch(() => {})
+      for (const hold of holds) hold.release().catch(swallow())
       throw error
     }
   }
@@ -325,7 +326,7 @@ export class Locks extends Opaque {
       return await openHold(client, name, mode, path, policy, wait.signal, position.zxid)
     } catch (error) {
       // Not awaited: the caller's wait must end now, also if there is no connection.
-      deleteEphemeral(client, path).catch(() => {})
+      deleteEphemeral(client, path).catch(swallow())
       throw error
     }
   }

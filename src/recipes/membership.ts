@@ -3,6 +3,7 @@
 // `acrossSessions` runs a function, and runs it again in the next session if its session expires.
 // `untilAnswered` retries a step after a lost connection. A `WrongNames` table lists the valid
 // options, each with wrong names for a "did you mean" warning.
+import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { SessionId } from '../base/ids.ts'
 import { jsonable } from '../base/jsonable.ts'
@@ -96,7 +97,7 @@ export class Group extends Opaque {
     const node = new NamedEphemeral(client, path, 'container')
     const isCreated = await node.create(data).catch((error: unknown) => {
       // Not awaited: there may be no connection.
-      node.release().catch(() => {})
+      node.release().catch(swallow())
       throw error
     })
     if (!isCreated) {

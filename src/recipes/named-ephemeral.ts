@@ -1,6 +1,7 @@
 // Imported helpers: `untilAnswered` retries a step after a lost connection. `settleOutcome` is a
 // `sync`, after which reads show all earlier writes. `ensureNode` creates a node and its ancestors
 // if they are missing.
+import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
 import { NO_SESSION } from '../base/ids.ts'
 import { parentOf } from '../base/paths.ts'
@@ -127,7 +128,7 @@ export class NamedEphemeral {
     this.#shared.users--
     return this.#shared.mutex.run(async () => {
       if (this.#shared.users > 0) return
-      if (this.#isUncertain) await settleOutcome(this.#client, this.#path).catch(() => undefined)
+      if (this.#isUncertain) await settleOutcome(this.#client, this.#path).catch(swallow())
       await deleteOwn(this.#client, this.#path)
       if (this.#shared.users === 0) sharedNodes.get(this.#client)?.delete(this.#path)
     })

@@ -1,5 +1,6 @@
 // Node operations for the recipes. Most survive a lost connection through `untilAnswered`, which
 // retries a step once the client has reconnected.
+import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
 import { parentOf } from '../base/paths.ts'
 import { unlessAborted } from '../client/abort.ts'
@@ -104,7 +105,7 @@ export async function findCreated(
 export function deleteIfCreated(client: ZnodeClient, parent: string, prefix: string): void {
   findCreated(client, parent, prefix)
     .then((path) => (path === null ? undefined : deleteEphemeral(client, path)))
-    .catch(() => {})
+    .catch(swallow())
 }
 
 /**

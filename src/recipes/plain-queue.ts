@@ -6,6 +6,7 @@
 // lost. `untilAnswered` retries a step after a lost connection. `untilTrue` repeats a check
 // whenever its watch fires. `waitSignal` merges `timeout` and `signal` into one signal.
 // `pinSession` binds a context to the current session, so that calls fail when it ends.
+import { swallow } from '../base/debug.ts'
 import { hasCode, KeeperError } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import type { Data, ZnodeClient } from '../client/api.ts'
@@ -155,7 +156,7 @@ export class PlainQueue extends Opaque {
       }
     } finally {
       // Not awaited: there may be no connection.
-      hold.release().catch(() => {})
+      hold.release().catch(swallow())
     }
   }
 

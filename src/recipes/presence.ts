@@ -2,6 +2,7 @@
 // reference counting; its `createWhenFree` waits until no other session has a node at the path.
 // `acrossSessions` runs a function, and runs it again in the next session if its session expires. A
 // keeper is the page's connection to the ensemble, which opens these sessions.
+import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import { abortError } from '../client/abort.ts'
 import type { Data } from '../client/api.ts'
@@ -74,7 +75,7 @@ export async function keepPresent(
     await node.createWhenFree(() => current, stop.signal)
   } catch (error) {
     // The node may have been created anyway. Not awaited, because there may be no connection.
-    node.release().catch(() => {})
+    node.release().catch(swallow())
     throw error
   }
   // `kept` resolves when the maintenance in the background has stopped.
@@ -85,7 +86,7 @@ export async function keepPresent(
     closed ??= kept.then(() => node.release())
     return closed
   }
-  const closeInBackground = (): void => void close().catch(() => {})
+  const closeInBackground = (): void => void close().catch(swallow())
   if (stop.signal.aborted) closeInBackground()
   else stop.signal.addEventListener('abort', closeInBackground, { once: true })
   return {

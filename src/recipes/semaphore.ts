@@ -5,6 +5,7 @@
 // writes. `waitSignal` merges `timeout` and `signal` into one signal. `pinSession` binds a context
 // to the current session, so that calls fail when it ends. A `WrongNames` table lists the valid
 // options, each with wrong names for a "did you mean" warning.
+import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
 import { Opaque } from '../base/opaque.ts'
 import { abortError } from '../client/abort.ts'
@@ -148,7 +149,7 @@ export class Semaphore extends Opaque {
       await this.#replaceByLease(waiting, lease, permits, wait.signal)
       return await openHold(client, this.#name, 'shared', lease, policy, wait.signal)
     } catch (error) {
-      for (const path of [waiting, lease]) deleteEphemeral(client, path).catch(() => {})
+      for (const path of [waiting, lease]) deleteEphemeral(client, path).catch(swallow())
       throw error
     }
   }

@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { LinkId, ReplicaId, SessionId } from '../base/ids.ts'
 import { TIMES } from '../base/limits.ts'
@@ -478,8 +479,8 @@ export class Replica implements RunningReplica {
     this.#reconfigs.end()
     this.#connections.closeAll()
     this.#links.closeAll(why === null ? 'closed' : why.message)
-    if (last !== undefined) await last().catch(() => undefined)
-    const closed = this.#options.log.close().catch(() => undefined)
+    if (last !== undefined) await last().catch(swallow())
+    const closed = this.#options.log.close().catch(swallow())
     if (!this.#disk.failed) await closedOrLate(this.#platform, closed)
     this.#options.listener.ended(why)
   }

@@ -1,4 +1,5 @@
 import { utf8 } from '../base/bytes.ts'
+import { swallow } from '../base/debug.ts'
 import type { KeyRange, Store, StoreEntry, Swap } from './store.ts'
 
 /**
@@ -72,7 +73,7 @@ export abstract class BatchingStore implements Store {
   async check(): Promise<void> {
     const changes = new Map(this.failure === null ? [] : [[`${PROBE}/written`, null]])
     // The outcome is recorded in `failure`.
-    await this.swap({ key: PROBE, expected: null, value: null, changes }).catch(() => undefined)
+    await this.swap({ key: PROBE, expected: null, value: null, changes }).catch(swallow())
   }
 
   /** Resolves when all swaps so far have settled. */

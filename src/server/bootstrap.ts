@@ -1,4 +1,5 @@
 import { fromUtf8 } from '../base/bytes.ts'
+import { swallow } from '../base/debug.ts'
 import type { Refusals } from './refusals.ts'
 import { type KeyRange, type Store, textOf, withPrefix } from './store.ts'
 
@@ -250,7 +251,7 @@ export class Bootstrap {
       const expected = fromUtf8(value)
       if (this.#unlessExpired(expected, Date.now()) !== null) size += 1
       // If the deletion fails, the next sweep tries again.
-      else deletions.push(store.swap({ key, expected, value: null }).catch(() => false))
+      else deletions.push(store.swap({ key, expected, value: null }).catch(swallow(false)))
       if (deletions.length >= 1000) await Promise.all(deletions.splice(0))
     }
     await Promise.all(deletions)

@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import type { RetireOutcome } from '../base/server-log-protocol.ts'
 import type { Access } from './access.ts'
 import { Bootstrap, type GrantTerms } from './bootstrap.ts'
@@ -126,7 +127,7 @@ export class Hub {
       if (message.type === 'publish') this.#deliver(message.topic, message.text, null)
       // Fence the topic's logs here too: a page that keeps writing to this process could otherwise
       // win every compare-and-swap against the process that is retiring the topic.
-      else if (message.type === 'retired') this.#endTopic(message.topic, message.next).catch(() => undefined)
+      else if (message.type === 'retired') this.#endTopic(message.topic, message.next).catch(swallow())
     })
   }
 

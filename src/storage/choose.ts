@@ -4,6 +4,7 @@
 //
 // To *claim* a log is to take ownership of it. A *fork* is a new ensemble that starts with another
 // one's data. The *journal* is a file with the newest entries, which are not in IndexedDB yet.
+import { swallow } from '../base/debug.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
@@ -169,7 +170,7 @@ export async function joinsUnused(
     if (identity.ensemble !== ensemble || lock !== null) continue
     const log = await open(identity)
       .then((db) => readUnlessUsed(db, demandReadable, (entries) => judge(entries)?.unused === false))
-      .catch(() => undefined)
+      .catch(swallow())
     // Undefined: the log is used or unreadable. Null: it has no identity record yet.
     if (log === undefined) return false
     const found = judge(log?.entries ?? [])

@@ -5,7 +5,9 @@
 //
 // An ensemble has a random id besides its name, so one browser may hold several ensembles with the
 // same name. A *tag* is the hash of an ensemble's secret, stored with each of its logs.
+
 import { toHex } from '../base/bytes.ts'
+import { swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../base/ids.ts'
 import { randomReplica } from '../base/random-replica.ts'
@@ -248,7 +250,7 @@ async function openKnown(
   const survey = await surveyFree(local, options, (identity) => openDatabase(databases, nameOf(identity)))
   // Ignore failures: a leftover database must not prevent opening the ensemble.
   for (const { local: one, release } of survey.unfinished) {
-    await deleteLog(databases, options, one.identity).catch(() => undefined)
+    await deleteLog(databases, options, one.identity).catch(swallow())
     release()
   }
   const finished = local.filter((one) => !survey.unfinished.some((other) => other.local === one))
@@ -332,7 +334,7 @@ async function forkedHere(local: readonly LocalIdentity[], read: ReadIdentity): 
   if (ensemblesOf(local).size < 2) return forked
   for (const { identity } of local) {
     // Skip a database that cannot be read.
-    const record = await read(identity).catch(() => undefined)
+    const record = await read(identity).catch(swallow())
     if (record?.forkedFrom !== undefined) forked.add(record.forkedFrom.ensemble)
   }
   return forked
@@ -385,7 +387,7 @@ async function takeUp(
       try {
         const opened = await openIdentity(identity, lock, options, databases)
         for (const { local } of unneededLogs(best, [...unopened], options.votersOf, Date.now()))
-          await deleteLog(databases, options, local.identity).catch(() => undefined)
+          await deleteLog(databases, options, local.identity).catch(swallow())
         return opened
       } catch (error) {
         failure ??= error

@@ -6,6 +6,7 @@
 
 import { unwrap } from 'idb'
 import { free, owned } from '../base/bytes.ts'
+import { swallow } from '../base/debug.ts'
 import type { KeeperError } from '../base/errors.ts'
 import type { Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
@@ -159,7 +160,7 @@ class IndexedDbTxnLog implements TxnLog {
 
   saveSnapshot(zxid: Zxid, config: Entry | null, chunks: Iterable<Uint8Array>, dropUpTo: Zxid): Promise<number> {
     const saved = this.#snapshots.then(() => this.#saveSnapshot(zxid, config, chunks, dropUpTo))
-    this.#snapshots = saved.catch(() => {})
+    this.#snapshots = saved.catch(swallow())
     return saved
   }
 

@@ -1,6 +1,7 @@
 // The *journal* is a file to which a replica writes new log entries before it moves them to
 // IndexedDB, because a flush of a file is faster than a transaction.
 
+import { swallow } from '../base/debug.ts'
 import { storageFailed } from './database.ts'
 import type { Identity } from './names.ts'
 
@@ -118,6 +119,6 @@ export const OPFS: JournalFiles = {
 
   async remove(identity) {
     const removed = root().then((directory) => directory.removeEntry(nameOf(identity)))
-    await answered(removed).catch(() => undefined)
+    await answered(removed).catch(swallow())
   },
 }

@@ -6,6 +6,7 @@
 //   is used only once the format keeps out library versions that would overlook it.
 // - The changes `install` and `setAside` replace the whole log, by a snapshot or by nothing.
 
+import { swallow } from '../base/debug.ts'
 import type { KeeperError } from '../base/errors.ts'
 import { follows, type Zxid } from '../base/zxid.ts'
 import type { Entry } from '../zab/entry.ts'
@@ -182,7 +183,7 @@ export class JournaledLog implements TxnLog {
     this.#closed = true
     const file = this.#file
     this.#file = null
-    if (file !== null) this.#write([], STRICT).catch(() => undefined)
+    if (file !== null) this.#write([], STRICT).catch(swallow())
     await this.#database.close()
     file?.close()
   }
@@ -237,7 +238,7 @@ export class JournaledLog implements TxnLog {
 
   /** Moves the journal's entries into IndexedDB. */
   #move(): void {
-    if (this.#journaled.length > 0) this.#write([], { ...STRICT, committed: this.#committed }).catch(() => undefined)
+    if (this.#journaled.length > 0) this.#write([], { ...STRICT, committed: this.#committed }).catch(swallow())
   }
 
   /** Writes to IndexedDB: first what the journal holds, then `changes`. */
@@ -328,7 +329,7 @@ export class JournaledLog implements TxnLog {
       return
     }
     // An empty write stores a new generation in IndexedDB, which activates the journal.
-    if (!this.#closed) this.#write([], STRICT).catch(() => undefined)
+    if (!this.#closed) this.#write([], STRICT).catch(swallow())
     else {
       this.#file.close()
       this.#abandonFile()

@@ -1,3 +1,4 @@
+import { swallow } from '../base/debug.ts'
 import { replicaLock } from '../base/liveness-locks.ts'
 import { claimLock, type Identity } from './names.ts'
 
@@ -49,7 +50,7 @@ export async function tryIdentity(locks: Locks, identity: Identity): Promise<Hel
   }
   const over = new AbortController()
   const later = waitForLock(locks, life, over.signal)
-  later.catch(() => undefined)
+  later.catch(swallow())
   return both(claim, () => {
     over.abort()
     later.then(

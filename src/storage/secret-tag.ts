@@ -1,4 +1,5 @@
 import { concat, toHex, utf8 } from '../base/bytes.ts'
+import { swallow } from '../base/debug.ts'
 import type { EnsembleId } from '../base/ids.ts'
 import type { LocalIdentity } from './choose.ts'
 import { UNOPENED } from './incarnation.ts'
@@ -30,7 +31,7 @@ export async function storedTags(
   for (const { identity } of local) {
     if (tags.has(identity.ensemble)) continue
     // Skip records that cannot be read, and those that no worker has opened yet.
-    const record = await read(identity).catch(() => undefined)
+    const record = await read(identity).catch(swallow())
     if (record !== undefined && record.incarnation !== UNOPENED) tags.set(identity.ensemble, record.secretTag ?? null)
   }
   return tags

@@ -4,6 +4,7 @@
 // no node has too many children.
 //
 // `untilAnswered` retries a request after each connection loss.
+import { swallow } from '../base/debug.ts'
 import { hasCode } from '../base/errors.ts'
 import { parentOf } from '../base/paths.ts'
 import type { Op, ZnodeClient } from '../client/api.ts'
@@ -108,5 +109,5 @@ export async function completeQueue(client: ZnodeClient, paths: QueuePaths): Pro
   const there = new Set(await bucketsOf(client, paths))
   const missing = allBuckets(paths).filter((path) => !there.has(path))
   // Not in one transaction, because other pages may create some of the buckets meanwhile.
-  await Promise.all(missing.map((path) => client.create(path).catch(() => undefined)))
+  await Promise.all(missing.map((path) => client.create(path).catch(swallow())))
 }

@@ -1,4 +1,5 @@
 import { fromUtf8 } from '../../base/bytes.ts'
+import { swallow } from '../../base/debug.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import { storedReplicas } from '../../member/local-data.ts'
@@ -31,7 +32,7 @@ export async function namesOf(
 ): Promise<ReadonlyMap<string, string>> {
   const signal = AbortSignal.timeout(LOOK_UP_MAX)
   const names = new Map<string, string>()
-  if ((await client.exists(DEVICES, { signal }).catch(() => null)) === null) return names
+  if ((await client.exists(DEVICES, { signal }).catch(swallow(null))) === null) return names
   const look = async (replica: string): Promise<void> => {
     const { data } = await client.getData(pathOf(replica), { signal })
     // Sanitize the name, because any member can write anything to this node.
@@ -43,7 +44,7 @@ export async function namesOf(
             .slice(0, DEVICE_LENGTH_MAX)
     if (name !== '') names.set(replica, name)
   }
-  await Promise.all([...new Set(replicas.map(String))].map((replica) => look(replica).catch(() => undefined)))
+  await Promise.all([...new Set(replicas.map(String))].map((replica) => look(replica).catch(swallow())))
   return names
 }
 
@@ -102,7 +103,7 @@ export function keepName(name: string, keeper: Keeper): void {
     named = replica
   }
   // A failure, such as a write in an expiring session, is retried at the next `ensemble` event.
-  const lookNow = (): void => void look().catch(() => undefined)
+  const lookNow = (): void => void look().catch(swallow())
   keeper.addEventListener('ensemble', lookNow)
   lookNow()
 }

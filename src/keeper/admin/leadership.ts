@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { isReplicaId, type ReplicaId } from '../../base/ids.ts'
 import { LIMITS } from '../../base/limits.ts'
@@ -25,7 +26,7 @@ export async function stepDown(state: LastState, ask: (leader: ReplicaId) => unk
   if (leader === null) throw new KeeperError('Timeout', 'No member leads at the moment.')
   const other = state.until((now) => now.leader !== null && now.leader !== leader, STEP_DOWN_MS)
   // Avoid an unhandled rejection: if `ask` fails, `other` is never awaited.
-  other.catch(() => undefined)
+  other.catch(swallow())
   await ask(leader)
   await other
 }

@@ -1,4 +1,5 @@
 // The messages of RPC between pages (remote-calls.ts), and the serialization of thrown errors.
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { encodeValue } from './values.ts'
 
@@ -51,7 +52,7 @@ function canSend(value: unknown): boolean {
     if (!(content instanceof Promise)) return true
     // A promise means that the value contains a Blob. Such a value is left out, because reading the
     // Blob may fail.
-    content.catch(() => undefined)
+    content.catch(swallow())
     return false
   } catch {
     return false

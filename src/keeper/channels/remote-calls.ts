@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { SessionId } from '../../base/ids.ts'
 import { TO_ONE_BYTES_MAX } from '../../channels/limits.ts'
@@ -108,7 +109,7 @@ export class RemoteCalls implements Calls, ChannelUser {
     }
     this.#waits.add(changed)
     const ended = follow()
-    ended.catch(() => undefined)
+    ended.catch(swallow())
     try {
       return await unlessAborted(Promise.race([choose(), ended]), signal)
     } finally {
@@ -218,7 +219,7 @@ export class RemoteCalls implements Calls, ChannelUser {
    * then the other pages see this one leave.
    */
   #notify(to: SessionId, message: CallMessage): void {
-    this.#post(to, message).catch(() => undefined)
+    this.#post(to, message).catch(swallow())
   }
 
   #received(message: CallMessage, from: SessionId): void {

@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { LIMITS } from '../../base/limits.ts'
 import { unlessAborted } from '../../client/abort.ts'
@@ -56,7 +57,7 @@ export class ThinClientFiles implements FileKeeper {
 
   has(ref: FileRef): Promise<boolean> {
     // A member of the previous release rejects this call as unknown. Any error counts as false.
-    return this.#ask((files) => files.has(ref), undefined).catch(() => false)
+    return this.#ask((files) => files.has(ref), undefined).catch(swallow(false))
   }
 
   open(ref: FileRef, options: OpenOptions = {}): Promise<File> {
@@ -78,7 +79,7 @@ export class ThinClientFiles implements FileKeeper {
     const next = new Promise<FileKeeper>((resolve) => {
       this.#connected = resolve
     })
-    next.catch(() => undefined)
+    next.catch(swallow())
     return next
   }
 

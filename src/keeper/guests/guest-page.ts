@@ -1,4 +1,5 @@
 import { backoff } from '../../base/backoff.ts'
+import { swallow } from '../../base/debug.ts'
 import { abortedBySignal, KeeperError } from '../../base/errors.ts'
 import { randomReplica } from '../../base/random-replica.ts'
 import { refuse } from '../../client/arguments.ts'
@@ -202,7 +203,7 @@ class GuestPage implements Guest {
       }
       const pause = Math.random() * backoff(PAUSES[0], failures, PAUSES[1])
       // The loop ends if the signal aborts.
-      await sleep(pageClock, pause, signal).catch(() => undefined)
+      await sleep(pageClock, pause, signal).catch(swallow())
     }
     return 'closed'
   }

@@ -1,4 +1,5 @@
 // Diagnoses why a page cannot reach a server or other browsers, for the messages of notices.
+import { swallow } from '../../base/debug.ts'
 import { withoutQuery } from '../../signaling/fresh-addresses.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
 import { wait } from '../page/clock.ts'
@@ -26,7 +27,7 @@ export async function reportBlockedServers(
   if (signal.aborted || servers.status.every(({ open }) => open)) return
   // If this check fails, the page still keeps trying to connect. Its notices then merely lack this
   // explanation.
-  await reportPermission(servers, tell, signal).catch(() => undefined)
+  await reportPermission(servers, tell, signal).catch(swallow())
 }
 
 /**

@@ -1,4 +1,5 @@
 import { toHex } from '../../base/bytes.ts'
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
@@ -129,7 +130,7 @@ export class EnsembleFinder {
       // The secret may have been changed, or this browser's ensemble was created with a typo in it.
       const found = await findEnsemble(this.#setup, { ms: TIMES.foundWait, signal: this.#options.signal })
       const isMember = found !== null && found !== 'otherSecret'
-      const ensemble = isMember ? found : await this.#setup.storedEnsemble?.().catch(() => null)
+      const ensemble = isMember ? found : await this.#setup.storedEnsemble?.().catch(swallow(null))
       if (!ensemble) throw error
       return this.#join(ensemble)
     }
@@ -156,7 +157,7 @@ export class EnsembleFinder {
     const { servers, topic } = this.#setup
     // `kept` is the id of the ensemble whose log a signaling server stores. It is null or undefined
     // if there is none, and false if the server could not be read.
-    const kept = await this.#setup.storedEnsemble?.().catch(() => false as const)
+    const kept = await this.#setup.storedEnsemble?.().catch(swallow(false))
     if (kept) return this.#join(kept)
     // A new ensemble would hide the data that this server may have.
     if (kept === false)
@@ -207,7 +208,7 @@ export class EnsembleFinder {
   }
 
   async #discard([host]: Entered): Promise<void> {
-    await host.replica.discard().catch(() => undefined)
+    await host.replica.discard().catch(swallow())
     host.terminate()
   }
 

@@ -1,4 +1,5 @@
 import { fromBase64 } from '../../base/bytes.ts'
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
@@ -135,7 +136,7 @@ export async function joining(text: string | URL, options: Partial<KeeperOpenOpt
  */
 async function demandHere({ ensemble, id, device }: Invitation): Promise<void> {
   // If the page may not use storage, leave it to `Keeper.open` to report that.
-  const here = await ensemblesHere(ensemble).catch(() => null)
+  const here = await ensemblesHere(ensemble).catch(swallow(null))
   if (here === null || here.has(id)) return
   const where = device === undefined ? '' : `, on ${device}`
   const why = 'It names no signaling server, by which other browsers could find that one: give `signaling`.'

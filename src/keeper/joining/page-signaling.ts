@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { mismatchTopic, type SignalingNotice, type SignalingSetup } from '../../member/signaling-setup.ts'
 import type { MeshOptions } from '../../mesh/mesh-api.ts'
 import { type Exchange, PortExchange } from '../../mesh/port-exchange.ts'
@@ -41,7 +42,7 @@ export async function setUpSignaling(
   const exchange = new PortExchange(() => performance.now())
   // Prefetch the WebRTC code. Links to other browsers need it, and without SharedWorker so do links
   // within this browser. If loading fails, each connection attempt retries it.
-  if (mayHaveMembersElsewhere(options) || typeof SharedWorker === 'undefined') backgroundChunk().catch(() => undefined)
+  if (mayHaveMembersElsewhere(options) || typeof SharedWorker === 'undefined') backgroundChunk().catch(swallow())
   const iceServers = await iceServersOf(options, (message) => notice('LinkFailed', message))
   const setup = isLocal(options)
     ? await setUpLocalSignaling(options.ensemble)

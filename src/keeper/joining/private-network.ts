@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { wait } from '../page/clock.ts'
 import type { Servers } from './blocked-servers.ts'
 
@@ -21,7 +22,7 @@ const PRIVATE = /^(10\..*|192\.168\..*|172\.(1[6-9]|2\d|3[01])\..*|169\.254\..*|
  */
 async function permissionFor(host: string): Promise<PermissionState | null> {
   for (const name of [LOOPBACK.test(host) ? 'loopback-network' : 'local-network', 'local-network-access']) {
-    const status = await navigator.permissions.query({ name: name as PermissionName }).catch(() => null)
+    const status = await navigator.permissions.query({ name: name as PermissionName }).catch(swallow(null))
     if (status !== null) return status.state
   }
   return null

@@ -9,7 +9,9 @@
  * Each step is idempotent, and `Keeper.open` repeats them after a crash. See docs/protocol.md, "A
  * change of the secret".
  */
+
 import { backoff } from '../../base/backoff.ts'
+import { swallow } from '../../base/debug.ts'
 import { abortedBySignal, hasCode, KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
@@ -95,7 +97,7 @@ export async function finishChange(
     // Delete the stored descriptions of all changes. For an ensemble of `Keeper.openGroup`, keep
     // this one without its secrets, because it has the new invitation. If this write fails, the
     // next `open` repeats the steps.
-    await updateChanges(name, stored, change.group && { ...change, secrets: null }).catch(() => undefined)
+    await updateChanges(name, stored, change.group && { ...change, secrets: null }).catch(swallow())
     uploads.set(change.child, handover.cleanUp())
     return entered
   }

@@ -1,3 +1,5 @@
+import { swallow } from '../../base/debug.ts'
+
 /**
  * Detects Chromium, the only engine with `userAgentData`. It grants or denies persistent storage
  * without a prompt.
@@ -16,7 +18,7 @@ export async function keepStorage(anyway: boolean): Promise<boolean> {
     if (await storage.persisted()) return true
     if (!anyway && !decidesSilently()) {
       // Safari does not know this permission, and rejects.
-      const status = await permissions.query({ name: 'persistent-storage' }).catch(() => null)
+      const status = await permissions.query({ name: 'persistent-storage' }).catch(swallow(null))
       if (status !== null && status.state !== 'granted') return false
     }
     return await storage.persist()

@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { Clock } from '../../client/clock.ts'
@@ -112,7 +113,7 @@ export class ReopeningTab implements Backend {
   readonly askOffline: AskOffline = async (packets) => {
     for (;;) {
       const tab = this.#tab
-      const replies = await tab.askOffline(packets).catch(() => [])
+      const replies = await tab.askOffline(packets).catch(swallow([]))
       // If the replica has stopped meanwhile, ask again when its replacement is running.
       if (this.#away === null && tab === this.#tab) return replies
       await this.#back()
@@ -271,6 +272,6 @@ export class ReopeningTab implements Backend {
     this.onrenewed?.()
     await tab.join()
     // This does not wait for the lock: a frozen tab may hold it until it is shown again.
-    if (this.#session !== null) tab.holdSession(this.#session).catch(() => undefined)
+    if (this.#session !== null) tab.holdSession(this.#session).catch(swallow())
   }
 }

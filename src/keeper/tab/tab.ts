@@ -1,4 +1,5 @@
 import { PAGEHIDE_HOLD_MS, WORKER_EXIT_MS } from '../../base/closing-timeouts.ts'
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { type EnsembleId, type ReplicaId, type SessionId, sessionToHex } from '../../base/ids.ts'
 import type { FramePipe } from '../../client/frame-pipe.ts'
@@ -182,7 +183,7 @@ export class Tab implements Backend {
   /** Waits until the replica is serving, and opens a connection to it for this page's client. */
   readonly connect = async (): Promise<FramePipe> => {
     for (;;) {
-      await this.#state.until((state) => state.serving, RETRY_MS).catch(() => undefined)
+      await this.#state.until((state) => state.serving, RETRY_MS).catch(swallow())
       if (this.#why !== null) throw new KeeperError('SessionExpired', this.#why.message, { cause: this.#why })
       const { port1, port2 } = new MessageChannel()
       const pipe = portPipe(port1)
@@ -306,7 +307,7 @@ export class Tab implements Backend {
     const timer = new Promise((resolve) => {
       late = setTimeout(resolve, WORKER_EXIT_MS)
     })
-    await Promise.race([this.#host.replica.close().catch(() => undefined), timer])
+    await Promise.race([this.#host.replica.close().catch(swallow()), timer])
     clearTimeout(late)
   }
 

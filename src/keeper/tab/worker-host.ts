@@ -1,6 +1,7 @@
 import * as Comlink from 'comlink'
 import { BUILD } from '../../base/build.ts'
 import { SUSPEND_HOLD_MS, WORKER_EXIT_MS } from '../../base/closing-timeouts.ts'
+import { swallow } from '../../base/debug.ts'
 import { abortedBySignal, KeeperError } from '../../base/errors.ts'
 import { Lifetime } from '../../base/lifetime.ts'
 import type { FileKeeper } from '../../files/api.ts'
@@ -48,7 +49,7 @@ export class WorkerHost {
       (...args: readonly unknown[]) => {
         const call = this.#service[name] as unknown as (...args: readonly unknown[]) => Promise<Reply<unknown>>
         const answer = this.#settle(call(...args.map(withPorts)))
-        answer.catch(() => undefined)
+        answer.catch(swallow())
         return answer
       },
   })

@@ -3,7 +3,9 @@
  * server. A record (a snapshot or a batch of entries) is split into parts, and each part is
  * encrypted ("sealed") into one block. See docs/protocol.md, "A log at the signaling server".
  */
+
 import { concat, EMPTY, fromUtf8, utf8 } from '../../base/bytes.ts'
+import { swallow } from '../../base/debug.ts'
 import { TAG_BYTES } from '../../base/server-log-protocol.ts'
 import type { ServerLogRecord } from '../../replica/server-log/records.ts'
 
@@ -120,7 +122,7 @@ export class BlockSealer {
     const after = block.slice(0, TAG_BYTES)
     const nonce = block.slice(TAG_BYTES, TAG_BYTES + NONCE_BYTES)
     const sealed = block.slice(TAG_BYTES + NONCE_BYTES)
-    const plain = await this.#cipher.open(nonce, this.#bound(number, after), sealed).catch(() => null)
+    const plain = await this.#cipher.open(nonce, this.#bound(number, after), sealed).catch(swallow(null))
     if (plain === null) return null
     const [flags = 0, high = 0, low = 0] = plain
     const contentAt = 3 + high * 256 + low

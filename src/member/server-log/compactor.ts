@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import type { ServerLogRecord } from '../../replica/server-log/records.ts'
 import type { SnapshotSource } from '../../replica/server-log/snapshot-source.ts'
 import { sizeOf } from './blocks.ts'
@@ -106,7 +107,7 @@ export class Compactor {
     if (begun === null) return end
     const snapshot = this.#collect(begun.id, begun.follower.end)
     // The promise rejects if the worker has ended, and by then nobody may be awaiting it.
-    snapshot.catch(() => undefined)
+    snapshot.catch(swallow())
     // Append the records that bring the log up to the snapshot's position (`before`). Then mark
     // that position, and append an empty record (`follower`), which will be the first after the
     // snapshot.

@@ -1,4 +1,5 @@
 import { concat } from '../../base/bytes.ts'
+import { swallow } from '../../base/debug.ts'
 import { Lifetime } from '../../base/lifetime.ts'
 import { HEADER_BYTES, type LogStatus } from '../../base/server-log-protocol.ts'
 import type { ServerSocket } from '../../signaling/server-connection.ts'
@@ -143,7 +144,7 @@ export class LogChannel {
     })
     // Avoid an unhandled rejection: this request may fail while its caller still awaits an earlier
     // one.
-    answer.catch(() => undefined)
+    answer.catch(swallow())
     return answer as Promise<Answer & Fields>
   }
 

@@ -1,4 +1,5 @@
 import { concat, EMPTY } from '../../base/bytes.ts'
+import { swallow } from '../../base/debug.ts'
 import type { Lifetime } from '../../base/lifetime.ts'
 import { LIMITS } from '../../base/limits.ts'
 import {
@@ -300,7 +301,7 @@ export class SealedLog {
   /** Runs `send` after all earlier sends, because each block contains the previous block's tag. */
   #inTurn<T>(send: () => Promise<T>): Promise<T> {
     const sent = this.#sent.then(send)
-    this.#sent = sent.catch(() => undefined)
+    this.#sent = sent.catch(swallow())
     return sent
   }
 }

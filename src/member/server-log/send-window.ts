@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import type { Answer, LogChannel } from './log-channel.ts'
 
 /** The initial, minimum and maximum number of blocks in flight. */
@@ -25,7 +26,7 @@ export class SendWindow {
   /** Registers the pending answer to a sent block. Resolves when the next block may be sent. */
   async add(answer: Promise<Answer>): Promise<void> {
     // The answer may reject while an earlier one is awaited.
-    answer.catch(() => undefined)
+    answer.catch(swallow())
     this.#inFlight.push(answer)
     while (this.#inFlight.length > this.#size) {
       const { took } = await (this.#inFlight.shift() as Promise<Answer>)

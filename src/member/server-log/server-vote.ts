@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import type { ReplicaId } from '../../base/ids.ts'
 import { Lifetime } from '../../base/lifetime.ts'
 import type { WitnessWrite } from '../../replica/service/service-api.ts'
@@ -79,7 +80,7 @@ export async function voteWith(
     throw error
   } finally {
     // The worker may have ended, and the witness with it.
-    await replica.endWitness(why).catch(() => undefined)
+    await replica.endWitness(why).catch(swallow())
   }
 }
 

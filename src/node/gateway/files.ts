@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { swallow } from '../../base/debug.ts'
 import { FolderStore } from '../../files/folder-store.ts'
 import type { Exclusive } from '../../files/host.ts'
 import { ReplicaFiles } from '../../files/replica-files.ts'
@@ -17,7 +18,7 @@ function exclusiveHere(): Exclusive {
   return async (name, signal, act) => {
     const before = last.get(name)
     const turn = (async () => {
-      await before?.catch(() => undefined)
+      await before?.catch(swallow())
       signal.throwIfAborted()
       return act()
     })()

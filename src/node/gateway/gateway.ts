@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto'
+import { swallow } from '../../base/debug.ts'
 import { abortedBySignal, KeeperError } from '../../base/errors.ts'
 import type { EnsembleId, ReplicaId, SessionId } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
@@ -217,7 +218,7 @@ export class Gateway {
       rejectServing = reject
     })
     // A member of an ensemble does not await this promise, and may be closed before it serves.
-    untilServing.catch(() => undefined)
+    untilServing.catch(swallow())
     const ended = new Promise<KeeperError | null>((resolve) => {
       resolveEnded = resolve
     })

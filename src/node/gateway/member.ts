@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
@@ -166,7 +167,7 @@ export class GatewayMember {
    */
   async #warnIfExists(signal: AbortSignal | undefined): Promise<void> {
     const { servers, topic } = this.#setup
-    const waited = sleep(SERVER_WAIT, undefined, { signal, ref: false }).catch(() => undefined)
+    const waited = sleep(SERVER_WAIT, undefined, { signal, ref: false }).catch(swallow())
     await Promise.race([servers?.firstOpen, waited])
     // To find out, ask the signaling server for permission to create ("found") the ensemble, with a
     // random id for the attempt. A denial with the reason `founded` means that the ensemble exists.

@@ -3,6 +3,7 @@
 // LevelDB sees it.
 import { copyFile, readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { swallow } from '../../base/debug.ts'
 
 /** A record never crosses a block boundary. A larger write is split into several records. */
 const BLOCK_BYTES = 32 * 1024
@@ -69,7 +70,7 @@ async function findDamage(directory: string): Promise<Damage[]> {
   for (const name of (await readdir(directory)).filter((one) => /^\d+\.log$/.test(one)).sort()) {
     // Skip a file that cannot be read. LevelDB will report that error itself, and also refuses a
     // folder that another process is using.
-    const log = await readFile(join(directory, name)).catch(() => null)
+    const log = await readFile(join(directory, name)).catch(swallow(null))
     const at = log === null ? null : damagedAt(log)
     if (at !== null) found.push({ name, at })
   }

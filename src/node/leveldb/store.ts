@@ -2,6 +2,7 @@
 // keys under which a gateway stores its log.
 import { mkdir, realpath } from 'node:fs/promises'
 import type { ClassicLevel } from 'classic-level'
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { Zxid } from '../../base/zxid.ts'
 import { checkWriteAheadLogs } from './damage.ts'
@@ -116,7 +117,7 @@ export class LevelStore {
   /** Runs `work` once all previously queued work has settled. */
   inTurn<T>(work: () => Promise<T>): Promise<T> {
     const done = this.#last.then(work)
-    this.#last = done.catch(() => undefined)
+    this.#last = done.catch(swallow())
     return done
   }
 
@@ -140,7 +141,7 @@ export class LevelStore {
       const ranges = this.#deleted
       this.#deleted = []
       // Compaction is optional. If the disk has failed, the next write reports that.
-      for (const [from, to] of ranges) await this.db.compactRange(from, to).catch(() => undefined)
+      for (const [from, to] of ranges) await this.db.compactRange(from, to).catch(swallow())
     }
   }
 

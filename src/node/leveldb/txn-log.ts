@@ -3,6 +3,7 @@
 // which fences off earlier writers. `store.inTurn` runs its callbacks one at a time.
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { Zxid } from '../../base/zxid.ts'
@@ -171,7 +172,7 @@ function levelTxnLog(store: LevelStore, incarnation: number, layout: Layout): Tx
           writes.fail(failure)
           throw failure
         })
-      snapshots = saved.catch(() => undefined)
+      snapshots = saved.catch(swallow())
       return saved
     },
     // Stores a backup of the tree in a subfolder, where it outlives this log.

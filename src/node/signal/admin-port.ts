@@ -9,6 +9,7 @@ import { connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { pipeline } from 'node:stream/promises'
+import { swallow } from '../../base/debug.ts'
 import type { LogListing } from '../../server/log/log-store.ts'
 import { reasonOf, storageFailed } from '../leveldb/store.ts'
 import { listenAt } from '../net/http-server.ts'
@@ -71,7 +72,7 @@ export async function serveAdmin(
     server.close()
     for (const socket of sockets) socket.destroy()
     // A leftover file is harmless: the next command just finds the port closed.
-    await rm(file, { force: true }).catch(() => undefined)
+    await rm(file, { force: true }).catch(swallow())
   }
 }
 

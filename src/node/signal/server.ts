@@ -1,5 +1,6 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { Duplex } from 'node:stream'
+import { swallow } from '../../base/debug.ts'
 import { checkObject } from '../../client/arguments.ts'
 import { GRANT_TERMS, TOPICS_IN_MEMORY_MAX } from '../../server/bootstrap.ts'
 import { Hub } from '../../server/hub.ts'
@@ -145,7 +146,7 @@ export class SignalServer {
       server.#address = await listenAt(server.#http, listen)
     } catch (error) {
       server.#attached.close()
-      await server.#attached.closed.catch(() => undefined)
+      await server.#attached.closed.catch(swallow())
       throw error
     }
     return server

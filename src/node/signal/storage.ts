@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { Hub } from '../../server/hub.ts'
 import { reasonOf, storageFailed } from '../leveldb/store.ts'
@@ -39,7 +40,7 @@ export class SignalStorage {
     this.#notice = notice
     const first = this.#open()
     const deadline = performance.now() + Number(options.openTimeout ?? 0)
-    this.attempted = first.catch(() => undefined)
+    this.attempted = first.catch(swallow())
     this.ready = this.#retry(first, (error) => isTransient(error) && performance.now() < deadline, true)
     const opened = keepsTrying ? this.#retry(this.ready, () => true, false) : this.ready
     this.closed = opened.then(
@@ -71,7 +72,7 @@ export class SignalStorage {
     this.#stores = stores
     // Members report which ensembles exist, so that no ensemble is created twice. Write the reports
     // that arrived before the store was open. If that fails, the loop in `#run` retries.
-    await this.#hub.bootstrap.flush().catch(() => undefined)
+    await this.#hub.bootstrap.flush().catch(swallow())
     if (firstStart && stores.logs !== null && !stores.isNew)
       this.#notice(
         'Remove --first-start (firstStart): the store is initialized. With it, a missing disk would be taken for a new, empty store.',
@@ -112,14 +113,14 @@ export class SignalStorage {
     // Errors are ignored here: a store reports its own failure, and the work is repeated.
     const repeat = async (work: () => Promise<unknown>): Promise<void> => {
       while (!this.#ended.signal.aborted) {
-        await work().catch(() => undefined)
+        await work().catch(swallow())
         await this.#pause(CHECK_EVERY)
       }
     }
     // Maintenance may take minutes. It must delay neither the health check nor the shutdown.
     void repeat(async () => stores.works && hub.maintain())
     await repeat(() => stores.check().then(() => hub.bootstrap.flush()))
-    await hub.bootstrap.flush().catch(() => undefined)
+    await hub.bootstrap.flush().catch(swallow())
     await stopAdmin?.()
     await stores.close()
   }
@@ -130,7 +131,7 @@ export class SignalStorage {
    */
   async #pause(ms: number | null, ref = false): Promise<void> {
     const { signal } = this.#ended
-    if (ms !== null) await sleep(ms, undefined, { signal, ref }).catch(() => undefined)
+    if (ms !== null) await sleep(ms, undefined, { signal, ref }).catch(swallow())
     else if (!signal.aborted) await new Promise((resolve) => signal.addEventListener('abort', resolve))
   }
 }

@@ -1,4 +1,5 @@
 import { statfs } from 'node:fs/promises'
+import { swallow } from '../../base/debug.ts'
 import { BatchingStore, isWrite, writesOf } from '../../server/batching-store.ts'
 import { ALL_KEYS, type KeyRange, type StoreEntry, type Swap, textOf } from '../../server/store.ts'
 import { setAsideDamagedLogs } from '../leveldb/damage.ts'
@@ -87,7 +88,7 @@ export class FolderStore extends BatchingStore implements NodeStore {
         await db.compactRange(...ends)
       }
     })
-    this.#purging = purged.catch(() => undefined)
+    this.#purging = purged.catch(swallow())
     return purged
   }
 

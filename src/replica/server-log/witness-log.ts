@@ -1,4 +1,5 @@
 import { owned } from '../../base/bytes.ts'
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId, ReplicaId } from '../../base/ids.ts'
 import type { Zxid } from '../../base/zxid.ts'
@@ -219,7 +220,7 @@ export class WitnessLog implements TxnLog {
    */
   replace(snapshot: ServerLogSnapshot): void {
     this.#batch = { ...this.#batch, snapshot, after: null, entries: [] }
-    this.#stored().catch(() => undefined)
+    this.#stored().catch(swallow())
   }
 
   /** Fails all writes, because the connection has closed or another page has written to the log. */

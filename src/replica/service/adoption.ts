@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { LinkId, ReplicaId } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
@@ -223,7 +224,7 @@ export class Adoption {
       notice: () => undefined,
       ended: () => {
         this.#adopted.delete(id)
-        source.release().catch(() => undefined)
+        source.release().catch(swallow())
       },
     })
     this.#adoptedAt = this.#parts.now()

@@ -1,5 +1,6 @@
 import { BUILD } from '../../base/build.ts'
 import { SESSION_GOODBYE_WAIT_MS } from '../../base/closing-timeouts.ts'
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { type ReplicaId, sessionFromHex } from '../../base/ids.ts'
 import { TIMES } from '../../base/limits.ts'
@@ -171,7 +172,7 @@ export class Service implements ReplicaService {
   async inspect(): Promise<ReplicaState & { readonly held: HeldFiles }> {
     const { replica, linkAcceptor, files } = this.#running
     const state = await replica.inspect()
-    const held = (await files?.held().catch(() => undefined)) ?? { files: 0, bytes: 0 }
+    const held = (await files?.held().catch(swallow())) ?? { files: 0, bytes: 0 }
     return { ...state, held, marks: { ...state.marks, ...linkAcceptor.marks } }
   }
 
@@ -374,10 +375,10 @@ export class Service implements ReplicaService {
         this.#post({ kind: 'tick', hasSibling: hasSibling(replica, browser), hasOther })
       }),
       platform.every(LOCKS_EVERY_MS, () => {
-        siblings.ticked().catch(() => undefined)
+        siblings.ticked().catch(swallow())
         deadSessions.repeat()
         // A failed adoption is retried on a later tick.
-        adoption.look().catch(() => undefined)
+        adoption.look().catch(swallow())
       }),
     )
     replica.start()
@@ -406,7 +407,7 @@ export class Service implements ReplicaService {
           introducer.voters = state.electorate
           adoption.changed(state)
           witness.look()
-          if (!state.serving) after(platform, TIMES.adoptAloneAfter, () => void adoption.look().catch(() => undefined))
+          if (!state.serving) after(platform, TIMES.adoptAloneAfter, () => void adoption.look().catch(swallow()))
         }
         this.#post({ kind: 'changed', state })
       },
@@ -443,7 +444,7 @@ export class Service implements ReplicaService {
    * browser refuses to list its locks, dead tabs are still detected in other ways.
    */
   #watchSiblings(siblings: SiblingWatcher): void {
-    siblings.look().catch(() => undefined)
+    siblings.look().catch(swallow())
   }
 
   get #running(): Running {

@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import type { EnsembleId, ReplicaId, SessionId } from '../../base/ids.ts'
 import { type LivenessLock, livenessLockOf } from '../../base/liveness-locks.ts'
 import { bootstrapLock, claimedBy, type Identity } from '../../storage/names.ts'
@@ -19,7 +20,7 @@ export async function abandonedSessions(
     return life?.kind === 'session' ? [{ ...one, session: life.session }] : []
   })
   if (ours.length === 0) return []
-  const taken = await takenLocks(locks).catch(() => null)
+  const taken = await takenLocks(locks).catch(swallow(null))
   return taken === null ? [] : ours.filter(({ lock }) => !taken.has(lock))
 }
 
@@ -42,7 +43,7 @@ export async function isOnlyReplica(
   name: string,
   { ensemble, replica }: Identity,
 ): Promise<boolean> {
-  const taken = await takenLocks(locks).catch(() => null)
+  const taken = await takenLocks(locks).catch(swallow(null))
   if (taken === null || taken.has(bootstrapLock(name))) return false
   return [...taken].every((lock = '') => {
     const other = claimedBy(lock)
@@ -150,7 +151,7 @@ export class SiblingWatcher {
       async () => {
         // If this worker was frozen, the lock may have been granted long ago. The page may since
         // have been restored, taken the lock again and continued its session.
-        if (holder.kind === 'session' && (await takenLocks(this.#locks).catch(() => null))?.has(name)) return
+        if (holder.kind === 'session' && (await takenLocks(this.#locks).catch(swallow(null)))?.has(name)) return
         if (!this.#stopped) this.#listener.died(holder)
       },
       // The watcher was stopped, or the browser now refuses locks. Other failure detectors remain.

@@ -6,7 +6,9 @@
 // A dispatcher in the process of the ensemble's leader acts on changes as soon as they are
 // *prepared* (ordered, but not yet committed). It can also read the applied tree directly, with
 // `context.nodeAt`.
+
 import { equalBytes, utf8 } from '../../base/bytes.ts'
+import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { Op, ZnodeClient } from '../../client/api.ts'
 import { childrenOf, type NodeData } from '../../recipes/nodes.ts'
@@ -92,7 +94,7 @@ function endWithConnection(client: ZnodeClient): void {
   if (endingClients.has(client)) return
   endingClients.add(client)
   client.onState(({ state }) => {
-    if (state === 'suspended') client.close().catch(() => undefined)
+    if (state === 'suspended') client.close().catch(swallow())
   })
 }
 

@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import type { PreparedListener } from '../../base/prepared-change.ts'
 import { Client } from '../../client/client.ts'
 import type { FramePipe } from '../../client/frame-pipe.ts'
@@ -69,7 +70,7 @@ export class LeadersDispatcher {
 
   /** To be called when the replica no longer leads. Idempotent. */
   stop(): void {
-    this.#stop?.().catch(() => undefined)
+    this.#stop?.().catch(swallow())
     this.#stop = null
   }
 }

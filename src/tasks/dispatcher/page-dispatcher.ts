@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import { acrossSessions } from '../../recipes/across-sessions.ts'
 import { sleep } from '../../recipes/deadline.ts'
@@ -60,7 +61,7 @@ export function dispatch(context: QueueContext): () => Promise<void> {
       await sleep(clock, RESTART_AFTER, signal)
     }
   }
-  acrossSessions(context, runInSession, signal).catch(() => undefined)
+  acrossSessions(context, runInSession, signal).catch(swallow())
   return async () => {
     stop.abort()
     await dispatcher?.stop()

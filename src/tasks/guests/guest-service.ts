@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { FramePipe } from '../../base/frame-pipe.ts'
 import { Opaque } from '../../base/opaque.ts'
@@ -68,7 +69,7 @@ export class GuestService extends Opaque implements AsyncDisposable {
     this.#report = `${this.#parent}/${REPORT}${nonce(parts.context.random)}`
     this.ended = this.#serve(started)
     // A page that does not use `ended` must not get an unhandled rejection.
-    this.ended.catch(() => undefined)
+    this.ended.catch(swallow())
   }
 
   /**
@@ -77,7 +78,7 @@ export class GuestService extends Opaque implements AsyncDisposable {
    */
   async close(): Promise<void> {
     this.#stop.abort()
-    await this.ended.catch(() => undefined)
+    await this.ended.catch(swallow())
   }
 
   /** Calls `close`, for `await using`. */
@@ -153,7 +154,7 @@ export class GuestService extends Opaque implements AsyncDisposable {
     const expire = (): void => {
       void end('the link has expired', 'expired')
       // If the deletion fails, the next page that serves the queue tries again.
-      deleteNode(context.client, `${this.#parent}/${LINK}${link.id}`).catch(() => undefined)
+      deleteNode(context.client, `${this.#parent}/${LINK}${link.id}`).catch(swallow())
     }
     // Milliseconds until the link expires. A link that another ensemble created counts as expired.
     const left = link.ensemble === network.ensemble ? (link.until ?? Number.POSITIVE_INFINITY) - context.wallTime() : 0
@@ -177,7 +178,7 @@ export class GuestService extends Opaque implements AsyncDisposable {
       this.#stopReporting = null
       // A failed write is harmless: the report is only displayed, and the next change writes it
       // again.
-      this.#writeReport().catch(() => undefined)
+      this.#writeReport().catch(swallow())
     })
   }
 

@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import type { FramePipe } from '../../base/frame-pipe.ts'
 import type { Clock } from '../../client/clock.ts'
 import type { Labels } from '../names.ts'
@@ -145,7 +146,7 @@ export class ServedGuest implements GuestPlan {
       changed()
     }
     // If closing fails, the worker's ephemeral znode is deleted when the session ends.
-    await (await this.#worker)?.close({ timeout: 0 }).catch(() => undefined)
+    await (await this.#worker)?.close({ timeout: 0 }).catch(swallow())
   }
 
   /** Runs a batch of a job's items on the guest. */
@@ -210,7 +211,7 @@ export class ServedGuest implements GuestPlan {
       async (input, context) =>
         (await this.#run(name, [input], context))[0]
     const handlers = new Map(common.map((name) => [name, handlerOf(name)]))
-    this.#worker = openWorker(handlers, { slots, labels: link.labels }, this).catch(() => null)
+    this.#worker = openWorker(handlers, { slots, labels: link.labels }, this).catch(swallow(null))
     const gone = (): void => void this.drop('the serving page takes no tasks any more')
     void this.#worker.then((worker) => worker?.ended).then(gone, gone)
     this.#channel.send({ kind: 'welcome', slots })

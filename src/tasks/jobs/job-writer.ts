@@ -1,7 +1,9 @@
 // Adds the inputs of a job (`queue.map`), which applies one handler to many inputs, its *items*. A
 // task's *record* is the data of its znode. An OutgoingValue is a serialized input whose files are
 // not stored yet.
+
 import { fromUtf8 } from '../../base/bytes.ts'
+import { swallow } from '../../base/debug.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
 import { sleep } from '../../recipes/deadline.ts'
 import { untilTrue } from '../../recipes/node-change.ts'
@@ -218,7 +220,7 @@ export class JobWriter {
       // would hide the error that stopped the job.
       Promise.resolve()
         .then(() => iterator.return?.())
-        .catch(() => undefined)
+        .catch(swallow())
       throw error
     }
   }

@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { Opaque } from '../../base/opaque.ts'
 import type { CallOptions, Op } from '../../client/api.ts'
@@ -118,7 +119,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     const { inputs, collected } = tracker.progress
     if (inputs !== 'stored') {
       // If this page was adding the inputs, wait for its error, which becomes the `cause`.
-      await this.#added?.catch(() => undefined)
+      await this.#added?.catch(swallow())
       throw this.#stopped(tracker.head)
     }
     if (collected === 0) return

@@ -1,4 +1,5 @@
 import { fromUtf8 } from '../../base/bytes.ts'
+import { swallow } from '../../base/debug.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
 import { refuse } from '../../client/arguments.ts'
@@ -117,7 +118,7 @@ export async function startJob<Out>(
     return job
   } catch (error) {
     // If this fails, the ephemeral writer node is deleted with the session.
-    if (isWriter) await leave().catch(() => undefined)
+    if (isWriter) await leave().catch(swallow())
     throw error
   }
 }
@@ -147,7 +148,7 @@ async function becomeWriter(
     return await unlessAborted(creating, signal)
   } catch (error) {
     // If this cleanup fails, the ephemeral writer node is deleted with the session.
-    creating.then((isOwn) => (isOwn ? deleteEphemeral(client, path) : undefined)).catch(() => undefined)
+    creating.then((isOwn) => (isOwn ? deleteEphemeral(client, path) : undefined)).catch(swallow())
     throw error
   }
 }

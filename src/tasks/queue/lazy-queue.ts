@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { Opaque } from '../../base/opaque.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import { isSignal } from '../../client/arguments.ts'
@@ -69,7 +70,7 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
     super()
     this.name = name
     this.#open = open
-    this.#opened().catch(() => undefined)
+    this.#opened().catch(swallow())
   }
 
   /**

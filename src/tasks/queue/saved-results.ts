@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { COLLECT_AFTER } from '../dispatcher/state.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
@@ -36,6 +37,6 @@ export function saveResults(context: QueueContext, paths: QueuePaths, batch: rea
   // The queue retains every ended task for at least COLLECT_AFTER milliseconds.
   context.clock.after(COLLECT_AFTER / 2, () => {
     // Errors are ignored here. The page gets them when it asks for the result.
-    for (const handle of held.deref() ?? []) if (!readHandles.has(handle)) save(handle).catch(() => undefined)
+    for (const handle of held.deref() ?? []) if (!readHandles.has(handle)) save(handle).catch(swallow())
   })
 }

@@ -14,6 +14,7 @@
  * methods for the queue as a whole. This code is a lazy chunk. Until it has loaded, lazy-queue.ts
  * buffers the calls.
  */
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
 import { checkObject, refuse } from '../../client/arguments.ts'
@@ -378,7 +379,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
       const adding = begin(i)
       // The caller gets the first error from Promise.all. The others must not be unhandled
       // rejections.
-      adding.catch(() => {})
+      adding.catch(swallow())
       added[i] = adding
     }
     return batchOf(this.#context, this.#paths, await Promise.all(added))

@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import type { Clock } from '../../client/clock.ts'
@@ -122,7 +123,7 @@ export class SharedFile {
     const end = (upload: Upload): Promise<void> =>
       state === 'reserved' ? upload.drop() : deleteEphemeral(this.#parts.client, reservationPath(upload.ref.id))
     // If this fails, the reservation ends with the session.
-    this.#storing?.then(end).catch(() => undefined)
+    this.#storing?.then(end).catch(swallow())
   }
 
   get #options(): { readonly signal: AbortSignal; readonly onProgress: ProgressListener } {

@@ -1,5 +1,6 @@
 import { backoff } from '../../base/backoff.ts'
 import { equalBytes } from '../../base/bytes.ts'
+import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { Op } from '../../client/api.ts'
 import { Upload } from '../../files/upload.ts'
@@ -85,7 +86,7 @@ export async function fetchInput(run: FileRun, value: Value): Promise<unknown> {
     waiting = new AbortController()
     if (missing === undefined) return
     // If returning the task fails, or the file arrives first, the run continues.
-    giveBackAfter(run, missingFileMessage(missing), waiting.signal).catch(() => undefined)
+    giveBackAfter(run, missingFileMessage(missing), waiting.signal).catch(swallow())
   }
   try {
     return await withoutBlame(run, fetchValue(run.queue, value, { signal: run.task.signal, onWaiting }))
@@ -129,9 +130,7 @@ export async function storeResult(
   // Once the lease is gone, the run has either completed the task or lost it. Then delete the
   // uploads, unless the task's record refers to them. If the session ends first, their reservations
   // end with it.
-  untilGone(client, task.token.path)
-    .then(dropUnlessWritten)
-    .catch(() => undefined)
+  untilGone(client, task.token.path).then(dropUnlessWritten).catch(swallow())
   return {
     value,
     ops: uploads.flatMap((upload) => upload.ownedBy(owner)),

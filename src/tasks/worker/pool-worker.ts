@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { Clock } from '../../client/clock.ts'
 import { warnOnce } from '../../client/known-options.ts'
@@ -118,7 +119,7 @@ export class PoolWorker {
         resolve(message.names)
       }
     })
-    this.names.catch(() => {})
+    this.names.catch(swallow())
     worker.addEventListener('message', ({ data }) => {
       const message = data as FromPool
       if (message.kind !== 'closes') return this.#onMessage(message)

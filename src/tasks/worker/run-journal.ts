@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { Clock } from '../../client/clock.ts'
 import { warnOnce } from '../../client/known-options.ts'
@@ -66,7 +67,7 @@ export class RunJournal {
   save(state: unknown): Promise<void> {
     const saved = this.#save(state)
     // A handler that does not await the promise must not cause an unhandled rejection.
-    saved.catch(() => {})
+    saved.catch(swallow())
     return saved
   }
 
@@ -80,7 +81,7 @@ export class RunJournal {
     this.#timer?.()
     this.#timer = null
     this.#hasUnwritten = false
-    await this.#writing.catch(() => {})
+    await this.#writing.catch(swallow())
   }
 
   #writeSoon(): void {
@@ -90,19 +91,17 @@ export class RunJournal {
     this.#timer = this.#clock.after(wait, () => {
       this.#timer = null
       // The error can be ignored: if the run has lost its lease, the handler's signal reports that.
-      if (this.#hasUnwritten) this.#writeNow().catch(() => {})
+      if (this.#hasUnwritten) this.#writeNow().catch(swallow())
     })
   }
 
   /** Writes are serialized. Each includes everything that was reported before it started. */
   #writeNow(): Promise<void> {
-    const write = this.#writing
-      .catch(() => {})
-      .then(() => {
-        this.#hasUnwritten = false
-        this.#wroteAt = this.#clock.now()
-        return this.#write()
-      })
+    const write = this.#writing.catch(swallow()).then(() => {
+      this.#hasUnwritten = false
+      this.#wroteAt = this.#clock.now()
+      return this.#write()
+    })
     this.#writing = write
     return write
   }

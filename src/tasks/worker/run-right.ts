@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import { sleep } from '../../recipes/deadline.ts'
@@ -125,7 +126,7 @@ export class RunRight {
     // If this fails, the znode is deleted with the session, and `pause()` waits at most about
     // PROVEN_FOR.
     deleteNode(this.#context.client, this.#path)
-      .catch(() => undefined)
+      .catch(swallow())
       .finally(() => this.#deletions--)
   }
 

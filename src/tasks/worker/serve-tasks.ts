@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import type { Op } from '../../client/api.ts'
 import { warnOnce } from '../../client/known-options.ts'
 import { errorOf, failureOf, isInstance, textOf } from '../records/failure.ts'
@@ -82,7 +83,7 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
       })
     })
     // A handler that does not await the promise must not cause an unhandled rejection.
-    answered.catch(() => {})
+    answered.catch(swallow())
     return answered
   }
   const run = async (request: Extract<ToPool, { readonly kind: 'run' }>): Promise<void> => {

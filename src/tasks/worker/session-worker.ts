@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import { ZXID_NONE } from '../../base/zxid.ts'
 import type { Op, OpResult, WatchNotice, ZnodeClient } from '../../client/api.ts'
@@ -148,7 +149,7 @@ export class SessionWorker implements AsyncDisposable {
       this.#reject = reject
     })
     // TaskWorker awaits it later; until then it must not be an unhandled rejection.
-    this.ended.catch(() => {})
+    this.ended.catch(swallow())
   }
 
   /** Resolves when the worker is registered and gets tasks. */
@@ -318,7 +319,7 @@ export class SessionWorker implements AsyncDisposable {
     this.#runPlan.right
       .end()
       .then(() => unregisterWorker(this.#context.client, this.#paths, this.id))
-      .catch(() => {})
+      .catch(swallow())
   }
 
   /** Handles the mailbox's watch events. `resync` means that some were missed. */

@@ -8,6 +8,7 @@
 // - An *outcome* is what the run finally writes. GIVEN_BACK returns the task to the queue without
 //   using up a retry. UNSTARTED does the same, and does not count as an attempt.
 // - A worker is *unfit* if it cannot run the task although others may, as when its code is missing.
+import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import { ZXID_NONE, type Zxid } from '../../base/zxid.ts'
 import type { Op, Stat } from '../../client/api.ts'
@@ -175,7 +176,7 @@ export class TaskRun {
         else if (zxid !== own) this.end('Cancelled')
       })
       // If the read fails, the session is over, which ends the run, too.
-      .catch(() => {})
+      .catch(swallow())
       .then(() => {
         if (this.#checkingStop === checking) this.#checkingStop = null
       })

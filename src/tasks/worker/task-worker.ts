@@ -9,6 +9,7 @@
  * serve-tasks.ts is the code inside them.
  */
 
+import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import { Opaque } from '../../base/opaque.ts'
 import { unlessAborted } from '../../client/abort.ts'
@@ -78,7 +79,7 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
       if (!this.#stop.signal.aborted || !(hasCode(error, 'Aborted') || sessionIsOver(error))) throw error
     })
     // A page that does not use `ended` must not get an unhandled rejection.
-    this.ended.catch(() => {})
+    this.ended.catch(swallow())
   }
 
   /**
@@ -160,7 +161,7 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
     const closing = this.#worker.close(options)
     this.#stop.abort()
     await closing
-    await this.ended.catch(() => undefined)
+    await this.ended.catch(swallow())
   }
 
   /** Calls `close` without a timeout, for `await using`. */
@@ -177,7 +178,7 @@ export async function openedUnlessAborted(opening: Promise<TaskWorker>, signal?:
   try {
     return await unlessAborted(opening, signal)
   } catch (error) {
-    opening.then((worker) => worker.close({ timeout: 0 })).catch(() => {})
+    opening.then((worker) => worker.close({ timeout: 0 })).catch(swallow())
     throw error
   }
 }

@@ -1,3 +1,4 @@
+import { swallow } from '../../base/debug.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { Clock } from '../../client/clock.ts'
 import { sleep } from '../../recipes/deadline.ts'
@@ -184,7 +185,7 @@ export class WorkerPool {
     if (this.#running === 1) return
     // The dispatcher would count a longer wait towards the timeout.
     const limit = hasTimeout ? [sleep(this.#clock, LOAD_WAIT_TIMED / 2)] : []
-    await unlessAborted(Promise.race([untilOthersEnd(), ...limit]), signal).catch(() => undefined)
+    await unlessAborted(Promise.race([untilOthersEnd(), ...limit]), signal).catch(swallow())
     if (this.#running > 1) throw new GivenBackError()
   }
 
@@ -279,7 +280,7 @@ export class WorkerPool {
       this.#release(poolWorker)
       this.onChange()
     }
-    loading.then(use, () => {})
+    loading.then(use, swallow())
     throw new GivenBackError()
   }
 
