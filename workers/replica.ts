@@ -1,4 +1,5 @@
 import { expose } from 'comlink'
+import { setDebugSink } from '../src/base/debug.ts'
 import { ElapsedTime } from '../src/base/elapsed-time.ts'
 import { replicaLock } from '../src/base/liveness-locks.ts'
 import type { Clock } from '../src/client/clock.ts'
@@ -41,6 +42,15 @@ const dispatcher = new LeadersDispatcher({ clock, random, wallTime: () => Date.n
  * Comlink's format.
  */
 const tellPage = (notice: WaitNotice): void => postMessage(notice)
+
+// A worker cannot read the debug switch in `localStorage`, so the page sends it as its first message.
+addEventListener(
+  'message',
+  ({ data }: MessageEvent<{ readonly debug?: true } | null>) => {
+    if (data?.debug) setDebugSink((line) => console.debug(`tabkeeper:worker ${line}`))
+  },
+  { once: true },
+)
 
 const READ_EVERY_MS = 100
 /**

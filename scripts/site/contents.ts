@@ -16,7 +16,7 @@ export const CONTENTS: Readonly<Record<string, readonly string[]>> = {
   Coordination: guides('data', 'recipes', 'talking'),
   Devices: guides('signaling', 'hosting', 'turn', 'thin-clients', 'node', 'security'),
   'In your application': guides('frameworks', 'react', 'places', 'testing', 'inspector'),
-  Reference: [...guides('limits', 'errors', 'waiting', 'disasters'), 'docs/benchmarks.md'],
+  Reference: [...guides('limits', 'errors', 'waiting', 'disasters', 'upgrading'), 'docs/benchmarks.md'],
   Internals: [
     ...['architecture', 'protocol', 'decisions/README', 'testing', 'simulation'].map((name) => `docs/${name}.md`),
     ...['promises', 'known-bugs', 'dependencies', 'demo'].map((name) => `docs/${name}.md`),

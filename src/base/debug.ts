@@ -10,8 +10,8 @@ export type DebugTopic = 'role' | 'link' | 'session' | 'lease' | 'swallowed'
 export let debug: ((topic: DebugTopic, message: string) => void) | null = null
 
 /** Switches the log on, or off with null. */
-export function setDebugSink(sink: typeof debug): void {
-  debug = sink
+export function setDebugSink(write: ((line: string) => void) | null): void {
+  debug = write && ((topic, message) => write(`${topic}: ${message}`))
 }
 
 /**

@@ -51,8 +51,8 @@ export interface Announcement {
  * - `state`: the last sequence numbers and the shared value. It answers `ask`, and greets a new
  *   page.
  * - `taken`: acknowledges direct messages. `number` is the bytes received, modulo 2^32.
- * - `sync`, `synced`: pages of the previous release exchange these before they switch to a direct
- *   link. Replicas forward them, and current pages ignore them.
+ * - `sync`, `synced`: pages of release 0.3 exchange these before they switch to a direct link.
+ *   Replicas forward them, and current pages ignore them.
  */
 export type Kind = 'post' | 'share' | 'end' | 'check' | 'state' | 'ask' | 'taken' | 'sync' | 'synced'
 const KINDS: readonly Kind[] = ['post', 'share', 'end', 'check', 'state', 'ask', 'taken', 'sync', 'synced']
@@ -115,9 +115,9 @@ export function decodeAnnouncement(bytes: Uint8Array): Announcement {
   const node = reader.long() as NodeId
   const [life, version, session] = [reader.long(), reader.int(), reader.bigLong() as SessionId]
   const links = list(reader, () => reader.long() as NodeId)
-  // This list is obsolete: replicas of the previous release use it to name their neighbours that
-  // lack channel support. It is ignored, but is an error if it comes from a page (which has a
-  // session) and is not empty.
+  // COMPAT(0.3): This list is obsolete: replicas of release 0.3 use it to name their neighbours
+  // that lack channel support. It is ignored, but is an error if it comes from a page (which has a
+  // session) and is not empty. It can go with the next version of the peer protocol.
   if (list(reader, () => reader.long()).length > 0 && session !== 0n) throw new DecodeError('a page has neighbours')
   const streams = list(reader, () => ({ id: reader.uint(), channel: reader.text(), ended: reader.bool() }))
   return { node, life, version, session, links, streams, hidden: reader.bool() }

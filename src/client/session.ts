@@ -1,4 +1,4 @@
-import { swallow } from '../base/debug.ts'
+import { debug, swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import { NO_SESSION, type SessionId } from '../base/ids.ts'
 import { ZXID_NONE, type Zxid } from '../base/zxid.ts'
@@ -472,6 +472,7 @@ export class Session {
   }
 
   #report(reason: string): void {
+    debug?.('session', `${this.#state}: ${reason}`)
     this.#terms.changed({ state: this.#state, reason, deadline: this.#deadline })
   }
 }

@@ -75,8 +75,8 @@ export interface FileKeeper {
   readonly browser?: string
   /**
    * Stores the content in this browser. The caller must have reserved `id`. If a thin client (a
-   * page without a replica) is served by a member of the previous release, that member reserves its
-   * own id instead, and also makes the copy.
+   * page without a replica) is served by a member of release 0.3, that member reserves its own id
+   * instead, and also makes the copy.
    *
    * Rejects with TooLarge, QuotaExceeded (which reports the missing bytes), StorageFailed, Aborted,
    * or BadArguments if the content cannot be read.

@@ -190,9 +190,9 @@ export class FileHost implements FileKeeper {
   }
 
   /**
-   * Stores and copies a file for a thin client of the previous release, which does not reserve file
-   * ids itself. The client commits the returned `ops` together with the task at `owner`. (This is
-   * unrelated to a peer's `keep` request.)
+   * COMPAT(0.3): Stores and copies a file for a thin client of release 0.3, which does not reserve
+   * file ids itself. The client commits the returned `ops` together with the task at `owner`. (This
+   * is unrelated to a peer's `keep` request.) Remove when 0.3 is refused.
    */
   async keep(content: Blob, owner: string, options: KeepOptions = {}): Promise<KeptFile> {
     const upload = await Upload.store(

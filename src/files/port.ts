@@ -21,9 +21,9 @@ import { decodeRecord, isFileId } from './records.ts'
  * - `drop` deletes a newly stored file, unless a task refers to it.
  *
  * A thin client (a page without a replica) calls the worker of another page, which may run a
- * different release. The previous release knows only `open`, `drop` and an older form of `keep`,
- * and answers other calls with StorageFailed. The older `keep` has no `id`: the worker chooses one,
- * and also copies the file. Its `owner` is the path of the task that the file belongs to.
+ * different release. Release 0.3 knows only `open`, `drop` and an older form of `keep`, and answers
+ * other calls with StorageFailed. The older `keep` has no `id`: the worker chooses one, and also
+ * copies the file. Its `owner` is the path of the task that the file belongs to.
  */
 type Call =
   | {
@@ -114,9 +114,10 @@ export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperEr
       const { isFirst = false } = options
       const kept = await ask<StoredRef | KeptFile>({ kind: 'keep', content, owner: '/', id, isFirst }, options)
       if ('holders' in kept) return kept
-      // The worker runs the previous release. It has ignored `id`, and returned znode operations
-      // that would attach the file to `owner`. They are never committed. Only the last one is read,
-      // because its data lists the holders: the browsers that store the file.
+      // COMPAT(0.3): The worker runs release 0.3. It has ignored `id`, and returned znode
+      // operations that would attach the file to `owner`. They are never committed. Only the last
+      // one is read, because its data lists the holders: the browsers that store the file. Remove
+      // when 0.3 is refused.
       const { data } = kept.ops.at(-1) as { readonly data: Uint8Array }
       return { ref: kept.ref, holders: decodeRecord(data)?.holders ?? [] }
     },

@@ -14,8 +14,8 @@ export interface FileRecord {
    * it. An input file is deleted when the task is done, and a result file when the task is deleted.
    *
    * A file that several tasks can share has no such owner. Its znode has one child for each task
-   * that uses it (see `useOp`), and `owner` is the znode's own path. That keeps the previous
-   * release, which knows no shared files, from deleting it.
+   * that uses it (see `useOp`), and `owner` is the znode's own path. That keeps release 0.3, which
+   * knows no shared files, from deleting it.
    */
   readonly owner: string
   readonly size: number

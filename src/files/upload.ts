@@ -28,8 +28,8 @@ export class Upload {
   isLasting = false
   readonly #files: FileKeeper
   /**
-   * True if the replica that stored the file runs the previous release. That release tries to copy
-   * a file while storing it, so `copy` has nothing to do.
+   * COMPAT(0.3): True if the replica that stored the file runs release 0.3. That release tries to
+   * copy a file while storing it, so `copy` has nothing to do. Remove when 0.3 is refused.
    */
   readonly #isCopied: boolean
 
@@ -48,8 +48,8 @@ export class Upload {
     try {
       const isFirst = await reserve(client, id, options.signal)
       const { ref, holders } = await files.store(content, id, { ...options, isFirst })
-      // A replica of the previous release ignores `id` and reserves another id itself. The
-      // reservation made above is then not needed.
+      // COMPAT(0.3): A replica of release 0.3 ignores `id` and reserves another id itself. The
+      // reservation made above is then not needed. Remove when 0.3 is refused.
       if (ref.id !== id) await deleteEphemeral(client, reservationPath(id))
       return new Upload(files, ref, holders, ref.id !== id)
     } catch (error) {

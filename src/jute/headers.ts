@@ -12,7 +12,7 @@ import { Writer } from './writer.ts'
  */
 export const ADDITIONS_VERSION = 3
 /**
- * The lowest version that clients and servers accept. It is the one that the previous release uses.
+ * The lowest version that clients and servers accept. It is the one that release 0.3 uses.
  */
 export const ADDITIONS_VERSION_MIN = 3
 

@@ -18,6 +18,7 @@ import { Notices, type TimedNotice } from './notices.ts'
 import { type CheckedOptions, mayHaveMembersElsewhere } from './options.ts'
 import { withOwnWorker } from './own-worker.ts'
 import { pageClock } from './page/clock.ts'
+import { readDebugSwitch } from './page/debug-switch.ts'
 import { whileShown } from './page/leaving.ts'
 import { isPhone, pageLifecycle } from './page/lifecycle.ts'
 import { nextTurn } from './page/next-turn.ts'
@@ -59,6 +60,7 @@ export async function openKeeper<K extends OpenedKeeper>(
   options: CheckedOptions,
   make: (parts: KeeperParts) => K,
 ): Promise<K> {
+  readDebugSwitch()
   if (options.server !== undefined) checkWebSocket()
   else checkPlatform(options.role ?? 'member', mayHaveMembersElsewhere(options))
   const { onNotice, onProgress, onCopy } = options

@@ -1,7 +1,8 @@
 import type { Channels } from './transfer-channels.ts'
 
-// Both sides create the channels with these ids, so that they need not negotiate them. The id 104
-// is reserved: pages of the previous release open it for direct links, which nothing here answers.
+// Both sides create the channels with these ids, so that they need not negotiate them. COMPAT(0.3):
+// The id 104 is reserved: pages of release 0.3 open it for direct links, which nothing here
+// answers. Remove when 0.3 is refused.
 const CONTROL = { label: 'tabkeeper', id: 100 } as const
 const BULK = { label: 'tabkeeper bulk', id: 101 } as const
 const FILES = { label: 'tabkeeper files', id: 102 } as const

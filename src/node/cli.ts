@@ -1,6 +1,9 @@
 #!/usr/bin/env node
+import { setDebugSink } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import { runCommand } from './commands.ts'
+
+if (process.env['TABKEEPER_DEBUG'] === '1') setDebugSink((line) => process.stderr.write(`tabkeeper:node ${line}\n`))
 
 try {
   process.exitCode = await runCommand(process.argv.slice(2))

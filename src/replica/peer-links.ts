@@ -1,4 +1,5 @@
 import { EMPTY } from '../base/bytes.ts'
+import { debug } from '../base/debug.ts'
 import type { LinkId } from '../base/ids.ts'
 import type { PeerLink } from '../transport/peer-link.ts'
 import type { Fact } from '../zab/facts.ts'
@@ -110,6 +111,7 @@ export class PeerLinks {
     if (out === undefined) return
     this.#flush(out)
     this.#links.delete(id)
+    debug?.('link', `closing ${id} to ${out.link.peer}: ${reason}`)
     out.link.close(reason)
   }
 

@@ -1,4 +1,4 @@
-import { swallow } from '../base/debug.ts'
+import { debug, swallow } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
 import type { LinkId, ReplicaId, SessionId } from '../base/ids.ts'
 import { TIMES } from '../base/limits.ts'
@@ -107,8 +107,10 @@ export class Replica implements RunningReplica {
 
   linkOpened(link: PeerLink): void {
     if (this.#ended) return link.close('this replica has ended')
+    debug?.('link', `${link.id} to ${link.peer} opened`)
     this.#links.add(link, (fact) => this.#enqueue(fact))
     link.onclose = (reason, bad) => {
+      debug?.('link', `${link.id} to ${link.peer} closed: ${reason}`)
       this.#links.remove(link)
       if (bad) this.#reportBadPeer(link.peer, reason)
       this.#enqueue({ kind: 'linkClosed', peer: link.peer, link: link.id, reason })
@@ -455,6 +457,7 @@ export class Replica implements RunningReplica {
     this.#role = order.role
     this.#leader = order.leader
     const { serving, restarted } = order
+    debug?.('role', `${this.#peer.options.id} is ${order.role}, leader ${order.leader}, serving ${serving}`)
     const wasServing = this.#serving
     this.#serving = serving
     // If the replica starts a new term as leader or follower, its client connections end even if it

@@ -45,8 +45,8 @@ export async function ensureQueue(client: ZnodeClient, paths: QueuePaths, signal
 /**
  * The path of an ephemeral node that exists while a dispatcher (the code that assigns tasks to
  * workers) runs in the process of the ensemble's leader. It never exists on ZooKeeper servers, and
- * is not created until the ensemble has a queue. Pages of the previous release read this path, so
- * it must keep its unrelated name.
+ * is not created until the ensemble has a queue. Pages of release 0.3 read this path, so it must
+ * keep its unrelated name.
  */
 export const LEADERS_DISPATCHER = '/tk/adds-buckets'
 

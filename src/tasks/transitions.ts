@@ -20,7 +20,7 @@
  *   replaces an older one (queue/deduplication.ts, dispatcher/schedule-runner.ts).
  * - `runNow` writes the record without its delay, and a job deletes its own tasks (jobs/job.ts).
  * - A manual retry may delete the lease of a cancelled run (queue/task-handle.ts).
- * - A page of the previous release may create a lease together with a task that it adds.
+ * - A page of release 0.3 may create a lease together with a task that it adds.
  *
  * These rules guarantee that no task is lost, and that none completes twice:
  *
@@ -215,7 +215,7 @@ export const recall = (
 
 /**
  * Asks a worker for a speculative run. The node is ephemeral, because the next dispatcher may run
- * the previous release, which would never delete it.
+ * release 0.3, which would never delete it.
  */
 export const speculate = (paths: QueuePaths, term: number, speculation: Speculation): readonly Op[] => [
   fence(paths, term),

@@ -25,8 +25,8 @@ import type { Message } from '../zab/messages.ts'
  */
 export const BASE_LAYOUT = 1
 /**
- * The range of peer protocol versions that this release supports. The minimum is that of the
- * previous release, so the handshake refuses older tabs and gateways.
+ * The range of peer protocol versions that this release supports. The minimum is that of release
+ * 0.3, so the handshake refuses older tabs and gateways.
  */
 export const PEER_VERSION_MIN = 4
 export const PEER_VERSION_MAX = 4

@@ -1,6 +1,5 @@
 import type { KeeperOpenOptions } from '../../src/index.ts'
 import { Gateway } from '../../src/node/index.ts'
-import { LATEST_RELEASE } from '../fixtures/releases/releases.ts'
 import { HOSTS, type ServerHost } from '../integration/servers/hosts.ts'
 import { expect, type Page } from './fixtures.ts'
 import { loadRelease, open } from './in-page.ts'
@@ -52,7 +51,7 @@ const isTold = (page: Page) =>
 
 // The stores that need other programs are tested by `npm run test:integration`.
 for (const store of ['leveldb', 'postgres', 'cloudflare'] as const)
-  test(`a tab of the previous release is removed on ${store}, and no acknowledged write is lost`, {
+  test(`a tab of 0.3 is removed on ${store}, and no acknowledged write is lost`, {
     tag: store === 'leveldb' ? [] : ['@slow', '@stores'],
   }, async ({ browsers, host }) => {
     test.setTimeout(120_000)
@@ -60,7 +59,7 @@ for (const store of ['leveldb', 'postgres', 'cloudflare'] as const)
     const signaling = [server.url]
     const [owner, thief, stranger, friend] = (await browsers(4)) as [Page, Page, Page, Page]
     const link = await create(owner, { signaling })
-    // The previous release sends no route, which a Worker needs. A thief can add it.
+    // Release 0.3 sends no route, which a Worker needs. A thief can add it.
     const route = await owner.evaluate(
       async (path) => (await import(path)).routeOf('notes'),
       '/src/member/signaling-setup.ts',
@@ -70,7 +69,7 @@ for (const store of ['leveldb', 'postgres', 'cloudflare'] as const)
       page.on('websocket', (socket) =>
         socket.on('framereceived', ({ payload }) => typeof payload === 'string' || blocks.push(payload.length)),
       )
-    await open(await loadRelease(thief, LATEST_RELEASE), 'notes', {
+    await open(await loadRelease(thief, '0.3'), 'notes', {
       signaling: [`${server.url}?route=${route}`],
       secret: OLD,
     })

@@ -1,5 +1,4 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
-import { LATEST_RELEASE } from '../fixtures/releases/releases.ts'
 import { expect, type Page, test } from './fixtures.ts'
 import { loadRelease, open, settled } from './in-page.ts'
 
@@ -105,14 +104,14 @@ test('pages of several browsers, with and without a replica, send messages, make
   complaints.splice(0, complaints.length, ...complaints.filter((one) => !one.includes('WebSocket connection to')))
 })
 
-test('pages of the previous release and of this one hear each other, in order, in all browsers', async ({
+test('pages of 0.3 and of this one hear each other, in order, in all browsers', async ({
   browsers,
   complaints,
 }) => {
   const server = await SignalServer.start({ listen: { host: HOST, port: 0 }, founding: { youth: 0 } })
   const signaling = [`ws://${HOST}:${server.address.port}/`]
   const [a, b, c, thin] = (await browsers(4)) as [Page, Page, Page, Page]
-  for (const page of [a, b]) await loadRelease(page, LATEST_RELEASE)
+  for (const page of [a, b]) await loadRelease(page, '0.3')
   for (const page of [a, b, c]) await open(page, 'mixed', { signaling, secret })
   await settled([a, b, c])
   await open(thin, 'mixed', { signaling, secret, role: 'client' })
@@ -125,7 +124,7 @@ test('pages of the previous release and of this one hear each other, in order, i
     for (const page of others) await expect.poll(() => heard(page)).toEqual(texts)
   }
 
-  // Two pages of the previous release switch to a direct link while they are alone in a channel,
+  // Two pages of 0.3 switch to a direct link while they are alone in a channel,
   // and switch back when today's page joins.
   await enterRoom(a, 'a')
   await enterRoom(b, 'b')
@@ -141,7 +140,7 @@ test('pages of the previous release and of this one hear each other, in order, i
   await expectHeard(thin, [a, b, c])
   await expectHeard(a, [b, c, thin])
 
-  // A page of the previous release offers today's page a direct link, and gets no answer.
+  // A page of 0.3 offers today's page a direct link, and gets no answer.
   for (const page of [b, thin]) await page.evaluate(() => (window.kept as { close(): void }).close())
   for (const page of [a, c]) await expect.poll(async () => (await names(page)).length).toBe(1)
   await expectHeard(a, [c])

@@ -69,7 +69,7 @@ test('the whole browser ends while acknowledged writes are in journals only: one
 
 for (const [build, path] of [
   ['this build', '/test/browser/pages/blank.html'],
-  ['the previous release', pageOf(LATEST_RELEASE)],
+  [LATEST_RELEASE, pageOf(LATEST_RELEASE)],
 ] as const) {
   test(`the whole browser ends while journals overwrite moved records: one tab of ${build} has the last write`, async ({
     profile,

@@ -82,7 +82,7 @@ const serveSources = (top: string): Promise<ViteDevServer> =>
     configFile: join(top, 'vite.config.ts'),
     logLevel: 'warn',
     appType: 'mpa',
-    server: { middlewareMode: true, hmr: false, watch: null },
+    server: { middlewareMode: true, hmr: false, ws: false, watch: null },
   })
 
 /**

@@ -1,5 +1,4 @@
-// Today's pages and servers share a server log with those of the previous release.
-import { LATEST_RELEASE } from '../fixtures/releases/releases.ts'
+// Today's pages and servers share a server log with those of 0.3.
 import { expect, type Page } from './fixtures.ts'
 import { loadRelease, open } from './in-page.ts'
 import { type Servers, test } from './servers.ts'
@@ -57,7 +56,7 @@ const takeTurn = (page: Page, note: string) =>
     return [before, data?.filter((byte) => byte === 7).length]
   }, note)
 
-test('a page of the previous release reads, extends, votes with and compacts a log that today’s page has compacted', async ({
+test('a page of 0.3 reads, extends, votes with and compacts a log that today’s page has compacted', async ({
   browsers,
   servers,
 }) => {
@@ -68,7 +67,7 @@ test('a page of the previous release reads, extends, votes with and compacts a l
   await compact(today, bytes)
   await takeTurn(today, 'one')
 
-  await open(await loadRelease(old, LATEST_RELEASE), ENSEMBLE, options)
+  await open(await loadRelease(old, '0.3'), ENSEMBLE, options)
   expect(await takeTurn(old, 'two')).toEqual(['one', 400_000])
   await open(today, ENSEMBLE, options)
   expect(await takeTurn(today, 'three')).toEqual(['two', 400_000])
@@ -79,12 +78,12 @@ test('a page of the previous release reads, extends, votes with and compacts a l
   expect(await takeTurn(third, 'five')).toEqual(['four', 400_000])
 })
 
-test('today’s pages vote with a server of the previous release and compact its log, and today’s server opens its folder', async ({
+test('today’s pages vote with a server of 0.3 and compact its log, and today’s server opens its folder', async ({
   browsers,
   servers,
 }) => {
   test.setTimeout(120_000)
-  const old = await startServer(servers, LATEST_RELEASE, '--first-start')
+  const old = await startServer(servers, '0.3', '--first-start')
   const [ann, bob, eve] = (await browsers(3)) as [Page, Page, Page]
   await found(ann, old.options)
   await compact(ann, old.bytes)

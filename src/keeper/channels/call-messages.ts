@@ -23,7 +23,7 @@ export interface Failure {
   readonly error: unknown
   /** The error's code if it is a KeeperError, otherwise null. */
   readonly code: KeeperError['code'] | null
-  /** The error's own properties, such as `code` or `status`. The previous release sends none. */
+  /** The error's own properties, such as `code` or `status`. Tabkeeper 0.3 sends none. */
   readonly fields?: Readonly<Record<string, unknown>>
 }
 
@@ -32,8 +32,8 @@ export interface Failure {
  *
  * The called page sends `recheck` when messages may have been lost. The caller responds with
  * `waiting`, which lists its unanswered calls. The called page then sends a failure for each of
- * them that it is not running. The previous release ignores these two kinds, because they have no
- * `call` field.
+ * them that it is not running. Release 0.3 ignores these two kinds, because they have no `call`
+ * field.
  */
 export type CallMessage =
   | Call

@@ -35,8 +35,9 @@ export function serveThinClientFiles(
   /** The kind of each pending call, by tag. `keep` uploads a file, and `open` downloads one. */
   const calls = new Map<number, string>()
   /**
-   * The ids of the files that a client of the previous release has uploaded. For such a client,
+   * COMPAT(0.3): The ids of the files that a client of release 0.3 has uploaded. For such a client,
    * this page's worker reserves each file, so this relay must drop them when the client is gone.
+   * Remove when 0.3 is refused.
    */
   const kept: string[] = []
   /** The highest tag so far, so that this relay's own calls can use fresh ones. */

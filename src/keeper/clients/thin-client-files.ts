@@ -45,8 +45,8 @@ export class ThinClientFiles implements FileKeeper {
     try {
       return await this.#ask((files) => files.copy(ref, options), options.signal)
     } catch (error) {
-      // StorageFailed here means that the page has reconnected to a member of the previous release,
-      // which lacks the file. Report the file as missing.
+      // COMPAT(0.3): StorageFailed here means that the page has reconnected to a member of release
+      // 0.3, which lacks the file. Report the file as missing. Remove when 0.3 is refused.
       throw hasCode(error, 'StorageFailed') ? new KeeperError('NoNode', error.message) : error
     }
   }
@@ -56,7 +56,8 @@ export class ThinClientFiles implements FileKeeper {
   }
 
   has(ref: FileRef): Promise<boolean> {
-    // A member of the previous release rejects this call as unknown. Any error counts as false.
+    // COMPAT(0.3): A member of release 0.3 rejects this call as unknown. Any error counts as false.
+    // Remove when 0.3 is refused.
     return this.#ask((files) => files.has(ref), undefined).catch(swallow(false))
   }
 

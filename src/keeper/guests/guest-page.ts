@@ -16,6 +16,7 @@ import { readInvitation } from '../joining/invitation-text.ts'
 import { networkChunk } from '../joining/lazy-network.ts'
 import { checkOpenOptions } from '../options.ts'
 import { pageClock } from '../page/clock.ts'
+import { readDebugSwitch } from '../page/debug-switch.ts'
 import { nextTurn } from '../page/next-turn.ts'
 import type { Guest, WorkForOptions } from './guest-api.ts'
 import { connectionsBy, demandWebRtc } from './guest-network.ts'
@@ -55,6 +56,7 @@ const NO_PATH: Notice = {
  * has accepted the guest.
  */
 export async function startGuest(link: string | URL, given: unknown, options: WorkForOptions = {}): Promise<Guest> {
+  readDebugSwitch()
   const { slots = 1, onNotice = ({ message }: Notice) => warn(message), ...own } = checkOptions(options, WORK_FOR)
   // The link has its own `id` and key (`secret`), from which the signaling topic is derived.
   // `route` identifies the ensemble to signaling servers, and `until` is the link's expiry.

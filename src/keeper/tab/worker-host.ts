@@ -1,7 +1,7 @@
 import * as Comlink from 'comlink'
 import { BUILD } from '../../base/build.ts'
 import { SUSPEND_HOLD_MS, WORKER_EXIT_MS } from '../../base/closing-timeouts.ts'
-import { swallow } from '../../base/debug.ts'
+import { debug, swallow } from '../../base/debug.ts'
 import { abortedBySignal, KeeperError } from '../../base/errors.ts'
 import { Lifetime } from '../../base/lifetime.ts'
 import type { FileKeeper } from '../../files/api.ts'
@@ -101,6 +101,7 @@ export class WorkerHost {
       throw new WorkerUnreachable(`The browser refused to make it: ${String(error)}`, error)
     }
     const host = new WorkerHost(worker)
+    if (debug) worker.postMessage({ debug: true })
     let waits: WaitReason = 'script'
     const stopReporting = reportWait(options.ensemble, () => waits, late)
     let timer: ReturnType<typeof setTimeout> | undefined

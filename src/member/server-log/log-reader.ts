@@ -59,7 +59,7 @@ export class LogReader {
 
   /** Returns the end position of the last complete record, or null if there is none. */
   async wholeEnd(): Promise<string | null> {
-    // A page of the previous release may have died in the middle of a record.
+    // A page of release 0.3 may have died in the middle of a record.
     for (let at = 0; this.#log.next - at > this.#boundary; at++) {
       if (at === this.#tail.length) await this.#stepBack()
       const { ends, end } = this.#tail[at] as OpenedBlock

@@ -171,9 +171,9 @@ export class Dispatcher {
   }
 
   /**
-   * Creates the znode that announces a dispatcher in the leader's process. It is for pages of the
-   * previous release, which have a shortcut for running their own short tasks, and take it only
-   * while this znode exists.
+   * COMPAT(0.3): Creates the znode that announces a dispatcher in the leader's process. It is for
+   * pages of release 0.3, which have a shortcut for running their own short tasks, and take it only
+   * while this znode exists. Remove when 0.3 is refused.
    */
   async #announce(): Promise<void> {
     const { client, clock } = this.#context

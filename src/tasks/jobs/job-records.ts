@@ -1,7 +1,7 @@
 /*
  * The stored format of a job (`queue.map`), which applies one handler to many inputs, its *items*.
  * A job consists of ordinary tasks. It uses only those fields of a task's *record* (the data of its
- * znode) that the previous release preserves when it rewrites one:
+ * znode) that release 0.3 preserves when it rewrites one:
  *
  * - The *head* is a task with the job's id. It is `done` from the start. Its result is the job's
  *   `shared` value, which the handlers of all items receive, and its `progress` field is a JobHead.
@@ -73,7 +73,7 @@ export function parseRange(id: string): ItemRange | null {
  * the format of one that is.
  */
 export function rangeOf(id: string, record: TaskRecord): ItemRange | null {
-  // All tasks of jobs require this label, which keeps them from workers of the previous release.
+  // All tasks of jobs require this label, which keeps them from workers of release 0.3.
   const range = hasRevisionLabel(record.requires) ? parseRange(id) : null
   return range !== null && range.job === record.after[0] ? range : null
 }

@@ -121,8 +121,8 @@ const DAYS_3650: number = 3650 * 24 * 3600 * 1000
 export const newRecord = (name: string, value: Value, nonce: string, options: AddOptions): TaskRecord => ({
   state: 'wait',
   name: checkTaskName('name', name),
-  // `markNonce` appends a `+`. It tells workers of the previous release that this page can read
-  // results other than plain JSON.
+  // COMPAT(0.3): `markNonce` appends a `+`. It tells workers of release 0.3 that this page can read
+  // results other than plain JSON. Remove when 0.3 is refused.
   nonce: markNonce(nonce),
   priority: checkInteger('priority', options.priority ?? 0, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
   delay: checkNumber('delay', options.delay ?? 0, 0, DAYS_3650),

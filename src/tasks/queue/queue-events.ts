@@ -103,8 +103,8 @@ async function* changes(
     }
     // The entry is kept after the task has ended, because the task may be retried.
     emitted.set(id, { attempt: record.attempt, upTo: mzxid })
-    // The task may already have ended when its creation is handled here. A page of the previous
-    // release may even have run it before adding it. Consumers still expect `waiting` first.
+    // The task may already have ended when its creation is handled here. A page of release 0.3 may
+    // even have run it before adding it. Consumers still expect `waiting` first.
     if (type === 'NodeCreated' && state !== 'wait') {
       yield { kind: 'waiting', id, name, attempt, progress: undefined }
     }

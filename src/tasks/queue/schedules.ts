@@ -73,8 +73,8 @@ export async function putSchedule(
   newSchedule(times, missed, template, context.wallTime(), overlap)
   if (every !== undefined && (tz ?? timezone) !== undefined) warn('the option tz has no effect together with every')
   await ensureQueue(client, paths)
-  // Create all buckets (the parent nodes of tasks). A schedule's tasks may fall into any of them,
-  // and a dispatcher of the previous release expects them to exist.
+  // COMPAT(0.3): Create all buckets (the parent nodes of tasks). A schedule's tasks may fall into
+  // any of them, and a dispatcher of release 0.3 expects them to exist. Remove when 0.3 is refused.
   await completeQueue(client, paths)
   const { now } = await dispatcherTime(context, paths)
   const added = newSchedule(times, missed, template, now, overlap)

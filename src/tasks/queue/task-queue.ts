@@ -272,8 +272,8 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     const record = newRecord(name, hasFiles ? NO_VALUE : value.value(), callNonce, options)
     // Require internal labels, so that the task is not assigned to a worker that cannot run it. A
     // task with files needs a worker with a file store. `isNew` means that the task uses a feature
-    // that workers of the previous release lack: its input was too large and became a file, or it
-    // depends on a job. A job that `after` names only by its id cannot be recognized here.
+    // that workers of release 0.3 lack: its input was too large and became a file, or it depends on
+    // a job. A job that `after` names only by its id cannot be recognized here.
     const requires = hasFiles ? requireFilesLabel(record.requires) : record.requires
     const isNew = value.isSpilled || options.after?.some((one) => one instanceof StoredJob) === true
     return {

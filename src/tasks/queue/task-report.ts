@@ -191,7 +191,7 @@ function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaited
     return `${noWorker} can fetch its files: they are clients of ZooKeeper servers`
   }
   if (hasRevisionLabel(record.requires) && !fitting.some(({ labels }) => hasRevisionLabel(labels))) {
-    return `${noWorker} can run it: they run the previous release, so reload their pages`
+    return `${noWorker} can run it: they run Tabkeeper 0.3, so reload their pages`
   }
   const suitable = fitting.filter(({ names, labels }) => isSuitable({ names: new Set(names), labels }, record))
   if (suitable.every(({ slots }) => slots === 0))

@@ -1,8 +1,8 @@
 /*
  * Capabilities that a task needs from a worker besides a handler, such as decoding values that JSON
  * cannot express, or fetching files. They are stored as labels with the prefix `tabkeeper:`:
- * workers offer them, tasks require them, and dispatchers match them like any other label. The
- * previous release reads these labels too.
+ * workers offer them, tasks require them, and dispatchers match them like any other label. Release
+ * 0.3 reads these labels too.
  *
  * They count towards LABELS_MAX, the limit on the labels of one worker or task. Functions that add
  * another label keep one place free for VALUES_LABEL.
@@ -23,8 +23,8 @@ const VALUES_LABEL = 'tabkeeper:values'
 const FILES_LABEL = 'tabkeeper:files'
 
 /**
- * Workers of the previous release lack this label. A task requires it if it belongs to a job
- * (`queue.map`) or waits for one, or if its input is a text that is stored as a file.
+ * Workers of release 0.3 lack this label. A task requires it if it belongs to a job (`queue.map`)
+ * or waits for one, or if its input is a text that is stored as a file.
  */
 const REVISION_LABEL = 'tabkeeper:revision2'
 
@@ -87,8 +87,8 @@ export function ownLabels(labels: Labels): Labels {
 }
 
 /**
- * Appends `+` to the nonce (a random field) of a new task. The `+` signals that the page which adds
- * the task can read values other than plain JSON. Without it, workers of the previous release would
- * write the task's result and checkpoints as plain JSON.
+ * COMPAT(0.3): Appends `+` to the nonce (a random field) of a new task. The `+` signals that the
+ * page which adds the task can read values other than plain JSON. Without it, workers of release
+ * 0.3 would write the task's result and checkpoints as plain JSON. Remove when 0.3 is refused.
  */
 export const markNonce = (nonce: string): string => `${nonce}+`

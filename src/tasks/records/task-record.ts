@@ -70,8 +70,7 @@ export interface TaskRecord {
   readonly attempt: number
   /**
    * How many leases ended before their handler started, as when a task was assigned ahead to a busy
-   * worker and taken back. Omitted if 0. The previous release drops this field when it writes the
-   * record.
+   * worker and taken back. Omitted if 0. Release 0.3 drops this field when it writes the record.
    */
   readonly unstarted?: number | undefined
   /**

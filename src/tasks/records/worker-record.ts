@@ -16,8 +16,8 @@ export interface WorkerRecord {
    */
   readonly edition?: number
   /**
-   * If omitted, the worker gets tasks only when it has a free slot. Workers of the previous release
-   * always omit it.
+   * If omitted, the worker gets tasks only when it has a free slot. Workers of release 0.3 always
+   * omit it.
    */
   readonly pace?: WorkerPace | undefined
   /**

@@ -165,7 +165,7 @@ export class PoolWorker {
    */
   #jobOf({ id, index, shared }: TaskContext, items: Items | undefined): PoolJob | undefined {
     if (index === undefined) return undefined
-    if (!this.#knowsJobs) throw new UnfitError('its Web Worker runs the previous release, which has no jobs')
+    if (!this.#knowsJobs) throw new UnfitError('its Web Worker runs Tabkeeper 0.3, which has no jobs')
     const key = id.slice(0, id.lastIndexOf(':'))
     const isKnown = this.#shared.delete(key)
     const [forget] = this.#shared.add(key).size > SHARED_KEPT ? this.#shared : []

@@ -26,8 +26,8 @@ interface Moment {
  * which were assigned before a slot was free, and speculative runs, which duplicate another
  * worker's late run. The dispatcher does not control when those start, so it cannot enforce a pause
  * or a limit on them. Therefore a worker can get the right only while the queue is not paused and
- * has no concurrency, rate or group limits. (Pages of the previous release take the same right
- * before they run their own short tasks.)
+ * has no concurrency, rate or group limits. (Pages of release 0.3 take the same right before they
+ * run their own short tasks.)
  *
  * Three rules ensure that no such run starts after `queue.pause()` has resolved:
  *

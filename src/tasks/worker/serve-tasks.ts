@@ -125,8 +125,9 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
       after: () =>
         ask(false, (call) => {
           checkRunning()
-          // A page of the previous release does not know this request, and would never answer.
-          if (request.knowsAfter !== true) throw new NotOnThisDevice('its page runs the previous release')
+          // COMPAT(0.3): A page of release 0.3 does not know this request, and would never answer.
+          // Remove when 0.3 is refused.
+          if (request.knowsAfter !== true) throw new NotOnThisDevice('its page runs Tabkeeper 0.3')
           scope.postMessage({ kind: 'after', call })
         }),
       guard: () => ({ op: 'check', path: token.path, version: -1 }),

@@ -8,7 +8,7 @@
 // - An *outcome* is what the run finally writes. GIVEN_BACK returns the task to the queue without
 //   using up a retry. UNSTARTED does the same, and does not count as an attempt.
 // - A worker is *unfit* if it cannot run the task although others may, as when its code is missing.
-import { swallow } from '../../base/debug.ts'
+import { debug, swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import { ZXID_NONE, type Zxid } from '../../base/zxid.ts'
 import type { Op, Stat } from '../../client/api.ts'
@@ -201,7 +201,9 @@ export class TaskRun {
    */
   async run(): Promise<void> {
     try {
+      debug?.('lease', `${this.#path} received`)
       const isWritten = await this.#run()
+      debug?.('lease', `${this.#path} ended ${isWritten ? 'with' : 'without'} an outcome`)
       this.#releaseSlot?.()
       // Abort the signal to stop any work that the handler left running.
       this.end('LeaseLost')

@@ -55,7 +55,7 @@ const PATIENCE = 240_000
 
 /** Errors that the faults of this simulation can cause. */
 const isExpected = (error: unknown): boolean =>
-  // The previous release has error classes of its own.
+  // Release 0.3 has error classes of its own.
   (error as Error | null)?.name === 'KeeperError' &&
   ['QuotaExceeded', 'SessionExpired', 'Closed', 'NoNode', 'ConnectionLoss', 'Aborted'].includes(
     (error as KeeperError).code,
@@ -66,8 +66,8 @@ const digestOf = (bytes: Uint8Array): string => createHash('sha256').update(byte
 /**
  * Browsers add tasks with files and run them, while some of them close, send wrong bytes, run out
  * of space and come back. The queues, the dispatcher, the server and `FileHost` are real; time,
- * disks and links are simulated. Tasks share files, and in every second seed pages may have the
- * previous release. The file of a task whose `add` has resolved must exist at every moment.
+ * disks and links are simulated. Tasks share files, and in every second seed pages may have release
+ * 0.3. The file of a task whose `add` has resolved must exist at every moment.
  */
 export class FilesRun {
   readonly #seed: number
@@ -142,7 +142,7 @@ export class FilesRun {
       await this.#step(true)
     }
     if (!ended) throw new Violation('K3', `a task with a file has not ended ${PATIENCE / 1000} s after all are back`)
-    // The previous release does not delete shared files, so all pages are reloaded.
+    // Release 0.3 does not delete shared files, so all pages are reloaded.
     for (const place of this.#places) if (this.#seed % 2 === 0) this.#leave(place, 0)
     for (const until = tabs.server.now + 45_000; tabs.server.now < until; ) {
       await tabs.pass(STEP)

@@ -28,7 +28,7 @@ const failsAlways = (index: number): boolean => index % 199 === 100
 
 /**
  * Pages add jobs and run their items, while adding pages, workers and dispatchers crash, and
- * replies are lost. Dispatchers and idle workers may have the previous release. A page calls `map`
+ * replies are lost. Dispatchers and idle workers may have release 0.3. A page calls `map`
  * again for a job that is incomplete. Each item commits a sequential node, so every completion is
  * counted.
  */
@@ -154,7 +154,7 @@ export class JobsRun {
   async #workAsPrevious(): Promise<void> {
     const tab = await this.#tabs.open(600_000, true, RELEASE_0_3.Client)
     const work = (): void => {
-      this.#violation ??= new Violation('J4', 'a worker of the previous release has got a task of a job')
+      this.#violation ??= new Violation('J4', 'a worker of release 0.3 has got a task of a job')
     }
     await this.#tabs.until(this.#queueOf(tab, RELEASE_0_3).worker({ work }))
   }

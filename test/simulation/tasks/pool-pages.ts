@@ -19,7 +19,7 @@ interface Start {
   readonly id: string
   /** Its place among all events of this run. */
   readonly at: number
-  /** The path of its lease; null in a page of the previous release. */
+  /** The path of its lease; null in a page of release 0.3. */
   readonly lease: string | null
   readonly isSpeculative: boolean
   /** The zxid of the latest change of its lease that the page had received; 0: none. */
@@ -32,7 +32,7 @@ const paths = new QueuePaths(QUEUE)
 
 /**
  * Pages that add bursts of short tasks and run them, so that leases are prefetched and late tasks
- * run speculatively, while another page pauses and limits the queue. Pages of the previous release
+ * run speculatively, while another page pauses and limits the queue. Pages of release 0.3
  * run their own tasks before they add them. All freeze, crash and lose their connections.
  */
 export class PoolPages {
@@ -194,7 +194,7 @@ export class PoolPages {
     }
   }
 
-  /** The previous release runs such a handler without a lease, because it declares no parameter. */
+  /** Release 0.3 runs such a handler without a lease, because it declares no parameter. */
   #ownHandler(): Handler<number, number> {
     return (...[, { id }]) => this.#started(id, null, false)
   }

@@ -33,7 +33,7 @@ export class TaskPages {
   readonly #world: World
   readonly #random: Random
   readonly #clocks: WrongClocks
-  /** In some lives, tabs of the previous release add tasks, run them, or lead. */
+  /** In some lives, tabs of release 0.3 add tasks, run them, or lead. */
   readonly #releases: Random
   readonly #isMixed: boolean
   readonly #addsWith: Release

@@ -15,7 +15,7 @@ export interface ServerSite {
   readonly damage: Damage
   /** The number of processes that share the store. A connection reaches any of them. */
   readonly processes: number
-  /** The server claims to be of the previous release, so pages append their snapshots. */
+  /** The server claims to be of release 0.3, so pages append their snapshots. */
   readonly isPrevious: boolean
   /** Called with the log before and after each write. `by`: whose request has caused it, if any. */
   readonly stored: (before: KeptState, after: KeptState, by: Wire | null) => void
@@ -135,7 +135,7 @@ function peersOf(world: World, all: ((message: PeerMessage) => void)[]): Peers {
   }
 }
 
-/** Removes the fields that a server of the previous release does not send. */
+/** Removes the fields that a server of release 0.3 does not send. */
 function asVersion1(message: string | Uint8Array): string | Uint8Array {
   if (typeof message !== 'string') return message
   const { version, boundary, oldest, quota, room, damaged, bytes, ...rest } = JSON.parse(message)

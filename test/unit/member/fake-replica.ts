@@ -17,7 +17,7 @@ export class FakeReplica implements ServerLogReplica {
 export const QUIET_SERVERS = { status: [], greeting: false, roundTrip: 0 } as const
 
 /**
- * Removes the flag by which a server can discard half a record. Pages of the previous release do not
+ * Removes the flag by which a server can discard half a record. Pages of release 0.3 do not
  * send it, so their half records stay in the log.
  */
 export const asPreviousRelease = (request: Uint8Array): Uint8Array =>

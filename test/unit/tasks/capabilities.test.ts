@@ -78,7 +78,7 @@ test('after a non-JSON checkpoint, the next attempt needs a worker that can read
   expect(checkpoints).toEqual([undefined, { seen: new Set([1]) }, 'plain'])
 })
 
-test('a stored task of the first release gets its result, and new nonces keep the mark that the previous release reads', async () => {
+test('a stored task of the first release gets its result, and new nonces keep the mark that release 0.3 reads', async () => {
   await tabs.dispatch()
   const { tab, queue } = await tabs.openQueue()
   await tabs.until(queue.worker({ slow: (text) => `${text}!` }))

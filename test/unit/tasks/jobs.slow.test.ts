@@ -124,7 +124,7 @@ test('a timeout, a result that cannot be sent, and a refused operation fail only
   expect((await tabs.until(job.failures())).map(({ index }) => index)).toEqual([100, 120, 150])
 })
 
-test('shared is stored once and is one object, and a dispatcher of the previous release keeps the whole job', async () => {
+test('shared is stored once and is one object, and a dispatcher of release 0.3 keeps the whole job', async () => {
   const dispatching = await tabs.open(10_000, false, RELEASE_0_3.Client)
   await tabs.until(new RELEASE_0_3.Dispatcher(RELEASE_0_3.watchQueues(dispatching), {}).start())
   await tabs.until(here.queue.configure({ keep: 0 }))

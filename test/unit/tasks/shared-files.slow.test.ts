@@ -20,7 +20,7 @@ const COLLECTED = 25_000
 
 test.each([
   ['today', TODAY],
-  ['the previous release', RELEASE_0_3],
+  ['release 0.3', RELEASE_0_3],
 ])(
   'a Blob of several tasks is stored once, and stays until the last of them with maintenance of %s',
   async (_, release) => {
@@ -170,7 +170,7 @@ test('a task goes to the worker whose browser has its file', async () => {
   expect(others.map(({ store }) => store.files.size)).toEqual([1, 1, 1])
 })
 
-test('a long text travels as a file, but not to workers of the previous release, nor beyond an explicit limit', async () => {
+test('a long text travels as a file, but not to workers of release 0.3, nor beyond an explicit limit', async () => {
   await tabs.dispatch()
   const [{ queue }, old] = [await tabs.page(), await tabs.page({}, tabs.browser, RELEASE_0_3)]
   const same = (value: unknown): unknown => value
@@ -180,7 +180,7 @@ test('a long text travels as a file, but not to workers of the previous release,
   await tabs.pass(500)
   expect(await tabs.until(task.report())).toMatchObject({
     attempt: 0,
-    reason: expect.stringContaining('previous release'),
+    reason: expect.stringContaining('Tabkeeper 0.3'),
   })
   await tabs.until(queue.worker({ same }))
   expect(await tabs.until(task.result())).toEqual(words)
@@ -245,8 +245,8 @@ test("a task is not blamed when the replica's session ends and the page survives
 })
 
 test.each([
-  ['a thin client of today and a member of the previous release', TODAY, RELEASE_0_3],
-  ['a thin client of the previous release and a member of today', RELEASE_0_3, TODAY],
+  ['a thin client of today and a member of release 0.3', TODAY, RELEASE_0_3],
+  ['a thin client of release 0.3 and a member of today', RELEASE_0_3, TODAY],
 ])('files pass between %s', async (_, clientRelease, memberRelease) => {
   await tabs.dispatch()
   const member = await tabs.browser.tab(memberRelease)
