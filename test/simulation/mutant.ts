@@ -1,5 +1,6 @@
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import type { Harness } from './harness.ts'
 
 /**
  * A way to break the protocol on purpose. It is applied to a copy of the sources, and the named
@@ -8,27 +9,24 @@ import { join } from 'node:path'
 export interface Mutant {
   readonly name: string
   readonly why: string
-  readonly harness:
-    | 'walk'
-    | 'zab'
-    | 'journal'
-    | 'tree'
-    | 'tasks'
-    | 'pool'
-    | 'restored'
-    | 'visits'
-    | 'witness'
-    | 'secret'
-    | 'scenario'
-    | 'test'
+  readonly harness: Harness | 'scenario' | 'test'
   /** The number of walks or seeds within which the harness must notice it. */
   readonly budget: number
   /**
    * With the harness `scenario`: the scenario that ends differently. With `test`: the file in
-   * test/unit that fails, without `.test.ts`.
+   * test/unit that fails, without its suffixes.
    */
   readonly shownBy?: string
   readonly edits: readonly { readonly file: string; readonly find: string; readonly replace: string }[]
+}
+
+/** Returns the path of the scenario or the unit test that a mutant names. Throws if there is none. */
+export function fileOf({ name, harness, shownBy }: Mutant): string {
+  const paths =
+    harness === 'scenario' ? [`scenarios/${shownBy}.txt`] : [`unit/${shownBy}.test.ts`, `unit/${shownBy}.slow.test.ts`]
+  const found = paths.find((path) => existsSync(new URL(`../${path}`, import.meta.url)))
+  if (found === undefined) throw new Error(`mutant ${name}: there is no test/${paths[0]}`)
+  return `test/${found}`
 }
 
 /** Makes edits of the files in this folder, which are named without `.ts`. */

@@ -1,9 +1,9 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { applyEdits, type Mutant } from './mutant.ts'
+import { applyEdits, fileOf, type Mutant } from './mutant.ts'
 import { MUTANTS } from './mutants.ts'
 import { unknownNames } from './unknown-names.ts'
 
@@ -48,11 +48,8 @@ function newCopy(): string {
   const dir = join(top, 'out/mutants', `${process.pid}-${++copies}`)
   process.once('exit', () => rmSync(dir, { recursive: true, force: true }))
   mkdirSync(join(dir, 'test'), { recursive: true })
-  const helpers = readdirSync(join(top, 'test'))
-    .filter((name) => name.endsWith('.ts'))
-    .map((name) => `test/${name}`)
-  const tests = ['test/fixtures/releases', 'test/scenarios', 'test/simulation', 'test/unit', 'test/conformance']
-  for (const part of ['src', 'tsconfig.base.json', ...tests, ...helpers])
+  const tests = ['test/fixtures', 'test/scenarios', 'test/simulation', 'test/unit', 'test/conformance']
+  for (const part of ['src', 'tsconfig.base.json', ...tests])
     cpSync(join(top, part), join(dir, part), { recursive: true })
   writeFileSync(join(dir, 'package.json'), '{ "type": "module" }\n')
   return dir
@@ -146,20 +143,7 @@ async function tryMutant(mutant: Mutant, exhaustive: boolean): Promise<Verdict> 
       cause = `nothing: without the mutant seed ${by[1]} fails too`
     }
   }
-  const unit = {
-    walk: 'walks',
-    scenario: 'scenario',
-    test: 'tests',
-    zab: 'seeds',
-    journal: 'seeds',
-    tree: 'seeds',
-    tasks: 'seeds',
-    pool: 'seeds',
-    restored: 'seeds',
-    visits: 'seeds',
-    witness: 'seeds',
-    secret: 'seeds',
-  }[harness]
+  const unit = harness === 'walk' ? 'walks' : harness === 'scenario' ? harness : 'seeds'
   const took = exhaustive ? `${by?.[1] ?? 'all'} states` : `${Number(counts[1]) + Number(counts[2])} ${unit}`
   const steps = /seeds, (\d+) steps/.exec(out)?.[1]
   return { mutant, killed, took: steps === undefined ? took : `${took} (${steps} steps)`, seconds, by: cause }
@@ -170,7 +154,7 @@ async function tryMutant(mutant: Mutant, exhaustive: boolean): Promise<Verdict> 
  */
 async function test(mutant: Mutant): Promise<Verdict> {
   const began = performance.now()
-  const file = `test/unit/${mutant.shownBy}.test.ts`
+  const file = fileOf(mutant)
   const vitest = [join(top, 'node_modules/vitest/vitest.mjs'), 'run', '--no-color', '--bail', '1', file]
   const { code, out } = await withMutant(mutant, (dir) => outcome(dir, [...vitest, '--root', dir]))
   const by = /FAIL .*?\.test\.ts > (.*)/.exec(out)?.[1]
@@ -189,6 +173,8 @@ export async function mutateAll(names: readonly string[], exhaustive: boolean): 
   const chosen = MUTANTS.filter(({ name }) =>
     names.length === 0 ? !exhaustive || name in SMALL_WORLD_MUTANTS : names.includes(name),
   )
+  const absent = names.filter((name) => !chosen.some((one) => one.name === name))
+  if (absent.length > 0) throw new Error(`--mutation ${absent}: no such mutant`)
   if (names.length === 0) {
     const unknown = unknownNames(chosen)
     for (const one of unknown) console.log(`unknown name in ${one}`)

@@ -1,6 +1,6 @@
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { anyWhiteSpace } from '../../simulation/mutant.ts'
+import { anyWhiteSpace, fileOf } from '../../simulation/mutant.ts'
 import { MUTANTS } from '../../simulation/mutants.ts'
 
 it.each(MUTANTS.map((mutant) => [mutant.name, mutant] as const))(
@@ -19,11 +19,6 @@ it('no two mutants have the same name', () => {
 })
 
 it('the scenario or the test file that each mutant names exists', () => {
-  const folders = { scenario: ['scenarios', '.txt'], test: ['unit', '.test.ts'] } as const
-  const missing = MUTANTS.filter(({ harness, shownBy = '' }) => {
-    if (harness !== 'scenario' && harness !== 'test') return false
-    const [folder, extension] = folders[harness]
-    return !existsSync(new URL(`../../${folder}/${shownBy}${extension}`, import.meta.url))
-  })
-  expect(missing.map(({ name }) => name)).toEqual([])
+  for (const mutant of MUTANTS)
+    if (mutant.harness === 'scenario' || mutant.harness === 'test') expect(() => fileOf(mutant)).not.toThrow()
 })
