@@ -17,12 +17,19 @@ import type { OnDepFail, TaskFailure } from './records/task-record.ts'
  * - Of the browser's own objects, only File and Blob can be sent. An ImageData arrives as a plain
  *   object, and a FileList as an array.
  */
-export interface TaskType<In = unknown, Out = unknown> {
+// biome-ignore lint/suspicious/noExplicitAny: a handler may take `shared` for what the author knows it to be
+export interface TaskType<In = unknown, Out = unknown, Shared = any> {
   /** The type of the input, which is passed to `add` and to the handler. */
   readonly in: In
   /** The type of the output, which the handler returns and `result()` resolves with. */
   readonly out: Out
+  /** The type of a job's option `shared`, and of `context.shared`. Unchecked if it is omitted. */
+  readonly shared?: Shared
 }
+
+/** The type of `shared` that a {@link TaskType} declares. Unchecked if it declares none. */
+// biome-ignore lint/suspicious/noExplicitAny: as above
+export type SharedOf<T> = 'shared' extends keyof T ? Required<T>['shared'] : any
 
 /**
  * The type parameter of a queue: it maps each task name to a {@link TaskType}. Share it between the
@@ -346,7 +353,7 @@ export interface TaskHandle<Out> {
 }
 
 /** The second argument of a handler: information about the run, and ways to report on it. */
-export interface TaskContext {
+export interface TaskContext<Shared = SharedOf<TaskType>> {
   /**
    * The task's id. It is the same for all attempts, so other systems can use it as an idempotency
    * key. The exception is a handler in a guest (a page that was invited only to run tasks), which
@@ -378,14 +385,13 @@ export interface TaskContext {
    * For an item of a job, the job's `shared` value; otherwise undefined. All items in one page or
    * Web Worker get the same object, as long as at most four jobs run there.
    */
-  // biome-ignore lint/suspicious/noExplicitAny: a handler may take it for what the author knows it to be
-  readonly shared: any
+  readonly shared: Shared
   /**
    * Resolves with the results of the task's dependencies, in the order of the option `after`. The
    * result of a job is the array of its items' results. With `onDepFail: 'run'`, a dependency
    * without a result is represented by its error.
    */
-  // biome-ignore lint/suspicious/noExplicitAny: as above
+  // biome-ignore lint/suspicious/noExplicitAny: a handler may take them for what the author knows them to be
   after(): Promise<any[]>
   /** The latest value that an earlier attempt passed to `saveCheckpoint`, or undefined. */
   readonly checkpoint: unknown
@@ -421,10 +427,15 @@ export interface TaskContext {
  * called more than once for a task, but only one run completes the task, so make its side effects
  * idempotent.
  */
-export type Handler<In, Out> = (input: In, context: TaskContext) => Out | PromiseLike<Out>
+export type Handler<In, Out, Shared = SharedOf<TaskType>> = (
+  input: In,
+  context: TaskContext<Shared>,
+) => Out | PromiseLike<Out>
 
 /** The handlers of a worker, by the names of their tasks. */
-export type Handlers<M extends TaskMap<M>> = { readonly [K in keyof M]?: Handler<M[K]['in'], M[K]['out']> }
+export type Handlers<M extends TaskMap<M>> = {
+  readonly [K in keyof M]?: Handler<M[K]['in'], M[K]['out'], SharedOf<M[K]>>
+}
 
 /** The options of {@link TaskQueue.worker}. */
 export interface WorkerOptions {

@@ -46,6 +46,10 @@ class RecordWatches {
     return [...(this.#waits.get(path) ?? [])].some((changed) => !inBackground.has(changed))
   }
 
+  get awaited(): readonly string[] {
+    return [...this.#waits.keys()].filter((path) => this.has(path))
+  }
+
   add(path: string, changed: (event: WatchEvent) => void): void {
     const waits = this.#waits.get(path)
     if (waits === undefined) this.#waits.set(path, new Set([changed]))
@@ -68,6 +72,16 @@ function watchesOf(client: ZnodeClient): RecordWatches {
 
 /** True if the application in this page is currently waiting for the task's result. */
 export const isAwaited = (client: ZnodeClient, path: string): boolean => watches.get(client)?.has(path) === true
+
+/** Returns the paths of the records for which `isAwaited` is true. */
+export const awaitedPaths = (client: ZnodeClient): readonly string[] => watchesOf(client).awaited
+
+/** Makes `isAwaited` true for a record until the result is disposed of. */
+export function markAwaited(client: ZnodeClient, path: string): Disposable {
+  const mark = (): void => undefined
+  watchesOf(client).add(path, mark)
+  return { [Symbol.dispose]: () => watchesOf(client).remove(path, mark) }
+}
 
 /**
  * Resolves with the record of a task once the task has ended. If the session is lost meanwhile, for
