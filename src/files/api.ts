@@ -89,6 +89,12 @@ export interface FileKeeper {
   copy(ref: FileRef, options?: CopyOptions): Promise<Copy | null>
   /** Deletes the reservation, and frees the space unless a task refers to the file. Idempotent. */
   drop(id: string): Promise<void>
+  /**
+   * Resolves with true if this page's replica is linked to a tab that cannot read packs.
+   *
+   * COMPAT(0.4): Its tabs cannot read packs. Remove when 0.4 is refused.
+   */
+  hasOlderTab?(): Promise<boolean>
   /** Resolves with true if this browser has the whole file. */
   has(ref: FileRef): Promise<boolean>
   /**

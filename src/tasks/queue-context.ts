@@ -38,6 +38,8 @@ export interface QueueContext extends RecipeContext {
    * not recognize a write that is resent after its reply was lost.
    */
   readonly isOnZooKeeper?: boolean
+  /** True if this page forwards its replica's traffic, so that nothing leaves while it is blocked. */
+  readonly isRelaying?: () => boolean
   /** Missing outside a page. */
   readonly page?: PageLifecycle
   /**

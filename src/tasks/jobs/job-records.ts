@@ -34,6 +34,8 @@ export interface JobHead {
   readonly total: number | null
   /** The reason for the cancellation, if the job was cancelled. */
   readonly cancelled?: string
+  /** Set while the job's tasks are being cancelled or deleted: see job-ending.ts. */
+  readonly ending?: 'cancel' | 'delete'
 }
 
 /** Returns the JobHead in a record, or null if the record is not a job's head. */
@@ -93,17 +95,22 @@ export const itemValue = (text: ItemText): Value => (text === null ? NO_VALUE : 
 export const itemTexts = ({ bytes }: Value): readonly ItemText[] => JSON.parse(fromUtf8(bytes))
 
 /**
- * Builds the record of a task for these items, which start at the index `first`. `single` is the
+ * Builds the record of a task for `count` items, from the index `first` on. `single` is the
  * job's template for a task with one item. A batch is allowed one extra retry and one extra crash.
  * After a failed first attempt it needs a second one, which runs no items and only splits the batch
  * into new tasks.
  */
-export function recordOfItems(single: TaskRecord, first: number, texts: readonly ItemText[]): TaskRecord {
+export function recordOfRange(single: TaskRecord, first: number, count: number): TaskRecord {
   // The job's random nonce, followed by `first`, which orders the tasks within a transaction.
   const nonce = markNonce(nonceOfCall(single.nonce.split('-', 1)[0] as string, first))
-  if (texts.length === 1) return { ...single, nonce, value: itemValue(texts[0] as ItemText) }
-  return { ...single, ...withSpare(single, 1), nonce, value: itemValue(JSON.stringify(texts)) }
+  return { ...single, ...withSpare(single, count === 1 ? 0 : 1), nonce }
 }
+
+/** Like `recordOfRange`, with these inputs as the record's value. */
+export const recordOfItems = (single: TaskRecord, first: number, texts: readonly ItemText[]): TaskRecord => ({
+  ...recordOfRange(single, first, texts.length),
+  value: itemValue(texts.length === 1 ? (texts[0] as ItemText) : JSON.stringify(texts)),
+})
 
 /** Recovers the template for a single item from a batch's record, with all attempts reset. */
 export const singleOf = (batch: TaskRecord): TaskRecord => ({

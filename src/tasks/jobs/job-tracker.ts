@@ -1,9 +1,8 @@
-import { KeeperError } from '../../base/errors.ts'
 import { abortError } from '../../client/abort.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import { acrossSessions } from '../../recipes/across-sessions.ts'
 import { untilGone } from '../../recipes/node-change.ts'
-import { childrenOf, type NodeData, readNodes } from '../../recipes/nodes.ts'
+import { type NodeData, readNodes } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
 import { readNode } from '../nodes.ts'
@@ -11,23 +10,11 @@ import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { NO_VALUE } from '../values/value.ts'
+import { noJob, taskIds } from './job-nodes.ts'
 import { headOf, type ItemRange, type JobHead, ownItems, parseRange, prefixOf, writerPath } from './job-records.ts'
 import type { JobProgress } from './job-types.ts'
 
-export const noJob = (id: string): KeeperError =>
-  new KeeperError('NoNode', `there is no job ${id}: it was never added, was deleted, or its keepFor has passed`, {
-    path: 'id',
-  })
-
-/**
- * The ids of all tasks of a queue that begin with `prefix`. Tasks are spread over parent nodes, the
- * buckets.
- */
-export async function taskIds(client: ZnodeClient, paths: QueuePaths, prefix: string): Promise<string[]> {
-  const buckets = await childrenOf(client, paths.tasks)
-  const lists = await Promise.all(buckets.map((bucket) => childrenOf(client, `${paths.tasks}/${bucket}`)))
-  return lists.flatMap((ids) => ids.filter((id) => id.startsWith(prefix)))
-}
+export { noJob, taskIds }
 
 export interface JobTask {
   readonly id: string

@@ -28,6 +28,21 @@ const FILES_LABEL = 'tabkeeper:files'
  */
 const REVISION_LABEL = 'tabkeeper:revision2'
 
+/** Workers that can read packs have this label, and tasks whose input is in a pack require it. */
+const PACKS_LABEL = 'tabkeeper:packs'
+
+export const hasPacksLabel = (labels: Labels): boolean => Object.hasOwn(labels, PACKS_LABEL)
+
+/** Adds PACKS_LABEL. Returns null if that leaves no space for FILES_LABEL and VALUES_LABEL. */
+export const requirePacksLabel = (requires: Labels): Labels | null =>
+  Object.keys(requires).length + 3 <= LABELS_MAX ? { ...requires, [PACKS_LABEL]: true } : null
+
+/**
+ * No worker has this label. An item whose input could not be stored requires it, so that it never
+ * runs without its input, even if a tab of 0.4 retries it.
+ */
+export const NO_INPUT_LABEL = 'tabkeeper:no-input'
+
 export const hasRevisionLabel = (labels: Labels): boolean => Object.hasOwn(labels, REVISION_LABEL)
 
 /** Adds REVISION_LABEL. Throws BadArguments if there is no space for both it and VALUES_LABEL. */
@@ -57,11 +72,14 @@ export function requireFilesLabel(requires: Labels): Labels {
 }
 
 /**
- * Returns a worker's labels with VALUES_LABEL and then REVISION_LABEL added, as far as LABELS_MAX
- * allows. A worker without VALUES_LABEL only gets tasks whose values are JSON or bytes.
+ * Returns a worker's labels with VALUES_LABEL, REVISION_LABEL and PACKS_LABEL added, as far as
+ * LABELS_MAX allows. A worker without VALUES_LABEL only gets tasks whose values are JSON or bytes.
  */
 export function offerValuesLabel(labels: Labels): Labels {
-  const offered = [VALUES_LABEL, REVISION_LABEL].slice(0, Math.max(0, LABELS_MAX - Object.keys(labels).length))
+  const offered = [VALUES_LABEL, REVISION_LABEL, PACKS_LABEL].slice(
+    0,
+    Math.max(0, LABELS_MAX - Object.keys(labels).length),
+  )
   return { ...labels, ...Object.fromEntries(offered.map((label) => [label, true])) }
 }
 
@@ -82,7 +100,7 @@ export function requireValuesLabel(requires: Labels, isBeyondJson: boolean): Lab
 
 /** The labels without those that this library adds. */
 export function ownLabels(labels: Labels): Labels {
-  const { [VALUES_LABEL]: _, [FILES_LABEL]: __, [REVISION_LABEL]: ___, ...own } = labels
+  const { [VALUES_LABEL]: _, [FILES_LABEL]: __, [REVISION_LABEL]: ___, [PACKS_LABEL]: ____, ...own } = labels
   return own
 }
 

@@ -40,10 +40,30 @@ export interface TaskFailure {
   readonly message: string
   /** The error's `code`, if that is a string or a number. */
   readonly code?: string | number
+  /** The `stack` of the error that the handler threw. At most 2000 characters. */
+  readonly stack?: string
+  /**
+   * The other enumerable fields of the error that the handler threw, such as `status`, if they are
+   * plain JSON. Fields beyond a total of 2000 characters are left out.
+   */
+  readonly fields?: Readonly<Record<string, unknown>>
   /** The error's `cause`. */
   readonly cause?: TaskFailure
   /** The inner errors of an AggregateError. */
   readonly errors?: readonly TaskFailure[]
+}
+
+/** The device or guest that has done an item of a job. */
+export interface DoneBy {
+  /**
+   * The `id` of a guest as `queue.guests` lists it, or a member's `browser` as `keeper.inspect`
+   * returns it. For a page without a replica or of an older release, it is its worker's id.
+   */
+  readonly id: string
+  /** The page's option `device`, or null. A guest chooses its own name, so do not trust that. */
+  readonly device: string | null
+  /** True for a guest. */
+  readonly isGuest: boolean
 }
 
 /** Everything that is stored about a task. It stays in one znode until the task is deleted. */
@@ -86,6 +106,10 @@ export interface TaskRecord {
   readonly maxCrashes: number
   /** The time limit of one attempt in milliseconds; 0 for no limit. */
   readonly timeout: number
+  /** The application's timeout, while a run has raised `timeout` to cover `context.setup`. */
+  readonly ownTimeout?: number | undefined
+  /** The czxid of the batch from which the task was split. The dispatcher orders the task by it. */
+  readonly rank?: number | undefined
   /** The labels that a worker must have to get the task. */
   readonly requires: Labels
   /** Fair scheduling, concurrency limits and rate limits apply per group. '' is also a group. */
@@ -124,6 +148,10 @@ export interface TaskRecord {
   readonly unfit?: readonly UnfitWorker[] | undefined
   /** The run that wrote this state, as `<worker id>/<lease name>`, or null. */
   readonly by: string | null
+  /** Who has completed this task of a job. */
+  readonly doneBy?: DoneBy | undefined
+  /** True if the page that added this task of a job can read results that are stored as a pack. */
+  readonly readsPacks?: boolean | undefined
   /**
    * True if the task was cancelled manually and still has its input. Older versions drop the input.
    */
@@ -164,6 +192,12 @@ const inputAsJson = ({ kind, bytes }: Value): object => ({
   text: kind === 'bytes' ? btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join('')) : fromUtf8(bytes),
 })
 
+const readDoneBy = (fields: Fields): DoneBy => ({
+  id: fields.text('id'),
+  device: fields.isNull('device') ? null : fields.text('device'),
+  isGuest: fields.any('isGuest') === true,
+})
+
 function readInput(fields: Fields): Value {
   const [kind, text] = [fields.oneOf('kind', ['none', 'json', 'bytes']), fields.text('text')]
   return { kind, bytes: kind === 'bytes' ? Uint8Array.from(atob(text), (char) => char.charCodeAt(0)) : utf8(text) }
@@ -195,6 +229,8 @@ export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
     retry: record.retry,
     maxCrashes: record.maxCrashes,
     timeout: record.timeout,
+    ownTimeout: record.ownTimeout,
+    rank: record.rank,
     requires,
     group: record.group || undefined,
     runAt: record.runAt || undefined,
@@ -211,6 +247,8 @@ export function encodeRecord(record: TaskRecord): Uint8Array<ArrayBuffer> {
     failure: record.failure,
     unfit: record.unfit,
     by: record.by,
+    doneBy: record.doneBy,
+    readsPacks: record.readsPacks,
     hasInput: record.hasInput,
     near: record.near,
     copyTime: record.copyTime,
@@ -264,6 +302,8 @@ export function decodeRecord(bytes: Uint8Array | null): TaskRecord {
     },
     maxCrashes: fields.count('maxCrashes'),
     timeout: fields.amount('timeout'),
+    ownTimeout: fields.has('ownTimeout') ? fields.amount('ownTimeout') : undefined,
+    rank: fields.has('rank') ? fields.amount('rank') : undefined,
     requires: fields.labels('requires'),
     group: fields.has('group') ? fields.text('group') : '',
     runAt: fields.has('runAt') ? fields.amount('runAt') : 0,
@@ -282,6 +322,8 @@ export function decodeRecord(bytes: Uint8Array | null): TaskRecord {
       ? fields.list('unfit').map((one) => ({ worker: one.text('worker'), why: one.text('why') }))
       : undefined,
     by: fields.isNull('by') ? null : fields.text('by'),
+    doneBy: fields.has('doneBy') ? readDoneBy(fields.fields('doneBy')) : undefined,
+    readsPacks: fields.any('readsPacks') === true || undefined,
     hasInput: fields.any('hasInput') === true || undefined,
     near: fields.has('near') ? fields.texts('near') : undefined,
     copyTime: fields.has('copyTime') ? fields.amount('copyTime') : undefined,

@@ -54,3 +54,37 @@ export function copyBinary(value: ArrayBuffer | ArrayBufferView): ArrayBuffer | 
   const { buffer } = new Uint8Array(new Uint8Array(value.buffer, value.byteOffset, value.byteLength))
   return viewOf(tagOf(value), buffer)
 }
+
+/** Returns the `webkitRelativePath` of a file from a chosen folder, and otherwise undefined. */
+export const pathOf = (content: Blob): string | undefined =>
+  (content as { readonly webkitRelativePath?: string }).webkitRelativePath || undefined
+
+/** Sets a file's `webkitRelativePath`. It becomes an own property, since no constructor takes it. */
+export const withPath = <T extends Blob>(file: T, path: string | undefined): T =>
+  path === undefined || path === pathOf(file)
+    ? file
+    : Object.defineProperty(file, 'webkitRelativePath', { value: path, configurable: true })
+
+export type FilePaths = readonly (readonly [file: Blob, path: string])[]
+
+/**
+ * Lists the files in a value that have a path. `postMessage` drops what `withPath` has set, so the
+ * list must go into the same message as the value, and the receiver calls `restorePaths`.
+ */
+export function pathsIn(value: unknown): FilePaths {
+  const paths: [Blob, string][] = []
+  // The loop also visits the objects that it adds.
+  const objects = new Set<object>([[value]])
+  for (const object of objects) {
+    const path = isBlob(object) ? pathOf(object) : undefined
+    if (path !== undefined) paths.push([object as Blob, path])
+    if (isBlob(object) || isBinary(object)) continue
+    const children = object instanceof Map || object instanceof Set ? object : Object.values(object)
+    for (const child of children) if (typeof child === 'object' && child !== null) objects.add(child)
+  }
+  return paths
+}
+
+export function restorePaths(paths: FilePaths = []): void {
+  for (const [file, path] of paths) withPath(file, path)
+}

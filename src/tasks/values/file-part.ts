@@ -1,6 +1,7 @@
 import type { FileRef } from '../../files/api.ts'
 import { Fields, malformed } from '../records/fields.ts'
-import { binaryOf } from './binary.ts'
+import { binaryOf, withPath } from './binary.ts'
+import { PACK_FILE, readPack } from './pack.ts'
 
 /** The metadata that a task's record stores for each file in its input or result. */
 export interface FilePart extends FileRef {
@@ -8,6 +9,8 @@ export interface FilePart extends FileRef {
   readonly as: string
   /** The `lastModified` of a File, in milliseconds since 1970. 0 for other types. */
   readonly modified: number
+  /** The `webkitRelativePath` of a File, unless it is empty. */
+  readonly path?: string | undefined
   /** The name of the device that stored the file, if that device has a name. */
   readonly device?: string | undefined
 }
@@ -30,6 +33,7 @@ export function readPart(part: unknown): FilePart {
     name: field.isNull('name') ? null : field.text('name'),
     as: field.text('as'),
     modified: field.amount('modified'),
+    path: field.has('path') ? field.text('path') : undefined,
     device: field.has('device') ? field.text('device') : undefined,
   }
 }
@@ -39,24 +43,19 @@ export function readPart(part: unknown): FilePart {
  * if this version or this browser does not know the type.
  */
 export async function restoreFile(
-  { as, name, modified }: Pick<FilePart, 'as' | 'name' | 'modified'>,
+  { as, name, modified, path }: Pick<FilePart, 'as' | 'name' | 'modified' | 'path'>,
   content: Blob,
   type: string = content.type,
 ): Promise<unknown> {
-  if (as === 'File') return new File([content], name ?? '', { type, lastModified: modified })
+  if (as === 'File') return withPath(new File([content], name ?? '', { type, lastModified: modified }), path)
   if (as === 'Blob') return content.slice(0, content.size, type)
   if (as === TEXT_FILE) return content.text()
+  if (as === PACK_FILE) return readPack(content)
   const buffer = await content.arrayBuffer()
   const bytes = binaryOf(as, buffer)
   if (bytes === null) throw malformed(`a ${as}`)
   return bytes
 }
-
-/**
- * True if the sender passed a File or Blob. False for bytes or text that are stored as a file only
- * because they are too large for the task's record.
- */
-export const isFileKind = (as: string): boolean => as === 'File' || as === 'Blob'
 
 /** Describes the file for error messages. */
 export const fileName = ({ name, type, size }: FileRef): string =>

@@ -8,8 +8,10 @@ import { hasCode, KeeperError } from '../../base/errors.ts'
 import { abortError } from '../../client/abort.ts'
 import type { FileKeeper, FileProgress, KeepOptions } from '../../files/api.ts'
 import type { QueueContext } from '../queue-context.ts'
-import { type FilePart, fileName, isFileKind, readPart, restoreFile } from './file-part.ts'
+import { type FilePart, fileName, readPart, restoreFile } from './file-part.ts'
+import { isFileKind } from './item.ts'
 import { type UnstoredFile, withFiles } from './outgoing.ts'
+import { Pack } from './pack.ts'
 import { fromValue, hasFiles, splitFiles, type Value } from './value.ts'
 
 export interface TransferOptions {
@@ -84,6 +86,10 @@ function refuseToStore({ place, as, content }: UnstoredFile): never {
 /** Returns the metadata of the files in a value. */
 export const partsOf = (value: Value): readonly FilePart[] => splitFiles(value).parts.map(readPart)
 
+/** The packs of inputs that a page has read last, by file id. The parts of a batch all need one. */
+const recentPacks = new WeakMap<FileKeeper, Map<string, Pack>>()
+const PACKS_KEPT = 3
+
 interface FetchOptions extends TransferOptions {
   /** Called with the files that no open browser has, whenever that list changes. */
   readonly onWaiting?: (files: readonly FilePart[]) => void
@@ -98,6 +104,8 @@ export async function fetchValue(context: QueueContext, value: Value, options: F
   const { signal, onProgress, onWaiting } = options
   const parts = partsOf(value)
   const keeper = context.files ?? refuseToFetch()
+  const packs = recentPacks.get(keeper) ?? new Map<string, Pack>()
+  recentPacks.set(keeper, packs)
   const missing = new Set<FilePart>()
   const progressOf = totalProgress(
     parts.map(({ size }) => size),
@@ -105,6 +113,8 @@ export async function fetchValue(context: QueueContext, value: Value, options: F
   )
   // Fetches one file, tracks whether it is missing, and converts it back to its original type.
   const open = async (part: FilePart, at: number, stop: AbortSignal): Promise<unknown> => {
+    const cached = packs.get(part.id)
+    if (cached !== undefined) return cached
     const report = progressOf(at)
     const content = await keeper.open(part, {
       signal: stop,
@@ -119,7 +129,10 @@ export async function fetchValue(context: QueueContext, value: Value, options: F
     })
     if (missing.delete(part)) onWaiting?.([...missing])
     report(ALL)
-    return restoreFile(part, content, part.type)
+    const restored = await restoreFile(part, content, part.type)
+    if (restored instanceof Pack) packs.set(part.id, restored)
+    for (const oldest of packs.keys()) if (packs.size > PACKS_KEPT) packs.delete(oldest)
+    return restored
   }
   try {
     return withFiles(splitFiles(value).text, await mapConcurrently(parts, signal, open))

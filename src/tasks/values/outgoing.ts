@@ -6,9 +6,11 @@
 import { utf8 } from '../../base/bytes.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { FileRef } from '../../files/api.ts'
-import { isBlob, tagOf } from './binary.ts'
+import { isBlob, pathOf, tagOf } from './binary.ts'
 import { type Binary, CopiedInput, SentFile } from './copier.ts'
 import { type FilePart, restoreFile, TEXT_FILE } from './file-part.ts'
+import { decodeItem, type EncodedItem, metadataBytes, PART_BYTES } from './item.ts'
+import { PACK_FILE, packOf } from './pack.ts'
 import {
   checkSize,
   fromMarkedText,
@@ -22,14 +24,12 @@ import {
 import { fromText, type SentText, toText } from './value-text.ts'
 
 /** A file of a value that has not been stored yet. */
-export interface UnstoredFile extends Pick<FilePart, 'as' | 'modified'> {
+export interface UnstoredFile extends Pick<FilePart, 'as' | 'modified' | 'path'> {
   readonly content: Blob
   /** The file's path in the value, such as `input.photo`. */
   readonly place: string
 }
 
-/** The approximate size of a file's metadata in the record, in bytes, without name and type. */
-const PART_BYTES = 250
 /** Binary data up to this size stays inline, because a file would save no space. */
 const FILE_BYTES_MIN = 1024
 /** The limit for a serialized value, which is in memory several times while it is processed. */
@@ -71,7 +71,7 @@ export class OutgoingValue {
   value(refs: readonly FileRef[] = [], device?: string): Value {
     if (this.#plain !== null) return this.#plain
     const parts = this.files.map(
-      ({ as, modified }, at): FilePart => ({ ...(refs[at] as FileRef), as, modified, device }),
+      ({ as, modified, path }, at): FilePart => ({ ...(refs[at] as FileRef), as, modified, path, device }),
     )
     return valueWithFiles(parts, this.#text)
   }
@@ -137,6 +137,27 @@ export function toOutgoing(argument: string, original: unknown, { bytes: limit, 
   throw tooLarge(argument, size, limit)
 }
 
+/** Throws the TooLarge that `toOutgoing` would throw for the item's value, if any. */
+export function checkItem(argument: string, item: EncodedItem, limit: ValueLimit): void {
+  // Fast check: no character or byte takes more than three bytes of text.
+  const fits = limit.spills && 3 * item.bytes < TEXT_BYTES_MAX && 2 * metadataBytes(item) < limit.bytes
+  if (!fits) toOutgoing(argument, decodeItem(item), limit)
+}
+
+/** Like `toOutgoing`, for a value that is already in JSON. Above `limit` bytes it becomes a file. */
+export function jsonToOutgoing(argument: string, text: string, limit: number): OutgoingValue {
+  const bytes = utf8(text)
+  return bytes.length <= limit
+    ? new OutgoingValue({ kind: 'json', bytes })
+    : spill(argument, { text, isJson: true }, [], limit)
+}
+
+/** Returns a value that consists of one pack. `first` is null for results. */
+export function packToOutgoing(place: string, first: number | null, items: readonly EncodedItem[]): OutgoingValue {
+  const file = { content: packOf(first, items), as: PACK_FILE, place, modified: 0 }
+  return new OutgoingValue(null, [file], toText(place, new SentFile(1)).text)
+}
+
 /** Moves the serialized text of a value out of the record, into an additional file. */
 function spill(argument: string, sent: SentText, files: readonly UnstoredFile[], limit: number): OutgoingValue {
   const content = new Blob([markedText(sent)])
@@ -155,7 +176,13 @@ const tooMany = (argument: string, count: number, limit: number): KeeperError =>
 function fileOf(content: Binary, place: string): UnstoredFile {
   const as = tagOf(content)
   if (isBlob(content))
-    return { content, as, place, modified: Math.max(0, (content as Partial<File>).lastModified ?? 0) }
+    return {
+      content,
+      as,
+      place,
+      modified: Math.max(0, (content as Partial<File>).lastModified ?? 0),
+      path: pathOf(content),
+    }
   // A Blob cannot be made from a view of a SharedArrayBuffer, so copy the bytes first.
   const isShared = ArrayBuffer.isView(content) && tagOf(content.buffer) !== 'ArrayBuffer'
   const bytes = isShared ? new Uint8Array(content.buffer, content.byteOffset, content.byteLength).slice() : content
@@ -165,6 +192,6 @@ function fileOf(content: Binary, place: string): UnstoredFile {
 /** Estimates the bytes that this text and the metadata of these files take in the record. */
 const sizeOf = (text: string, files: readonly UnstoredFile[]): number =>
   files.reduce(
-    (sum, { content }) => sum + PART_BYTES + utf8(`${nameOf(content)}${content.type}`).length,
+    (sum, { content, path = '' }) => sum + PART_BYTES + utf8(`${nameOf(content)}${content.type}${path}`).length,
     utf8(text).length,
   )

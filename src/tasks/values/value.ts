@@ -49,6 +49,9 @@ export function toValue(argument: string, value: unknown, limit: number): Value 
 /** Returns the text in its stored form, which starts with the mark `#` unless it is JSON. */
 export const markedText = ({ text, isJson }: SentText): string => (isJson ? text : MARK + text)
 
+/** True if this output of `markedText` is JSON. */
+export const isJsonText = (text: string): boolean => !text.startsWith(MARK)
+
 /** Parses the output of `markedText`. `files` replace the SentFile placeholders. */
 export const fromMarkedText = (text: string, files: readonly unknown[] = []): unknown =>
   parseStored(() => (text.startsWith(MARK) ? fromText(text.slice(MARK.length), files) : JSON.parse(text)))
