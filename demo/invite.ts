@@ -43,7 +43,7 @@ export class InvitePanel {
     if (role === 'guest') page.searchParams.set('guest', '')
     const invite = (): Promise<string> =>
       role === 'guest'
-        ? keeper.invitation({ page, role: 'worker', queue: QUEUE, tasks: ['paint'], expires: GUEST_LINK_LASTS })
+        ? keeper.invitation({ page, role: 'guest', queue: QUEUE, tasks: ['paint'], expires: GUEST_LINK_LASTS })
         : keeper.invitation({ page })
     this.#copy.textContent = 'Copy the link'
     this.#link.value = reachable ? await invite() : location.href

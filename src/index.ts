@@ -77,7 +77,13 @@ export type { Candidate, Envelope, Knock, Negotiation, SealedSignal, Signal } fr
 export type { Signaling } from './signaling/signaling.ts'
 export type { QueueStats } from './tasks/dispatcher/state.ts'
 export type { GuestService } from './tasks/guests/guest-service.ts'
-export type { GuestInfo, GuestResult, GuestTerms, ServeGuestsOptions } from './tasks/guests/guest-types.ts'
+export type {
+  GuestInfo,
+  GuestLinkInfo,
+  GuestResult,
+  GuestTerms,
+  ServeGuestsOptions,
+} from './tasks/guests/guest-types.ts'
 export type { ItemFailure, ItemResult, Job, JobProgress, MapOptions } from './tasks/jobs/job-types.ts'
 export type { Labels } from './tasks/names.ts'
 export type { Batch, BatchProgress } from './tasks/queue/batch.ts'

@@ -180,6 +180,8 @@ export interface KeeperErrorDetails {
   readonly cause?: unknown
   /** Only for a failed `multi`: one code for each operation. */
   readonly results?: readonly ErrorCode[]
+  /** The name of the ensemble that could not be opened. */
+  readonly ensemble?: string
 }
 
 const RETRYABLE: ReadonlySet<ErrorCode> = new Set([
@@ -203,6 +205,11 @@ export class KeeperError extends Error {
   readonly outcome: Outcome
   /** Only for a failed `multi`: one code for each operation. */
   readonly results: readonly ErrorCode[] | undefined
+  /**
+   * Set if `Keeper.openGroup` rejects with `WrongSecret`: the name of the group's ensemble, which
+   * `Keeper.forget` takes.
+   */
+  declare readonly ensemble?: string
 
   /** Creates an error. Without `message`, the message consists of the code and the path. */
   constructor(code: ErrorCode, message?: string, details: KeeperErrorDetails = {}) {
@@ -211,6 +218,7 @@ export class KeeperError extends Error {
     this.path = details.path
     this.outcome = details.outcome ?? (code === 'ConnectionLoss' ? 'unknown' : 'not-applied')
     this.results = details.results
+    if (details.ensemble !== undefined) this.ensemble = details.ensemble
   }
 
   /**

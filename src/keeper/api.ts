@@ -85,6 +85,14 @@ export interface Inspection {
     /** Whether the link is still being established, or open. */
     readonly state: 'connecting' | 'open'
     /**
+     * How an open link reaches the other member: over ports within this browser (`local`), over
+     * WebRTC without a relay (`direct`) or through a TURN server (`turn`), or through a signaling
+     * server (`relayed`).
+     */
+    readonly route?: 'local' | 'direct' | 'turn' | 'relayed'
+    /** The latest round-trip time in milliseconds. It is absent until it has been measured. */
+    readonly roundTrip?: number
+    /**
      * True if the link's channels were transferred to the worker. Otherwise the page relays them.
      */
     readonly transferred: boolean
@@ -172,8 +180,13 @@ export interface KeeperEvents {
    *   is set, this applies only to the notices about that replica.
    * - `Removed`: this browser has deleted its copy of the ensemble (see {@link Keeper.forget}), and
    *   the keeper closes.
-   * - `SecretChanged`: a member has called `changeSecret`, and the keeper closes. This page needs
-   *   the new secret or a new invitation.
+   * - `SecretChanged`: a member has called `changeSecret`, and the keeper closes. Another device
+   *   needs the new secret or a new invitation. In the browser that made the change, `openGroup`
+   *   succeeds again.
+   * - `ChangeUnfinished`: this page opens with the old secret of a `changeSecret` that has failed or
+   *   was interrupted in this browser. The message says how to finish it.
+   * - `GuestLink`: the page's URL has a guest's link, which `openGroup` ignores: it is for
+   *   {@link workFor}. This notice goes only to `onNotice`, or else to the console.
    */
   notice: {
     /** The kind of notice. */
@@ -193,6 +206,8 @@ export interface KeeperEvents {
       | 'UpdateNeeded'
       | 'Removed'
       | 'SecretChanged'
+      | 'ChangeUnfinished'
+      | 'GuestLink'
       | 'LinkFailed'
       | 'NoPath'
       | 'NotKept'
@@ -390,7 +405,8 @@ export interface KeeperOpenOptions {
    */
   readonly secret?: string | Uint8Array | null
   /**
-   * STUN and TURN servers, for reaching members in other networks. By default there are none.
+   * STUN and TURN servers, for reaching members in other networks. By default the page uses those
+   * that its signaling servers announce. This option replaces them, even if the list is empty.
    *
    * For credentials that expire, pass a function. It is called before a connection if its last
    * result is a minute old, or if it failed at least 5 s ago. The connection waits up to 5 s for

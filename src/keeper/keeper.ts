@@ -36,6 +36,7 @@ import { PlainQueue } from '../recipes/plain-queue.ts'
 import { keepPresent, type Presence } from '../recipes/presence.ts'
 import { Semaphore } from '../recipes/semaphore.ts'
 import { Services } from '../recipes/services.ts'
+import type { GuestTerms } from '../tasks/guests/guest-types.ts'
 import { lazyQueue } from '../tasks/queue/lazy-queue.ts'
 import type { TaskQueue, TaskQueueOptions } from '../tasks/queue/task-queue.ts'
 import type { TaskMap } from '../tasks/task-types.ts'
@@ -143,6 +144,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * - `TooManySessions` if the ensemble accepts no more sessions, or if this page has no replica
    *   and no member (with `server`: the proxy) accepts another client.
    * - `WorkerFailed`, `StorageFailed` or `UpdateNeeded` if the replica cannot start.
+   * - `QuotaExceeded` if there is no space to finish a {@link Keeper.changeSecret}.
    * - `Aborted` if `signal` aborts.
    *
    * @example
@@ -190,10 +192,11 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * whether a link replaces the remembered group.
    *
    * @throws `KeeperError` as `open` and `join` do; also `StorageFailed` if the page may not
-   * use localStorage.
+   * use localStorage. `WrongSecret` means that this device was removed from the group. It needs a
+   * new link, or can leave with `Keeper.forget({ ensemble: error.ensemble, force: true })`.
    */
   static async openGroup(options: GroupOptions): Promise<Keeper> {
-    return (await backgroundChunk()).openGroup(options, Keeper)
+    return (await backgroundChunk()).openGroup(options, { open: Keeper.#open, join: Keeper.join })
   }
 
   /**
@@ -837,11 +840,10 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * - `client`, through {@link Keeper.join}. The text contains a key that does not allow
    *   membership, but a client can still read and change all data that no ACL protects. With
    *   `server`, the text leads to a gateway.
-   * - `worker`, through {@link workFor}. The page becomes a guest, which can only run the named
-   *   tasks, as in `{ role: 'worker', queue: 'frames', tasks: ['render'] }`.
+   * - `guest`, through {@link workFor}. Only a guest's link can be limited, expire or be revoked.
    *
-   * @throws `KeeperError` with `BadArguments`, `Closed`, or `Unsupported`: for a member or client
-   * if this page has no replica, and for a guest if it has no signaling servers.
+   * @throws `KeeperError` with `BadArguments`, also for a limit such as `tasks` or `expires` without
+   * `role: 'guest'`; `Closed`; or `Unsupported` if this page has no replica.
    *
    * @example
    * ```ts
@@ -849,15 +851,35 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * console.log(link) // The invited page passes it to Keeper.join.
    * ```
    */
-  async invitation(options: InvitationOptions = {}): Promise<string> {
+  invitation(
+    options?: Omit<InvitationOptions, keyof GuestTerms> & { readonly [Term in keyof GuestTerms]?: undefined },
+  ): Promise<string>
+  /**
+   * Creates a guest's link, with which a page can only run the named tasks of one queue, as in
+   * `{ role: 'guest', queue: 'frames', tasks: ['render'] }`. A page must call `queue.serveGuests`.
+   *
+   * @throws `KeeperError` with `BadArguments`, `Closed`, or `Unsupported` without signaling servers.
+   */
+  invitation(options: InvitationOptions & GuestTerms & { readonly role: 'guest' | 'worker' }): Promise<string>
+  /**
+   * Creates an invitation whose role is known only at run time, and may be a guest's.
+   *
+   * @throws `KeeperError` as the other overloads do.
+   */
+  invitation<O extends InvitationOptions = InvitationOptions>(
+    options?: O & ('role' extends keyof O ? (O['role'] extends 'member' | 'client' | undefined ? never : O) : never),
+  ): Promise<string>
+  async invitation(options: object = {}): Promise<string> {
     const { invite } = await backgroundChunk()
     if (this.#closing !== null) throw new KeeperError('Closed')
     return invite(this.#parts, options)
   }
 
   /**
-   * Revokes a guest's invitation link, also for guests that are already connected. Idempotent.
+   * Revokes a guest's link, also for guests that are already connected. They get no input that is
+   * added after the call has resolved. Idempotent.
    *
+   * @param link - The link, or its id from {@link Keeper.guestLinks} or `queue.guests`.
    * @throws `KeeperError` with `BadArguments` for the link of a member or client, which only
    * {@link Keeper.changeSecret} can invalidate.
    */
@@ -874,13 +896,18 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * change. If a signaling server has the vote, no acknowledged write is lost, and the old ensemble
    * stops.
    *
-   * @throws `KeeperError` with `WrongSecret` if another device changed the secret first, or
-   * `Aborted` if `signal` aborts. After the following codes, nothing has changed: `BadArguments`,
-   * `ConnectionLoss` (a signaling server is unreachable) and `Unsupported` (this page is not a
-   * member with a secret and signaling servers, or a server does not support the change).
+   * @throws `KeeperError` with `WrongSecret` if another device changed the secret first. Otherwise
+   * the message says which secret is valid. These failures leave the old secret valid and this
+   * keeper open: `BadArguments`, `ConnectionLoss` (a signaling server is unreachable), `Unsupported`
+   * (this page is not a member with a secret and signaling servers, or a server does not support the
+   * change), and `QuotaExceeded` from the check that a second copy of the tree fits. If this keeper
+   * has closed, as after a late `Aborted`, open with the new secret.
    */
   async changeSecret(options: ChangeSecretOptions): Promise<Keeper> {
-    return (await backgroundChunk()).changeSecret(this, this.#parts.options, options, Keeper.#open)
+    const close = (): Promise<void> => {
+      return this.close()
+    }
+    return (await backgroundChunk()).changeSecret(this, this.#parts.options, options, Keeper.#open, close)
   }
 
   /**

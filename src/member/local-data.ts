@@ -22,10 +22,14 @@ export async function ensemblesHere(name: string): Promise<ReadonlySet<EnsembleI
  */
 export function deleteAll(name: string): Promise<void> {
   return navigator.locks.request(bootstrapLock(name), async () => {
-    const ensembles = await ensemblesHere(name)
-    for (const { name: database = '' } of await indexedDB.databases()) {
-      // The database of a set-aside copy has the name of its log plus one more path segment.
-      const identity = identityOf(name, database) ?? identityOf(name, database.replace(/\/[^/]*$/, ''))
+    // The database of a set-aside copy, and the marker of a log that `changeSecret` has replaced,
+    // have the name of their log plus one more path segment.
+    const ownerOf = (database: string) =>
+      identityOf(name, database) ?? identityOf(name, database.replace(/\/[^/]*$/, ''))
+    const databases = (await indexedDB.databases()).map((one) => one.name ?? '')
+    const ensembles = new Set(databases.flatMap((database) => ownerOf(database)?.ensemble ?? []))
+    for (const database of databases) {
+      const identity = ownerOf(database)
       const files = [...ensembles].some((ensemble) => database === `${FILES}/${ensemble}`)
       if (identity !== null || files || database === changesDatabase(name)) await deleteDatabase(indexedDB, database)
       if (identity !== null) await OPFS.remove(identity)

@@ -28,6 +28,7 @@ import { type HeldLock, type Locks, tryIdentity, tryLock, waitForLock } from './
 import { BROWSER_DATABASE, bootstrapLock, databaseName, type Identity, identityOf } from './names.ts'
 import { createIdentity, deleteLog, type OpenedIdentity, openIdentity } from './open-identity.ts'
 import { createLog } from './recover.ts'
+import { deleteReplacedLogs } from './replaced-logs.ts'
 import { EMPTY_STATE } from './schema.ts'
 import { type ReadIdentity, storedTags } from './secret-tag.ts'
 import { unneededLogs } from './sweep.ts'
@@ -65,7 +66,7 @@ export interface ClaimOptions extends JournalOptions {
   readonly known?: boolean
   /**
    * If set, this browser's data of `ensemble` (the *parent*) is forked into a new ensemble. The
-   * function builds the fork's first log from the parent's log, which is not deleted.
+   * function builds the fork's first log from the parent's log, which only a `move` deletes.
    */
   readonly fork?: MakeFirstLog
   /**
@@ -260,13 +261,18 @@ async function openKnown(
   const tags = await storedTags(finished, readIdentity)
   const withOtherSecret = ensemblesWithOtherSecret(tags, options)
   const { fork: makeFirstLog, move } = options
+  const cleanUp = async (opened: OpenedIdentity): Promise<OpenedIdentity> => {
+    // If this fails, the next claim tries again.
+    await deleteReplacedLogs(opened.recovered, finished, free, options, databases).catch(swallow())
+    return opened
+  }
   // If the fork that `move` asks for does not exist here yet, create it. `fork` refuses if another
   // worker holds a log of the parent. With `ignoresRunning`, such logs are therefore not passed to
   // it.
   if (makeFirstLog && move && !ensemblesOf(finished).has(options.ensemble as EnsembleId)) {
     const ignores = move.ignoresRunning && free.some((one) => one.local.identity.ensemble === move.parent)
     const considered = local.filter(({ lock }) => !ignores || lock !== null)
-    return fork(move.parent, makeFirstLog, considered, survey, options, locks, databases)
+    return fork(move.parent, makeFirstLog, considered, survey, options, locks, databases).then(cleanUp)
   }
   // Unless the page names an ensemble, choose one. Skip those that a fork here has superseded.
   const ensemble =
@@ -281,7 +287,7 @@ async function openKnown(
     // already exists, so it only opens that fork.
     const runs = local.some(({ identity, lock }) => identity.ensemble === ensemble && lock === null)
     return makeFirstLog === undefined || move
-      ? takeUp(ensemble, free, runs || options.ensemble !== undefined, terms, locks, databases)
+      ? takeUp(ensemble, free, runs || options.ensemble !== undefined, terms, locks, databases).then(cleanUp)
       : fork(ensemble, makeFirstLog, local, survey, terms, locks, databases)
   }
 

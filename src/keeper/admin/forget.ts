@@ -9,7 +9,7 @@ import { isWitness } from '../../base/witness-id.ts'
 import { deleteAll, ensemblesHere, storedReplicas } from '../../member/local-data.ts'
 import { attempt } from '../../signaling/uncaught.ts'
 import type { KeeperOpenOptions } from '../api.ts'
-import { forgetGroup } from '../joining/groups.ts'
+import { forgetGroup, isRemembered } from '../joining/groups.ts'
 import type { Keeper } from '../keeper.ts'
 import { type CheckedOptions, checkOpenOptions, mayHaveMembersElsewhere } from '../options.ts'
 import { wait } from '../page/clock.ts'
@@ -41,12 +41,14 @@ export async function forget(given: KeeperOpenOptions & { readonly force?: boole
   // Reuse the options with which this page opened the ensemble, such as its secret.
   const { signal: _, onNotice: __, fork: ___, ...before } = openedWith(name) ?? checkOpenOptions({ ensemble: name })
   const options = { ...before, ...given }
-  if (options.server !== undefined || options.role === 'client')
+  // A client stores no data, but it must be able to leave a group that it has joined by a link.
+  const leavesGroup = given.force === true && isRemembered(name)
+  if (!leavesGroup && (options.server !== undefined || options.role === 'client'))
     throw new KeeperError('Unsupported', 'With `server` or the role client, a page stores no data to forget.')
   checkPlatform('member', false)
   // This browser stores no log. At most the entry that `Keeper.openGroup` writes to localStorage is
   // left, and `forgetGroup` removes it.
-  if ((await ensemblesHere(name)).size === 0) return forgetGroup(name)
+  if (!leavesGroup && (await ensemblesHere(name)).size === 0) return forgetGroup(name)
   const keeper = given.force === true ? null : await openHere(options, open)
   try {
     const needsHeirs = keeper !== null && !(await votesAtServer(keeper))

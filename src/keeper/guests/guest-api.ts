@@ -6,11 +6,12 @@ import { guestsChunk } from '../lazy.ts'
 /** The options of {@link workFor}. */
 export interface WorkForOptions extends Pick<KeeperOpenOptions, 'iceServers' | 'iceTransportPolicy'> {
   /**
-   * How many tasks this page runs concurrently: 1 to 16. The invitation may allow fewer.
+   * How many tasks this page runs concurrently: 1 to 16, or `'cores'` for one per CPU core, up to
+   * 16. Only handlers in Web Workers use several cores. The invitation may allow fewer.
    *
    * @defaultValue 1
    */
-  readonly slots?: number
+  readonly slots?: number | 'cores'
   /** The name under which members see this guest: up to 64 characters. */
   readonly device?: string
   /**
@@ -27,7 +28,8 @@ export interface WorkForOptions extends Pick<KeeperOpenOptions, 'iceServers' | '
    * Called when this page is waiting, or when a handler fails. By default the message is logged to
    * the console.
    *
-   * - `LinkFailed`: no member serves this page at the moment, or a server cannot be reached.
+   * - `LinkFailed`: no member serves this page at the moment, a server cannot be reached, or the
+   *   link has ended.
    * - `NoPath`: a member has answered, but WebRTC cannot connect to it, so both need a TURN server.
    * - `TaskFailed`: a handler has failed.
    * - `Over`: a member serves this page now.
@@ -47,7 +49,10 @@ export interface Guest extends AsyncDisposable {
   readonly done: number
   /** True while a member serves this guest, and false while the guest is looking for one. */
   readonly connected: boolean
-  /** Resolves with the reason when the guest has stopped permanently. */
+  /**
+   * Resolves with the reason when the guest has stopped permanently. A change of the ensemble's
+   * secret counts as `revoked`, and a notice names it.
+   */
   readonly ended: Promise<'closed' | 'revoked' | 'expired'>
   /**
    * Stops the guest. Running handlers are aborted, and their tasks go to other workers. Idempotent.
@@ -63,7 +68,7 @@ export interface Guest extends AsyncDisposable {
  * another one. If no member answers, as after a revocation, the call keeps waiting, and a notice
  * reports that.
  *
- * @param link - Any text or URL that contains an invitation with `role: 'worker'`.
+ * @param link - Any text or URL that contains an invitation with `role: 'guest'`.
  * @param handlers - As for `queue.worker`: functions that run in the page, or a module that runs in
  * Web Workers. They receive inputs and a job's `shared`, and return JSON values, Blobs and bytes.
  * @throws `KeeperError` with `BadArguments`, `NoAuth` if the link has expired or a member reports

@@ -9,6 +9,7 @@ import { sleep } from '../../recipes/deadline.ts'
 import { attempt } from '../../signaling/uncaught.ts'
 import { GuestRunner, type GuestRunnerParts } from '../../tasks/guests/guest-runner.ts'
 import { checkInteger } from '../../tasks/names.ts'
+import { machineCores } from '../../tasks/worker/core-share.ts'
 import { handlersOf } from '../../tasks/worker/handlers.ts'
 import type { HandlerModule } from '../../tasks/worker/pool-worker.ts'
 import { WorkerPool } from '../../tasks/worker/worker-pool.ts'
@@ -38,16 +39,17 @@ const PAUSES = [250, 10_000] as const
 /** The backoff is reset once a connection has lasted this many milliseconds. */
 const STABLE_MS = 1000
 const NOTICES_MAX = 50
+const SLOTS_MAX = 16
 
 const NO_MEMBER: Notice = {
   code: 'LinkFailed',
   message:
-    'No page serves this link now, and this page keeps asking. The link may have been revoked, or all pages are closed.',
+    "No page serves this link, and this page keeps trying. One of the owner's pages must be open and call serveGuests() on the link's queue. If one does, the link has ended: ask for a new one.",
 }
 const NO_PATH: Notice = {
   code: 'NoPath',
   message:
-    'A page serves this link, but WebRTC finds no way to it. Guests need a direct path, or a TURN server in `iceServers`.',
+    'A page serves this link, but WebRTC finds no way to it, and no signaling server relays the connection. A TURN server is needed.',
 }
 
 /**
@@ -57,14 +59,19 @@ const NO_PATH: Notice = {
  */
 export async function startGuest(link: string | URL, given: unknown, options: WorkForOptions = {}): Promise<Guest> {
   readDebugSwitch()
-  const { slots = 1, onNotice = ({ message }: Notice) => warn(message), ...own } = checkOptions(options, WORK_FOR)
+  const {
+    slots: wanted = 1,
+    onNotice = ({ message }: Notice) => warn(message),
+    ...own
+  } = checkOptions(options, WORK_FOR)
   // The link has its own `id` and key (`secret`), from which the signaling topic is derived.
   // `route` identifies the ensemble to signaling servers, and `until` is the link's expiry.
   const { role, id, secret, signaling, route = '', until = Number.POSITIVE_INFINITY } = readInvitation(link)
   if (role !== 'worker' || secret === null) throw refuse('link', `is that of a ${role}: open it with Keeper.join`)
   if (signaling.length === 0 && own.signaling === undefined)
     throw refuse('signaling', 'is needed: the link names no server')
-  checkInteger('slots', slots, 1, 16)
+  if (typeof wanted === 'string' && wanted !== 'cores') throw refuse('slots', "must be a number or 'cores'")
+  const slots = wanted === 'cores' ? Math.min(machineCores(), SLOTS_MAX) : checkInteger('slots', wanted, 1, SLOTS_MAX)
   if (typeof onNotice !== 'function') throw refuse('onNotice', 'must be a function')
   const { signal, device } = own
   const known = Object.fromEntries(Object.entries(own).filter(([name]) => name in WORK_FOR))
@@ -128,6 +135,7 @@ class GuestPage implements Guest {
   /** Resolves when a member has first accepted this page. */
   readonly served: Promise<undefined>
   readonly #stop = new AbortController()
+  #runner: GuestRunner | null = null
 
   constructor(
     connector: ThinClientConnector,
@@ -155,7 +163,11 @@ class GuestPage implements Guest {
           tell({ code: 'TaskFailed', message: `A handler has failed, and its task goes to another worker: ${outcome}` })
       },
     }
-    const hangUp = (): void => connector.hangUp()
+    const hangUp = (): void => {
+      // The runner closes first, so that it can still return its tasks.
+      this.#runner?.close({ reason: 'this page was closed' })
+      connector.hangUp()
+    }
     signal.addEventListener('abort', hangUp)
     globalThis.addEventListener('pagehide', hangUp, { signal })
     this.ended = this.#work(connector, runs, { ...terms, signal }).finally(() => {
@@ -195,12 +207,15 @@ class GuestPage implements Guest {
         const began = pageClock.now()
         // Let the pool start Web Workers again if earlier ones failed to load.
         runs.pool?.tryAgain()
-        const { reason, ends } = await new GuestRunner(pipe, runs).ended
+        this.#runner = new GuestRunner(pipe, runs)
+        const { reason, ends } = await this.#runner.ended
         const wasStable = this.connected && pageClock.now() - began > STABLE_MS
         this.connected = false
-        if (ends === 'revoked' || ends === 'expired') return ends
+        const isFinal = ends === 'revoked' || ends === 'expired'
+        const next = isFinal ? 'Ask for a new link.' : 'It tries to connect again.'
         if (!signal?.aborted)
-          tell({ code: 'LinkFailed', message: `This page looks for a serving page again: ${reason}.` })
+          tell({ code: 'LinkFailed', message: `This guest was disconnected, because ${reason}. ${next}` })
+        if (isFinal) return ends
         if (wasStable) failures = 0
       }
       const pause = Math.random() * backoff(PAUSES[0], failures, PAUSES[1])

@@ -1,13 +1,14 @@
 // Implements `Keeper.openGroup`. A *group* is an ensemble of one user's devices. Its random name
 // and secret, or the invitation to it, are remembered in localStorage.
-import { KeeperError } from '../../base/errors.ts'
+import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
-import { checkOptions } from '../../client/known-options.ts'
+import { checkOptions, warn } from '../../client/known-options.ts'
 import { uncaught } from '../../client/state-listeners.ts'
+import { attempt } from '../../signaling/uncaught.ts'
 import type { KeeperOpenOptions } from '../api.ts'
 import type { Keeper } from '../keeper.ts'
-import { checkOpenOptions, OPEN, warnOfUnused } from '../options.ts'
+import { type CheckedOptions, checkOpenOptions, OPEN, warnOfUnused } from '../options.ts'
 import { storedChanges } from '../secret/stored-changes.ts'
 import {
   findInvitation,
@@ -40,6 +41,12 @@ interface Group {
   readonly invitation?: string
   /** The ensemble's id, once the group has been opened. */
   readonly id?: string
+  /** True from when this browser generates the group until it has first been opened. */
+  readonly isNew?: true | undefined
+}
+
+interface Keepers extends Pick<typeof Keeper, 'join'> {
+  readonly open: (options: CheckedOptions) => Promise<Keeper>
 }
 
 /** The valid options, each with names that users may write by mistake. */
@@ -47,6 +54,11 @@ const GROUP = { ...OPEN, ensemble: '', name: 'group app', onInvitation: 'onInvit
 const SET_BY_GROUP = ['ensemble', 'role', 'secret', 'create', 'server']
 const KEY = 'tabkeeper:groups:'
 const NAME_LENGTH_MAX = 64
+const GUEST_LINK = {
+  code: 'GuestLink',
+  message:
+    "This page's URL has a guest's link, which openGroup ignores. Pass it to workFor, or create the link with a `page` that does.",
+} as const
 
 /**
  * Returns the remembered groups, the current one first. Earlier groups are kept until
@@ -81,7 +93,7 @@ export function forgetGroup(ensemble: string): void {
 }
 
 /** Opens the group from the URL's invitation, or else the remembered group, or else a new one. */
-export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper, 'open' | 'join'>): Promise<Keeper> {
+export async function openGroup(given: GroupOptions, keepers: Keepers): Promise<Keeper> {
   const { name, onInvitation, ...options } = checkOptions(given, GROUP)
   if (typeof name !== 'string' || name.length < 1 || name.length > NAME_LENGTH_MAX)
     throw refuse('name', `must be a string of 1 to ${NAME_LENGTH_MAX} characters`)
@@ -98,43 +110,74 @@ export async function openGroup(given: GroupOptions, keepers: Pick<typeof Keeper
   }
 
   // Choose the current group: apply an invitation in the URL, and then any change of the secret.
-  await followAddress(key, onInvitation)
+  await followAddress(key, given)
   await followChange(key)
-  const group: Group = groupsAt(key)[0] ?? { ensemble: `${name}-${crypto.randomUUID()}`, secret: crypto.randomUUID() }
+  const group: Group = groupsAt(key)[0] ?? {
+    ensemble: `${name}-${crypto.randomUUID()}`,
+    secret: crypto.randomUUID(),
+    isNew: true,
+  }
   if (groupsAt(key).length === 0) store(key, [group])
-  const { ensemble, secret = null, invitation } = group
-  const opening = invitation === undefined ? keepers.open({ ...own, ensemble, secret }) : keepers.join(invitation, own)
-  const isThis = (one: Group): boolean => one.ensemble === ensemble && one.invitation === invitation
+  const open = ({ ensemble, secret, invitation, isNew }: Group): Promise<Keeper> =>
+    invitation === undefined
+      ? keepers.open({
+          ...checkOpenOptions({ ...own, ensemble, secret: secret ?? null }),
+          ...(isNew && { hasNewName: true }),
+        })
+      : keepers.join(invitation, own)
   // Also follow an invitation link that is pasted into this tab, even while the group is still
   // opening.
   const over = new AbortController()
   const follow = async (): Promise<void> => {
-    if (await followAddress(key, onInvitation)) location.reload()
+    if (await followAddress(key, given)) location.reload()
   }
   addEventListener('hashchange', () => void follow().catch(uncaught), { signal: over.signal })
   try {
-    const keeper = await opening
-    const { ensembleId: id } = await keeper.inspect()
-    if (group.id !== id)
-      store(
-        key,
-        groupsAt(key).map((one) => (isThis(one) ? { ...one, id } : one)),
-      )
+    const keeper = await openRemembered(key, group, open)
     keeper.onState(({ state }) => {
       if (state === 'closed') over.abort()
     })
     return keeper
   } catch (error) {
     over.abort()
-    // These errors mean that the remembered secret or invitation cannot work. If it is an
-    // invitation that has never worked, drop it, so that it does not replace a working group.
-    const isDeadEnd = error instanceof KeeperError && ['NoNode', 'WrongSecret', 'BadArguments'].includes(error.code)
-    const others = groupsAt(key).filter((one) => !isThis(one))
-    if (isDeadEnd && invitation !== undefined && group.id === undefined) store(key, others)
-    // An old link has made an outdated secret of this group the current one. Move that entry to the
-    // end of the list, so that the next call uses the group's other entry.
-    else if (isDeadEnd && others[0]?.ensemble === ensemble) store(key, [...others, group])
     throw error
+  }
+}
+
+const isEntry = (a: Group, b: Group): boolean => a.ensemble === b.ensemble && a.invitation === b.invitation
+
+/**
+ * Opens a remembered group. If its secret is outdated, as after a click on an old link, this tries
+ * the other entries of the same ensemble. So it rejects with WrongSecret, after which an application
+ * may delete the group's data, only if this browser has no valid secret. `tried` are the entries
+ * that have failed.
+ */
+async function openRemembered(
+  key: string,
+  group: Group,
+  open: (group: Group) => Promise<Keeper>,
+  tried: readonly Group[] = [],
+): Promise<Keeper> {
+  const { ensemble } = group
+  const without = (entry: Group): Group[] => groupsAt(key).filter((one) => !isEntry(one, entry))
+  try {
+    const keeper = await open(group)
+    const { ensembleId: id } = await keeper.inspect()
+    const updated = groupsAt(key).map((one) => (isEntry(one, group) ? { ...one, id, isNew: undefined } : one))
+    if (group.id !== id) store(key, updated)
+    return keeper
+  } catch (error) {
+    if (!hasCode(error, 'NoNode', 'WrongSecret', 'BadArguments')) throw error
+    // An invitation that has never worked is dropped, so that it does not replace a working group.
+    if (group.invitation !== undefined && group.id === undefined) store(key, without(group))
+    if (error.code !== 'WrongSecret') throw error
+    // Another tab may have changed the secret while this one was opening.
+    await followChange(key)
+    const failed = [...tried, group]
+    const next = groupsAt(key).find((one) => one.ensemble === ensemble && !failed.some((other) => isEntry(one, other)))
+    if (next === undefined) throw new KeeperError('WrongSecret', error.message, { ensemble, cause: error })
+    store(key, [next, ...without(next)])
+    return openRemembered(key, next, open, failed)
   }
 }
 
@@ -160,9 +203,13 @@ async function followChange(key: string): Promise<void> {
  * true if the current group has changed. It removes the invitation from the URL, because the
  * invitation contains the secret, and because a reload would ask again.
  */
-async function followAddress(key: string, ask: GroupOptions['onInvitation']): Promise<boolean> {
+async function followAddress(key: string, { onInvitation: ask, onNotice }: GroupOptions): Promise<boolean> {
   const invited = findInvitation(location.href)
-  if (invited === null || invited.role === 'worker') return false
+  if (invited === null) return false
+  if (invited.role === 'worker') {
+    attempt(() => (onNotice === undefined ? warn(GUEST_LINK.message) : onNotice(GUEST_LINK)))
+    return false
+  }
   const [current] = groupsAt(key)
   const changes =
     current === undefined ||

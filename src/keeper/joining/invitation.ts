@@ -1,23 +1,22 @@
 import { fromBase64 } from '../../base/bytes.ts'
 import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
-import type { EnsembleId } from '../../base/ids.ts'
+import { type EnsembleId, isEnsembleId } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
-import { checkOptions, type WrongNames } from '../../client/known-options.ts'
+import { checkOptions, probablyMeant, type WrongNames } from '../../client/known-options.ts'
 import { ensemblesHere } from '../../member/local-data.ts'
 import type { SignalingSetup } from '../../member/signaling-setup.ts'
-import { deleteNode } from '../../recipes/nodes.ts'
-import { createLink, guestsPath, LINK } from '../../tasks/guests/guest-links.ts'
-import type { GuestTerms } from '../../tasks/guests/guest-types.ts'
+import { createLink, listLinks, revokeLink } from '../../tasks/guests/guest-links.ts'
+import type { GuestLinkInfo, GuestTerms } from '../../tasks/guests/guest-types.ts'
 import type { KeeperOpenOptions } from '../api.ts'
 import type { KeeperParts } from '../open-keeper.ts'
 import { type CheckedOptions, checkOpenOptions, checkServer, warnOfUnused } from '../options.ts'
-import { type Invitation, invitationLink, readInvitation, writeInvitation } from './invitation-text.ts'
+import { findInvitation, type Invitation, invitationLink, readInvitation, writeInvitation } from './invitation-text.ts'
 import { networkChunk } from './lazy-network.ts'
 
 /**
- * The options of {@link Keeper.invitation}. Those inherited from {@link GuestTerms} apply only with
- * `role: 'worker'`.
+ * The options of {@link Keeper.invitation}. Those inherited from {@link GuestTerms} require
+ * `role: 'guest'`, because the link of a member or client cannot be limited.
  */
 export interface InvitationOptions extends Partial<GuestTerms> {
   /**
@@ -27,12 +26,12 @@ export interface InvitationOptions extends Partial<GuestTerms> {
   readonly page?: string | URL
   /**
    * What the invited page becomes. A `member` runs a replica. A `client` has no replica, and
-   * connects to a member. A `worker` is a guest: it does not join the ensemble, and only runs the
-   * `tasks` of one `queue` (see {@link workFor}).
+   * connects to a member. A `guest` does not join the ensemble, and only runs the `tasks` of one
+   * `queue` (see {@link workFor}). `worker` is an alias of `guest`.
    *
    * @defaultValue `'member'`
    */
-  readonly role?: 'member' | 'client' | 'worker'
+  readonly role?: 'member' | 'client' | 'guest' | 'worker'
   /**
    * Only with `role: 'client'`: the `ws:` or `wss:` address of a proxy in front of a gateway of
    * this ensemble. The invited page becomes a client of the gateway instead of another page.
@@ -47,7 +46,8 @@ export interface InvitationOptions extends Partial<GuestTerms> {
 const GUEST: WrongNames<GuestTerms> = {
   queue: '',
   tasks: 'task names',
-  expires: 'expiry ttl',
+  name: 'title',
+  expires: 'expiry expiration ttl until validFor maxAge',
   slots: 'concurrency',
   timeout: '',
   labels: 'tags',
@@ -57,6 +57,24 @@ const INVITATION: WrongNames<InvitationOptions> = {
   page: 'url link href',
   role: 'kind',
   server: 'proxy gateway address',
+}
+
+/** The options that limit a guest's link. */
+const LIMITS = ['queue', 'tasks', 'expires', 'slots', 'timeout', 'labels']
+/** A misspelling of these options is an error, because the link would give more than was meant. */
+const CRITICAL = ['role', 'queue', 'tasks', 'expires']
+
+/** Throws BadArguments if the options ask for a limit that the link would not have. */
+function refuseIgnoredLimits(options: InvitationOptions, isGuest: boolean): void {
+  const isGiven = (key: string): boolean => Reflect.get(options, key) !== undefined
+  for (const key of Object.keys(options).filter(isGiven)) {
+    const meant = probablyMeant(key, INVITATION)
+    if (meant !== null && CRITICAL.includes(meant) && !isGiven(meant))
+      throw refuse(key, `is not an option, so it would not limit this link: use ${meant}`)
+  }
+  const limit = LIMITS.find(isGiven)
+  if (limit !== undefined && !isGuest)
+    throw refuse(limit, "needs role: 'guest'. Any other link gives access to all data until the secret is changed")
 }
 
 /** Builds the invitation for a member or a client from a member's signaling setup. */
@@ -74,8 +92,9 @@ export function invitationOf(
 /** Implements `Keeper.invitation`. */
 export async function invite(parts: KeeperParts, options: InvitationOptions): Promise<string> {
   const { page, role = 'member', server } = checkOptions(options, INVITATION)
-  if (role !== 'member' && role !== 'client' && role !== 'worker')
-    throw refuse('role', "must be 'member', 'client' or 'worker'")
+  const isGuest = role === 'guest' || role === 'worker'
+  if (role !== 'member' && role !== 'client' && !isGuest) throw refuse('role', "must be 'member', 'client' or 'guest'")
+  refuseIgnoredLimits(options, isGuest)
   if (server !== undefined) {
     checkServer(server)
     if (role !== 'client') throw refuse('server', "is for clients: it needs role: 'client'")
@@ -83,8 +102,8 @@ export async function invite(parts: KeeperParts, options: InvitationOptions): Pr
   const linkTo = (text: string): string => (page === undefined ? text : invitationLink(String(page), text))
   // This call throws if `page` is invalid, before anything is written to the tree.
   linkTo('')
-  if (role === 'worker') return linkTo(writeInvitation(await inviteGuests(parts, options as GuestTerms)))
-  warnOfUnused(options, Object.keys(GUEST), `it needs role: 'worker', and this link makes a ${role}, with all rights`)
+  if (isGuest) return linkTo(writeInvitation(await inviteGuests(parts, options as GuestTerms)))
+  warnOfUnused(options, ['name'], "only a guest's link has a name")
   const invitation = await parts.backend.invitation(role)
   // A client of the gateway needs no key: the address includes any credentials that the proxy
   // needs.
@@ -106,11 +125,19 @@ async function inviteGuests({ options, context, backend }: KeeperParts, terms: G
   }
 }
 
+/** Implements `Keeper.guestLinks`. */
+export const guestLinks = async ({ context, backend }: KeeperParts): Promise<readonly GuestLinkInfo[]> =>
+  listLinks(context, (await backend.inspect(context.client)).ensembleId)
+
 /** Implements `Keeper.revoke`, by deleting the znode of the guest's link. */
 export async function revoke({ context }: KeeperParts, link: string | URL): Promise<void> {
-  const { role, ensemble: queue, id } = readInvitation(link)
-  if (role !== 'worker') throw refuse('link', `is that of a ${role}, which only changeSecret can end`)
-  await deleteNode(context.client, `${guestsPath(queue)}/${LINK}${id}`)
+  // A link's id has the same format as an ensemble's.
+  if (isEnsembleId(link)) return revokeLink(context.client, link)
+  const found = findInvitation(link)
+  if (found === null)
+    throw refuse('link', "must be a guest's link or its id: `id` in keeper.guestLinks(), or `link` in queue.guests()")
+  if (found.role !== 'worker') throw refuse('link', `is that of a ${found.role}, which only changeSecret can end`)
+  await revokeLink(context.client, found.id)
 }
 
 /**

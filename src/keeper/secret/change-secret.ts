@@ -1,17 +1,17 @@
 import { toHex } from '../../base/bytes.ts'
+import { swallow } from '../../base/debug.ts'
 import { abortedBySignal, hasCode, KeeperError } from '../../base/errors.ts'
 import { type EnsembleId, familyOf } from '../../base/ids.ts'
 import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { attempt } from '../../signaling/uncaught.ts'
 import { votesAtServer } from '../admin/forget.ts'
-import { isRemembered } from '../joining/groups.ts'
-import { invitationOf } from '../joining/invitation.ts'
-import { writeInvitation } from '../joining/invitation-text.ts'
 import { networkChunk } from '../joining/lazy-network.ts'
 import type { Keeper } from '../keeper.ts'
 import { type CheckedOptions, checkOpenOptions, isSignaling } from '../options.ts'
 import { wait } from '../page/clock.ts'
+import { withAdvice } from './advice.ts'
+import { spaceFor } from './free-space.ts'
 import { Handover, untilReplaced } from './handover.ts'
 import { type Secret, type SecretChange, storedChanges, updateChanges } from './stored-changes.ts'
 
@@ -42,18 +42,18 @@ const isSame = (a: Secret | undefined, b: Secret): boolean => typeof a === typeo
  * Implements `Keeper.changeSecret`, which forks the ensemble: a new ensemble (the *child*) starts
  * with the data of the old one (the *parent*), under the new secret.
  *
- * This function records the change in the browser, and registers the child at the signaling server,
- * so that no other device creates an empty ensemble for the new secret. It then reopens the keeper.
- * `open` finds the recorded change and performs the remaining steps (`finishChange` in
- * handover.ts), just as it would after a crash.
+ * This function records and commits the change (`beginChange`), and then reopens the keeper. `open`
+ * finds the recorded change and performs the remaining steps (`finishChange` in handover.ts), just
+ * as it would after a crash.
  *
- * `opened` are the options of the current keeper.
+ * `opened` are the options of the current keeper, and `close` closes it.
  */
 export async function changeSecret(
   keeper: Keeper,
   opened: CheckedOptions,
   given: ChangeSecretOptions,
   open: (options: CheckedOptions) => Promise<Keeper>,
+  close: () => Promise<void>,
 ): Promise<Keeper> {
   const { secret, signal } = checkOptions(given, CHANGE)
   if (secret === undefined || secret === null) throw refuse('secret', 'must be a password, or 16 to 64 bytes')
@@ -64,56 +64,62 @@ export async function changeSecret(
     throw new KeeperError('Unsupported', 'changeSecret is for members with a secret and signaling servers.')
   if (signal?.aborted) throw abortedBySignal(signal)
 
-  const parent = (await keeper.inspect()).ensembleId as EnsembleId
-  const stored = await storedChanges(name)
+  const { ensembleId, tree } = await keeper.inspect()
+  const parent = ensembleId as EnsembleId
   // `begun` is an earlier, unfinished attempt at the same change, which this call resumes.
-  const begun = stored.find((one) => one.parent === parent && isSame(one.secrets?.next, secret))
+  const begun = (await storedChanges(name)).find((one) => one.parent === parent && isSame(one.secrets?.next, secret))
   // The child's id keeps the first half of the parent's, and has a random second half.
-  const child = (familyOf(parent) + toHex(crypto.getRandomValues(new Uint8Array(8)))) as EnsembleId
-  let change: SecretChange = begun ?? { parent, child, secrets: { old, next: secret } }
+  const child = begun?.child ?? ((familyOf(parent) + toHex(crypto.getRandomValues(new Uint8Array(8)))) as EnsembleId)
+  const isCommitted = begun !== undefined && begun.needs === undefined
+  const change = isCommitted ? begun : { parent, child, secrets: { old, next: secret }, needs: await spaceFor(tree) }
+  let changed: Keeper
+  try {
+    const key = await beginChange(change, options)
+    // The session ends first, so that its locks and tasks are free in the fork.
+    await close()
+    changed = await open({ ...options, secret: key ?? secret, join: child })
+  } catch (error) {
+    const stored = await storedChanges(name).catch(swallow(null))
+    const reached = stored?.find((one) => one.child === child)
+    // If the keeper has closed and the change is gone, another change has overtaken this one.
+    if (stored === null || (reached === undefined && keeper.state === 'closed')) throw error
+    throw withAdvice(error, reached)
+  }
+  const until = performance.now() + UPLOAD_WAIT
+  const waits = (): boolean => performance.now() < until && changed.state !== 'closed' && signal?.aborted !== true
+  // This waits while the servers replace the old log. `isKept` is false if none stores logs.
+  const isKept = await untilReplaced(child, waits)
+  // If other devices are expected, wait until the signaling server has become the ensemble's voter.
+  // Only then can another device write while this one is offline.
+  if (isKept && options.keepVote !== true && (await networkChunk()).expectsOthers(child))
+    while (waits() && !(await votesAtServer(changed).catch(() => true))) await wait(POLL_EVERY)
+  return changed
+}
+
+/**
+ * Performs the steps that leave the old secret valid, and the keeper open, if they fail. Resolves
+ * with the key of the new secret, so that the slow derivation from a password is not repeated.
+ */
+async function beginChange(change: SecretChange, options: CheckedOptions): Promise<Uint8Array | undefined> {
   // Record the change first. The application has stored the new secret already, so from now on
   // `open` with that secret must find the change.
-  await updateChanges(name, [], change)
-
-  const network = await networkChunk()
-  const setup = await network.setUpPageSignaling(options, () => undefined)
+  await updateChanges(options.ensemble, [], change)
+  const setup = await (await networkChunk()).setUpPageSignaling(options, () => undefined)
   try {
     const handover = await Handover.prepare(setup, change, options, (notice) =>
       attempt(() => options.onNotice?.(notice)),
     )
-    try {
-      await handover.demandServers()
-      // If the ensemble was opened with `Keeper.openGroup`, also record an invitation to the child.
-      // `openGroup` then uses that invitation instead of the old secret.
-      if (isRemembered(name)) {
-        const replaces = [parent, ...stored.flatMap(({ group }) => group?.replaces ?? [])]
-        const invitation = writeInvitation(invitationOf(setup, change.child, 'member'))
-        change = { ...change, group: { invitation, replaces } }
-        await updateChanges(name, [], change)
-      }
-      await handover.reserve()
-    } catch (error) {
-      // Delete the recorded change only if this is the first attempt. An earlier attempt may
-      // already have closed the old ensemble's log at the signaling servers, and then the change
-      // must be finished.
-      if (begun === undefined && !hasCode(error, 'Aborted')) await updateChanges(name, [change])
-      throw error
-    }
+    await handover.demandServers()
+    await handover.reserve()
+    await handover.commit()
+    return setup.key?.root
+  } catch (error) {
+    // A change that cannot succeed is deleted, unless an earlier attempt has committed it. That
+    // attempt may have retired the old secret, and then the change must be finished.
+    if (change.needs !== undefined && hasCode(error, 'BadArguments', 'Unsupported'))
+      await updateChanges(options.ensemble, [change])
+    throw error
   } finally {
     setup.end()
   }
-  // The session ends first, so that its locks and tasks are free in the fork.
-  await keeper.close()
-  // Pass the key that was derived from the new secret, so that the slow derivation from a password
-  // is not repeated.
-  const changed = await open({ ...options, secret: setup.key?.root ?? secret, join: change.child })
-  const until = performance.now() + UPLOAD_WAIT
-  const waits = (): boolean => performance.now() < until && changed.state !== 'closed' && signal?.aborted !== true
-  // This waits while the servers replace the old log. `isKept` is false if none stores logs.
-  const isKept = await untilReplaced(change.child, waits)
-  // If other devices are expected, wait until the signaling server has become the ensemble's voter.
-  // Only then can another device write while this one is offline.
-  if (isKept && options.keepVote !== true && network.expectsOthers(change.child))
-    while (waits() && !(await votesAtServer(changed).catch(() => true))) await wait(POLL_EVERY)
-  return changed
 }

@@ -22,11 +22,16 @@ import type { SignalServers } from '../../signaling/signal-servers.ts'
 import { startFork } from '../admin/recover.ts'
 import type { KeeperEvents } from '../api.ts'
 import type { Entered, Start } from '../joining/ensemble-finder.ts'
+import { isRemembered } from '../joining/groups.ts'
+import { invitationOf } from '../joining/invitation.ts'
+import { writeInvitation } from '../joining/invitation-text.ts'
 import { networkChunk } from '../joining/lazy-network.ts'
 import { loadChunk } from '../load-chunk.ts'
 import type { CheckedOptions } from '../options.ts'
 import { wait } from '../page/clock.ts'
-import { type SecretChange, storedChanges, updateChanges } from './stored-changes.ts'
+import { adviceFor, withAdvice } from './advice.ts'
+import { demandSpace } from './free-space.ts'
+import { type Secret, type SecretChange, storedChanges, updateChanges } from './stored-changes.ts'
 
 type Notify = (notice: KeeperEvents['notice']) => void
 
@@ -77,29 +82,19 @@ export async function finishChange(
   const { name, topic } = setup
   const { keysOf } = await networkChunk()
   const stored = await storedChanges(name)
+  const isOwn = async (secret: Secret): Promise<boolean> => (await keysOf(secret, name)).key.topic === topic
+  let unfinished: SecretChange | undefined
   for (const change of stored) {
-    // Skip finished changes, and changes to a different secret than this page's.
-    if (change.secrets === null || (await keysOf(change.secrets.next, name)).key.topic !== topic) continue
-    const handover = await Handover.prepare(setup, change, options, notice)
-    try {
-      await handover.reserve()
-    } catch (error) {
-      if (!hasCode(error, 'BadArguments')) throw error
-      // Another device has changed to the same secret, so this page joins that device's ensemble.
-      await updateChanges(name, [change])
-      return null
+    if (change.secrets === null) continue
+    if (await isOwn(change.secrets.next)) {
+      const handover = await Handover.prepare(setup, change, options, notice)
+      return handover.finish(start).catch((error: unknown) => Promise.reject(withAdvice(error, handover.change)))
     }
-    const entered = await handover.fork(start)
-    if (entered === null) {
-      await updateChanges(name, [change])
-      throw new KeeperError('WrongSecret', `Another device has changed the secret of "${name}" first.`)
-    }
-    // Delete the stored descriptions of all changes. For an ensemble of `Keeper.openGroup`, keep
-    // this one without its secrets, because it has the new invitation. If this write fails, the
-    // next `open` repeats the steps.
-    await updateChanges(name, stored, change.group && { ...change, secrets: null }).catch(swallow())
-    uploads.set(change.child, handover.cleanUp())
-    return entered
+    if (await isOwn(change.secrets.old)) unfinished = change
+  }
+  if (unfinished !== undefined) {
+    const message = `A change of the secret of "${name}" is unfinished. ${adviceFor(unfinished)}`
+    notice({ code: 'ChangeUnfinished', message })
   }
   return null
 }
@@ -107,7 +102,6 @@ export async function finishChange(
 interface HandoverParts {
   /** The signaling under the new secret. */
   readonly setup: SignalingSetup
-  readonly change: SecretChange
   /**
    * `old` has the keys that are derived from the old secret. `oldClientTopic` is the topic on which
    * pages without a replica have found the parent's members.
@@ -125,6 +119,8 @@ interface HandoverParts {
  * `keepers` store logs, and `retirers` can retire topics.
  */
 export class Handover {
+  /** The change as it is stored. */
+  change: SecretChange
   readonly #parts: HandoverParts
   readonly #servers: SignalServers
   /** The id of the child's log. Only this page and the servers know it. */
@@ -139,10 +135,11 @@ export class Handover {
     const { keysOf } = await networkChunk()
     const { key: old, clientTopic: oldClientTopic } = await keysOf(change.secrets?.old ?? '', setup.name)
     const mark = await bootstrapMark(setup.topic, change.child)
-    return new Handover({ setup, change, old, oldClientTopic, mark, signal, notice })
+    return new Handover(change, { setup, old, oldClientTopic, mark, signal, notice })
   }
 
-  private constructor(parts: HandoverParts) {
+  private constructor(change: SecretChange, parts: HandoverParts) {
+    this.change = change
     this.#parts = parts
     this.#servers = parts.setup.servers as SignalServers
     this.#next = `${parts.setup.topic}/${parts.mark}`
@@ -178,12 +175,58 @@ export class Handover {
   }
 
   /**
+   * Checks that the child's data will fit, and durably commits the change. This must precede `#fork`:
+   * once the old secret is retired, no device can open the ensemble until this one has stored the
+   * child. Rejects with QuotaExceeded or StorageFailed.
+   */
+  async commit(): Promise<void> {
+    const { setup, old, oldClientTopic, signal } = this.#parts
+    const { needs, ...change } = this.change
+    if (needs === undefined) return
+    await demandSpace(needs)
+    if (signal?.aborted) throw abortedBySignal(signal)
+    // From now on, `Keeper.openGroup` uses this invitation instead of the old secret.
+    const invitation = writeInvitation(invitationOf(setup, change.child, 'member'))
+    const earlier = (await storedChanges(setup.name)).flatMap(({ group }) => group?.replaces ?? [])
+    const group = isRemembered(setup.name) ? { invitation, replaces: [change.parent, ...earlier] } : undefined
+    const committed = { ...change, group, retires: [old.topic, oldClientTopic] }
+    await updateChanges(setup.name, [], committed)
+    this.change = committed
+  }
+
+  /** Performs all remaining steps. Settles as `finishChange` does. */
+  async finish(start: Start): Promise<Entered | null> {
+    const { name } = this.#parts.setup
+    try {
+      await this.reserve()
+    } catch (error) {
+      if (!hasCode(error, 'BadArguments')) throw error
+      // Another device has changed to the same secret, so this page joins that device's ensemble.
+      await updateChanges(name, [this.change])
+      return null
+    }
+    await this.commit()
+    const stored = await storedChanges(name)
+    const entered = await this.#fork(start)
+    if (entered === null) {
+      await updateChanges(name, [this.change])
+      throw new KeeperError('WrongSecret', `Another device has changed the secret of "${name}" first.`)
+    }
+    // Only this change stays stored, without its secrets, for the pages that still have the old
+    // one. If this write fails, the next `open` repeats the steps.
+    await updateChanges(name, stored, { ...this.change, secrets: null }).catch(swallow())
+    uploads.set(this.change.child, this.#cleanUp())
+    return entered
+  }
+
+  /**
    * Retires the old topic, and reads the old log at each server. Then starts the child's replica
    * from the most advanced log, which may also be this browser's own. Resolves with null if the
    * first server answers `taken`, which means that another device changed the secret first.
    */
-  async fork(start: Start): Promise<Entered | null> {
-    const { change, old, oldClientTopic } = this.#parts
+  async #fork(start: Start): Promise<Entered | null> {
+    const { change } = this
+    const { old, oldClientTopic } = this.#parts
     const logs: (readonly ServerLogRecord[])[] = []
     for (const [at, { url }] of this.#servers.status.entries()) {
       // Retire the topic before reading its log, so that nothing can be appended after the read.
@@ -213,7 +256,7 @@ export class Handover {
    * Asks each server to delete the old log. A server does so only once it has the child's log, so
    * the request is repeated for up to CLEANUP_FOR. Resolves with false if no server stores logs.
    */
-  async cleanUp(): Promise<boolean> {
+  async #cleanUp(): Promise<boolean> {
     const servers = this.#servers
     const until = performance.now() + CLEANUP_FOR
     const { keepers } = servers
@@ -241,12 +284,12 @@ export class Handover {
 
   /** Resolves with the old log at this server, or with undefined if it must be asked again. */
   async #read(url: string): Promise<readonly ServerLogRecord[] | undefined> {
-    const { old, change, signal, notice } = this.#parts
+    const { old, signal, notice } = this.#parts
     const servers = this.#servers
     if (!servers.retirers.includes(url)) return undefined
     if (!servers.keepers.includes(url)) return []
     const { readRetired } = await loadChunk('server logs', import('../../member/server-log/server-log-chunk.ts'))
-    const log = { key: old.log, topic: old.topic, ensemble: await bootstrapMark(old.topic, change.parent) }
+    const log = { key: old.log, topic: old.topic, ensemble: await bootstrapMark(old.topic, this.change.parent) }
     return readRetired({ ...log, socket: servers.socket(url), next: this.#next }, signal).catch((error: unknown) => {
       if ((error as { readonly reason?: string }).reason !== 'damaged') return undefined
       const message = `The log at ${new URL(url).host} is damaged, so the new secret begins with this device's data.`
@@ -261,7 +304,8 @@ export class Handover {
    */
   async #repeat<T>(step: () => Promise<T | undefined>): Promise<T> {
     const { signal, notice, setup } = this.#parts
-    const message = `The change of the secret of "${setup.name}" waits for a signaling server.`
+    const valid = this.change.needs === undefined ? 'Keep the new secret.' : 'The old secret is still valid.'
+    const message = `The change of the secret of "${setup.name}" waits for a signaling server. ${valid}`
     const late = setTimeout(notice, LATE, { code: 'Starting', message })
     try {
       for (let attempt = 0; ; attempt++) {

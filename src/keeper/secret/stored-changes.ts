@@ -7,6 +7,7 @@ import { type IDBPDatabase, openDB } from 'idb'
 import { KeeperError } from '../../base/errors.ts'
 import type { EnsembleId } from '../../base/ids.ts'
 import { changesDatabase, hasChanges } from '../../member/changes-database.ts'
+import { isOutOfSpace, type SpaceNeeded } from './free-space.ts'
 
 export type Secret = string | Uint8Array
 
@@ -20,6 +21,13 @@ export interface SecretChange {
   readonly child: EnsembleId
   /** The old and the new secret. Null once the child's data is on disk. */
   readonly secrets: { readonly old: Secret; readonly next: Secret } | null
+  /**
+   * The space that the child needs. Set until the change is *committed*: no signaling server has
+   * been asked to retire the old secret before that, so the owner may still continue with it.
+   */
+  readonly needs?: SpaceNeeded | undefined
+  /** The old secret's topics, for members and for clients. Set when the change is committed. */
+  readonly retires?: readonly string[] | undefined
   /**
    * Set only if the ensemble was opened with `openGroup`: the invitation to the child, and the ids
    * of the ensembles that the child replaces. `openGroup` has its own copy in localStorage, but a
@@ -36,14 +44,17 @@ async function using<T>(name: string, act: (db: IDBPDatabase) => Promise<T>): Pr
     const db = await openDB(changesDatabase(name), 1, { upgrade })
     return await act(db).finally(() => db.close())
   } catch (cause) {
-    throw new KeeperError('StorageFailed', `The change of the secret cannot be stored or read: ${cause}`, { cause })
+    const code = isOutOfSpace(cause) ? 'QuotaExceeded' : 'StorageFailed'
+    throw new KeeperError(code, `The change of the secret cannot be stored or read (${cause}).`, { cause })
   }
 }
 
 export const storedChanges = async (name: string): Promise<readonly SecretChange[]> =>
   (await hasChanges(name)) ? using(name, (db) => db.getAll(STORE)) : []
 
-/** Deletes and adds changes in one durable transaction. Rejects with StorageFailed. */
+/**
+ * Deletes and adds changes in one durable transaction. Rejects with QuotaExceeded or StorageFailed.
+ */
 export const updateChanges = (name: string, removed: readonly SecretChange[], added?: SecretChange): Promise<unknown> =>
   using(name, (db) => {
     const { store, done } = db.transaction(STORE, 'readwrite', { durability: 'strict' })

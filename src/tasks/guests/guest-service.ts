@@ -5,14 +5,14 @@ import { Opaque } from '../../base/opaque.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import { valuesAcrossSessions } from '../../recipes/across-sessions.ts'
 import { nonce } from '../../recipes/context.ts'
-import { after } from '../../recipes/deadline.ts'
 import type { Watch } from '../../recipes/node-change.ts'
 import { deleteNode, ensureNode } from '../../recipes/nodes.ts'
 import { sessionIsOver, untilAnswered } from '../../recipes/retry.ts'
 import type { QueueContext } from '../queue-context.ts'
-import { type GuestLink, guestsPath, LINK, REPORT, readLink } from './guest-links.ts'
+import { type GuestLink, guestsPath, LINK, linkPath, REPORT, readLink } from './guest-links.ts'
 import type { GuestNetwork } from './guest-types.ts'
 import { ServedGuest, type ServedGuestParts } from './served-guest.ts'
+import { GOODBYES, ServedLink } from './served-link.ts'
 
 export interface GuestServiceParts extends Pick<ServedGuestParts, 'resultBytesMax' | 'openWorker' | 'check'> {
   readonly context: QueueContext
@@ -50,11 +50,8 @@ export class GuestService extends Opaque implements AsyncDisposable {
   readonly #parent: string
   readonly #report: string
   readonly #stop = new AbortController()
-  /**
-   * The invitation links that this page knows, by the name of their znode. Each value is the
-   * function that stops serving that link.
-   */
-  readonly #links = new Map<string, (reason: string, ends?: 'revoked' | 'expired') => Promise<unknown>>()
+  /** The invitation links that this page knows, by the name of their znode. */
+  readonly #links = new Map<string, ServedLink>()
   readonly #guests = new Set<ServedGuest>()
   /** Set while a write of the report, this page's list of guests, is scheduled. */
   #stopReporting: (() => void) | null = null
@@ -67,6 +64,10 @@ export class GuestService extends Opaque implements AsyncDisposable {
     this.#parts = parts
     this.#parent = guestsPath(parts.queue)
     this.#report = `${this.#parent}/${REPORT}${nonce(parts.context.random)}`
+    const revokeAll = (): void => {
+      for (const link of this.#links.values()) link.end(GOODBYES.secretChanged)
+    }
+    parts.network.secretChanged?.addEventListener('abort', revokeAll, { signal: this.#stop.signal })
     this.ended = this.#serve(started)
     // A page that does not use `ended` must not get an unhandled rejection.
     this.ended.catch(swallow())
@@ -126,10 +127,10 @@ export class GuestService extends Opaque implements AsyncDisposable {
       signal,
     )
     for await (const { names, links } of changes) {
-      for (const [name, end] of this.#links) {
+      for (const [name, link] of this.#links) {
         if (names.has(name)) continue
         this.#links.delete(name)
-        void end('the link was revoked', 'revoked')
+        link.end(GOODBYES.revoked)
       }
       for (const link of links) if (link !== null) this.#open(link)
       // The report's znode is ephemeral, so a new session must write it again.
@@ -140,33 +141,25 @@ export class GuestService extends Opaque implements AsyncDisposable {
 
   /** Accepts the guests of a link until it is revoked or expires, or the service stops. */
   #open(link: GuestLink): void {
-    const { context, network } = this.#parts
+    const { context, network, queue } = this.#parts
     const { clock } = context
     const closed = new AbortController()
-    let isOver = false
-    const end = (reason: string, ends?: 'revoked' | 'expired'): Promise<unknown> => {
-      if (!isOver) clock.after(LINGER, () => closed.abort())
-      isOver = true
-      stopTimer()
-      const guests = [...this.#guests].filter(({ info }) => info.link === link.id)
-      return Promise.all(guests.map((guest) => guest.drop(reason, ends)))
-    }
-    const expire = (): void => {
-      void end('the link has expired', 'expired')
-      // If the deletion fails, the next page that serves the queue tries again.
-      deleteNode(context.client, `${this.#parent}/${LINK}${link.id}`).catch(swallow())
-    }
-    // Milliseconds until the link expires. A link that another ensemble created counts as expired.
-    const left = link.ensemble === network.ensemble ? (link.until ?? Number.POSITIVE_INFINITY) - context.wallTime() : 0
-    const stopTimer = left > 0 && Number.isFinite(left) ? after(clock, left, expire) : () => undefined
-    this.#links.set(LINK + link.id, end)
-    if (!(left > 0)) return expire()
+    const served = new ServedLink(context, link, linkPath(queue, link.id), ({ reason, ends }) => {
+      clock.after(LINGER, () => closed.abort())
+      for (const guest of this.#guests) if (guest.info.link === link.id) void guest.drop(reason, ends)
+    })
+    this.#links.set(LINK + link.id, served)
+    // A fork copies the znodes of its parent's links, but they are not valid in it.
+    if (link.ensemble !== network.ensemble) served.discard(GOODBYES.revoked)
+    if (served.goodbye !== null) return
     // All guests of the link take their slots from this one counter.
     const free = { slots: link.slots }
+    const parts = { ...this.#parts, clock, link, free, changed: this.#changed, isLinkValid: () => served.isValid() }
     const accept = (pipe: FramePipe): void => {
-      if (isOver) return pipe.close()
-      const id = nonce(context.random)
-      this.#guests.add(new ServedGuest(pipe, { ...this.#parts, id, clock, link, free, changed: this.#changed }))
+      served.checkExpiry()
+      const guest = new ServedGuest(pipe, { ...parts, id: nonce(context.random) })
+      if (served.goodbye === null) this.#guests.add(guest)
+      else void guest.drop(served.goodbye.reason, served.goodbye.ends)
     }
     network.listen(link, accept, closed.signal)
   }
@@ -201,7 +194,9 @@ export class GuestService extends Opaque implements AsyncDisposable {
   async #end(): Promise<void> {
     this.#stop.abort()
     this.#stopReporting?.()
-    await Promise.all([...this.#links.values()].map((end) => end('the serving page has stopped')))
+    for (const link of this.#links.values()) link.end(GOODBYES.stopped)
+    // The guests have been dropped, so these calls only wait until their workers have closed.
+    await Promise.all([...this.#guests].map((guest) => guest.drop(GOODBYES.stopped.reason)))
     await deleteNode(this.#parts.context.client, this.#report).catch((error: unknown) => {
       if (!sessionIsOver(error)) throw error
     })

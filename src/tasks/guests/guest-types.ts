@@ -15,7 +15,13 @@ export interface GuestTerms {
    */
   readonly tasks: readonly string[]
   /**
-   * Milliseconds after which the link expires. Connected guests are then dropped too.
+   * A name for `keeper.guestLinks` to show, such as the volunteer's: 1 to 64 characters. Guests do
+   * not see it.
+   */
+  readonly name?: string
+  /**
+   * Milliseconds after which the link expires, by the serving page's wall clock. Connected guests
+   * are then dropped too.
    *
    * @defaultValue never
    */
@@ -35,6 +41,18 @@ export interface GuestTerms {
   readonly timeout?: number
   /** The guests' labels, which tasks can select with `requires`. `guest: true` is always added. */
   readonly labels?: Labels
+}
+
+/** A guest's link, as listed by `keeper.guestLinks`. It does not include the link's key. */
+export interface GuestLinkInfo extends Required<Omit<GuestTerms, 'name' | 'expires'>> {
+  /** The id that `keeper.revoke` takes, and that {@link GuestInfo.link} refers to. */
+  readonly id: string
+  /** The link's name, or null if it has none. */
+  readonly name: string | null
+  /** When the link was created, in milliseconds since 1970. */
+  readonly createdAt: number
+  /** When the link expires, in milliseconds since 1970; null for never. */
+  readonly expiresAt: number | null
 }
 
 /** A guest's result, as passed to {@link ServeGuestsOptions.check} before it is stored. */
@@ -61,7 +79,8 @@ export interface GuestResult {
 export interface ServeGuestsOptions {
   /**
    * Decides whether a result is stored. If it returns a falsy value or throws, the guest is
-   * dropped, and the task goes to another worker without using up a retry.
+   * dropped, and the task goes to another worker without using up a retry. The text of an error
+   * appears in this page's console and in {@link GuestInfo.ended}. The guest never sees it.
    *
    * @defaultValue every result is accepted
    */
@@ -83,7 +102,7 @@ export interface ServeGuestsOptions {
 export interface GuestInfo {
   /** The id of the guest's connection. It changes when the guest reconnects. */
   readonly id: string
-  /** The id of the link through which the guest joined. */
+  /** The id of the link through which the guest joined. `keeper.revoke` takes it. */
   readonly link: string
   /** The name that the guest has given itself, or null. Do not trust it. */
   readonly device: string | null
@@ -109,6 +128,8 @@ export interface GuestNetwork {
    * ensemble's secret changes this id, and so invalidates all links.
    */
   readonly ensemble: string
+  /** Aborts when the ensemble's secret is changed, before the keeper closes. */
+  readonly secretChanged?: AbortSignal
   /** Accepts the guests of this link until the signal aborts. */
   listen(
     link: { readonly id: string; readonly key: string },

@@ -2,6 +2,7 @@ import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { Op, ZnodeClient } from '../../client/api.ts'
 import { childrenOf, deleteNode } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
+import { revokeLinksOf } from '../guests/guest-links.ts'
 import { bucketsOf } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
@@ -25,7 +26,11 @@ const NAMED_MAX = 5
 export async function deleteQueue(context: QueueContext, paths: QueuePaths): Promise<boolean> {
   const { client } = context
   const exists = async () => (await untilAnswered(client, () => client.exists(paths.root))) !== null
-  if (!(await exists())) return false
+  if (!(await exists())) {
+    // A queue can have links before its first task creates its nodes.
+    await revokeLinksOf(client, paths.name)
+    return false
+  }
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const workers = await new QueueFacts(context, paths).workers()
     if (workers.length > 0) {
@@ -37,7 +42,10 @@ export async function deleteQueue(context: QueueContext, paths: QueuePaths): Pro
       const message = `the queue ${paths.name} still has workers: ${places.join('; ')}. Call close() of each worker, or of the queue in its page, and then delete the queue`
       throw new KeeperError('NotEmpty', message, { path: 'name' })
     }
-    // Delete the schedules first, because they add tasks. The buckets are the parents of the tasks
+    // The guests' links end before the queue does, so that they never apply to a later queue of
+    // this name, even if this page crashes.
+    await revokeLinksOf(client, paths.name)
+    // Delete the schedules next, because they add tasks. The buckets are the parents of the tasks
     // and deduplication keys, `dead` lists the failed tasks, and `rates` has the counters of rate
     // limits. Each worker's mailbox has its leases (assigned tasks) as children.
     const buckets = await bucketsOf(client, paths)

@@ -65,7 +65,15 @@ testOptions<null>(
       { 'keeper.invitation': (options) => invite(PARTS, options) },
     ),
     GuestTerms: about<GuestTerms, null>(
-      { queue: 'text', tasks: 'list', expires: 'number', slots: 'number', timeout: 'number', labels: 'object' },
+      {
+        queue: 'text',
+        tasks: 'list',
+        name: 'text',
+        expires: 'number',
+        slots: 'number',
+        timeout: 'number',
+        labels: 'object',
+      },
       { 'keeper.invitation': (terms) => invite(PARTS, terms) },
       { needed: { role: 'worker', queue: 'q', tasks: ['a'] } },
     ),
@@ -85,7 +93,7 @@ testOptions<null>(
       { secret: 'text', signal: 'signal' },
       {
         'keeper.changeSecret': (options) =>
-          changeSecret({} as Keeper, checkOpenOptions({ ensemble: 'e' }), options, Keeper.open),
+          changeSecret({} as Keeper, checkOpenOptions({ ensemble: 'e' }), options, Keeper.open, async () => undefined),
       },
       { needed: { secret: 'another one' } },
     ),
