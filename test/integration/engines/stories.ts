@@ -205,6 +205,32 @@ export const STORIES: Readonly<Record<string, Story>> = {
     return (await one.do(() => 'storage' in navigator)) ? 'yes' : 'yes, in IndexedDB'
   },
 
+  async 'A job of files and typed arrays survives a closed tab'(play) {
+    const [one, two] = await play.pages(2)
+    await two.do(async (keeper) => {
+      const queue = keeper.queue('job')
+      const files = Array.from({ length: 60 }, (_, n) => new File([String(n)], `${n}.txt`))
+      await (await queue.map('scale', files, { id: 'files', shared: new Blob(['3']) })).added
+      await new Promise<void>((runs) => void queue.worker({ scale: () => new Promise(() => runs()) }))
+    })
+    await two.close()
+    const results = await one.do(async (keeper) => {
+      const queue = keeper.queue('job')
+      await queue.worker({
+        scale: async (file: File, { shared }) => [
+          file.name,
+          Float32Array.of(Number(await file.text()) * Number(await (shared as Blob).text())),
+        ],
+      })
+      const all = (await (await queue.job('files'))?.result({ timeout: 40_000 })) as [string, Float32Array][]
+      return all.map(([name, vector]) => `${name} ${vector.constructor.name} ${vector}`)
+    })
+    deepEqual(
+      results,
+      Array.from({ length: 60 }, (_, n) => `${n}.txt Float32Array ${3 * n}`),
+    )
+  },
+
   async 'The tab that leads is closed, and the others go on'(play) {
     const [leader, one, two] = await ledBy(play)
     await write(leader, '/last', 'words')
@@ -300,6 +326,42 @@ export const STORIES: Readonly<Record<string, Story>> = {
         await write(one, '/here', 'from here')
         const [two] = await there.pages(2)
         equal(await read(two, '/here'), 'from here')
+      })
+    } finally {
+      await server.close()
+    }
+    return 'yes'
+  },
+
+  async 'A guest runs a job'(play) {
+    const [page] = await play.pages(1)
+    if (!(await page.do(() => 'RTCPeerConnection' in window))) return 'no WebRTC'
+    const server = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
+    try {
+      await play.withOtherBrowser(`ws://127.0.0.1:${server.address.port}`, async (_, there) => {
+        const [member] = await there.pages(1)
+        const link = await member.do(async (keeper) => {
+          await keeper.queue('job').serveGuests()
+          return keeper.invitation({ role: 'worker', queue: 'job', tasks: ['twice'] })
+        })
+        await page.do(
+          async (_, library, text) => {
+            await (await import(library)).workFor(text, { twice: (file: Blob) => new Blob([file, file]) })
+          },
+          'tabkeeper',
+          link,
+        )
+        const results = await member.do(async (keeper) => {
+          const job = await keeper.queue('job').map(
+            'twice',
+            Array.from({ length: 30 }, (_, n) => new Blob([`${n}.`])),
+          )
+          return Promise.all((await job.result({ timeout: 30_000 })).map((file) => (file as Blob).text()))
+        })
+        deepEqual(
+          results,
+          Array.from({ length: 30 }, (_, n) => `${n}.${n}.`),
+        )
       })
     } finally {
       await server.close()

@@ -22,7 +22,7 @@ export interface Fault {
 }
 
 /** Stops a process that this run has started, as a shut lid does. */
-async function suspend(pid: number, ms: number): Promise<void> {
+export async function suspend(pid: number, ms: number): Promise<void> {
   process.kill(pid, 'SIGSTOP')
   await sleep(ms)
   process.kill(pid, 'SIGCONT')

@@ -1,5 +1,5 @@
 // `npm run test:nemesis -- [--seeds A-B] [--seconds S] [--store leveldb|postgres|cloudflare]
-// [--only FAULT,…] [--mutant NAME]`
+// [--only FAULT,…] [--mutant NAME] [--workload tree|jobs]`
 // A black-box test of three browsers and a signaling server under faults: see docs/testing.md.
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
@@ -8,6 +8,8 @@ import { MUTANTS } from '../../simulation/mutants.ts'
 import { HOSTS } from '../servers/hosts.ts'
 import { Cluster } from './cluster.ts'
 import { FAULTS } from './faults.ts'
+import { JOB_FAULTS } from './jobs/faults.ts'
+import { runJobs } from './jobs/run.ts'
 import { run } from './run.ts'
 
 const { values } = parseArgs({
@@ -15,6 +17,7 @@ const { values } = parseArgs({
     seeds: { type: 'string', default: '1' },
     seconds: { type: 'string', default: '60' },
     store: { type: 'string', default: 'leveldb' },
+    workload: { type: 'string', default: 'tree' },
     only: { type: 'string' },
     mutant: { type: 'string' },
   },
@@ -22,7 +25,10 @@ const { values } = parseArgs({
 const [from = Number.NaN, to = from] = values.seeds.split('-').map(Number)
 const seconds = Number(values.seconds)
 const store = values.store as keyof typeof HOSTS
-const possible = Object.keys(FAULTS).filter((name) => !FAULTS[name]?.needsPostgres || store === 'postgres')
+const hasJobs = values.workload === 'jobs'
+const possible = hasJobs
+  ? Object.keys(JOB_FAULTS)
+  : Object.keys(FAULTS).filter((name) => !FAULTS[name]?.needsPostgres || store === 'postgres')
 const names = values.only?.split(',') ?? possible
 const mutant = MUTANTS.find(({ name }) => name === values.mutant)
 
@@ -32,6 +38,7 @@ function refuse(problem: string): never {
 }
 if (!(from <= to && seconds > 0))
   refuse('--seeds takes a number or a range such as 1-10, and --seconds a positive number.')
+if (!hasJobs && values.workload !== 'tree') refuse('--workload takes tree or jobs.')
 if (!(store in HOSTS)) refuse(`--store takes one of: ${Object.keys(HOSTS).join(', ')}`)
 if (names.some((name) => !possible.includes(name))) refuse(`--only takes some of: ${possible.join(',')}`)
 if (values.mutant !== undefined && mutant === undefined)
@@ -40,9 +47,11 @@ if (values.mutant !== undefined && mutant === undefined)
 const site = await serve(undefined, mutant)
 let failed = 0
 for (let seed = from; seed <= to; seed++) {
-  const { violations, summary, trace } = await run(new Cluster(site.origin, HOSTS[store]()), seed, seconds, names)
+  const { violations, summary, trace } = hasJobs
+    ? await runJobs(site.origin, HOSTS[store](), seed, seconds, names)
+    : await run(new Cluster(site.origin, HOSTS[store]()), seed, seconds, names)
   const broken = Object.entries(violations).filter(([, found]) => found.length > 0)
-  const file = `out/nemesis-${seed}.log`
+  const file = `out/nemesis-${values.workload}-${store}-${seed}.log`
   mkdirSync('out', { recursive: true })
   writeFileSync(file, `${trace.join('\n')}\n`)
   console.log(`seed ${seed} ${broken.length === 0 ? 'passed' : `FAILED, see ${file}`}: ${summary}`)

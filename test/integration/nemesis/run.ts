@@ -15,7 +15,7 @@ export interface Report {
   readonly trace: readonly string[]
 }
 
-async function until(ms: number, holds: () => Promise<boolean>): Promise<boolean> {
+export async function until(ms: number, holds: () => Promise<boolean>): Promise<boolean> {
   for (const deadline = performance.now() + ms; performance.now() < deadline; await sleep(250))
     if (await holds()) return true
   return false

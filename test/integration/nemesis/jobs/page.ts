@@ -1,0 +1,98 @@
+// What the run asks its pages to do. Each page imports this module from the test server.
+import type { KeeperError, KeeperOpenOptions } from '../../../../src/index.ts'
+import { type Answer, file, pause, short } from './handlers.ts'
+
+export interface JobName {
+  readonly kind: 'file' | 'short'
+  readonly id: string
+}
+
+const ITEMS = { file: 60, short: 1000 }
+
+const queue = () => window.keeper.queue('work')
+const onNotice = ({ code, message }: { code: string; message: string }): void => console.log(`${code}: ${message}`)
+
+/** Most files are small enough to share a pack, and each tenth one is not. */
+const content = ({ kind, id }: JobName, index: number): string =>
+  `${id} ${index} `.repeat(kind === 'short' ? 1 : index % 10 === 0 ? 40_000 : 500)
+
+/** The inputs come slowly, so that faults also strike while a job is being added. */
+async function* inputs(job: JobName): AsyncGenerator<Blob | string> {
+  for (let index = 0; index < ITEMS[job.kind]; index++) {
+    if (index % (ITEMS[job.kind] / 10) === 0) await pause(200)
+    yield job.kind === 'file' ? new Blob([content(job, index)]) : content(job, index)
+  }
+}
+
+const childrenOf = (path: string): Promise<readonly string[]> =>
+  window.keeper.getChildren(path).then(
+    ({ children }) => children,
+    (error: KeeperError) => (error.code === 'NoNode' ? [] : Promise.reject(error)),
+  )
+
+async function pathsBelow(path: string): Promise<string[]> {
+  const paths = (await childrenOf(path)).map((name) => `${path}/${name}`)
+  return [...paths, ...(await Promise.all(paths.map(pathsBelow))).flat()]
+}
+
+export async function beMember(options: KeeperOpenOptions): Promise<void> {
+  window.keeper = await window.tabkeeper.Keeper.open({ ...options, onNotice })
+  window.keeper.addEventListener('state', ({ detail }) => console.log(`${detail.state}: ${detail.reason}`))
+  const services = await Promise.all([
+    queue().worker(new URL('/test/integration/nemesis/jobs/worker.ts', location.href), { slots: 1, speculative: true }),
+    queue().worker({ short }, { speculative: true }),
+    queue().serveGuests(),
+  ])
+  for (const { ended } of services) ended.catch((error) => console.log(`Ended: ${error}`))
+}
+
+export const invite = (): Promise<string> =>
+  window.keeper.invitation({ role: 'worker', queue: 'work', tasks: ['file', 'short'] })
+
+export async function beGuest(link: string): Promise<void> {
+  await window.tabkeeper.workFor(link, { file, short }, { slots: 2, onNotice })
+}
+
+export async function add(job: JobName): Promise<void> {
+  await window.keeper.create(`/receipts/${job.id}`, null, { parents: true, ifMissing: true })
+  const model = job.kind === 'file' ? new Blob([new Uint8Array(1_000_000), '!']) : null
+  await (await queue().map(job.kind, inputs(job), { id: job.id, maxCrashes: 100, shared: { job: job.id, model } }))
+    .added
+}
+
+/** Waits for the job, and returns what is wrong with it. */
+export async function check(name: JobName): Promise<{ wrong: string[]; byGuest: number }> {
+  await window.keeper.sync()
+  const job = await queue().job(name.id)
+  if (job === null) return { wrong: ['it is lost'], byGuest: 0 }
+  const answers = (await job.result()) as Answer[]
+  const wrong = answers.length === ITEMS[name.kind] ? [] : [`it has ${answers.length} results`]
+  const receipts = new Set(await childrenOf(`/receipts/${name.id}`))
+  for (const [index, { value, receipt }] of answers.entries()) {
+    const text = typeof value === 'string' ? value : await value.text()
+    if (text !== `${content(name, index)}!`) wrong.push(`item ${index} has a wrong result`)
+    if (receipt !== null && !receipts.delete(receipt)) wrong.push(`item ${index} lacks what its run has committed`)
+  }
+  for (const receipt of receipts) wrong.push(`the run ${receipt} has completed an item a second time`)
+  return { wrong, byGuest: answers.filter(({ receipt }) => receipt === null).length }
+}
+
+export async function remove({ id }: JobName): Promise<void> {
+  await window.keeper.sync()
+  await (await queue().job(id))?.delete()
+}
+
+/** Returns the tasks, leases and files that exist, and any other node that is named after a job. */
+export async function leftovers(): Promise<string[]> {
+  await window.keeper.sync()
+  const paths = (await pathsBelow('/tk')).filter((path) => /^\/tk\/(files|q\/work\/t\/..)\/|(file|short)-\d/.test(path))
+  const count = (await window.keeper.inspect()).files?.count
+  return count === 0 ? paths : [...paths, `${count} stored files`]
+}
+
+/** Returns the reason why each open task waits. */
+export async function reasons(): Promise<string[]> {
+  const all: string[] = []
+  for await (const { id, state, reason } of queue().tasks()) if (state !== 'done') all.push(`${id} ${state}: ${reason}`)
+  return all
+}
