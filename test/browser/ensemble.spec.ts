@@ -1,15 +1,11 @@
 import { expect, type Page, test } from './fixtures.ts'
-import { childrenOf, inspect, inspectAll, open, settled, whenGone } from './in-page.ts'
+import { childrenOf, inspect, inspectAll, LONG_SESSION, open, settled, whenGone } from './in-page.ts'
 
 test('three tabs form one ensemble: one leads, all read what any wrote, and watches fire across', {
   tag: '@story',
 }, async ({ tabs }) => {
   const pages = await tabs(3)
-  // After this the server has all modules in memory.
-  await open(pages[0] as Page, 'first')
-  await pages[0]?.evaluate(() => window.keeper.close())
-  const times = await Promise.all(pages.map((page) => open(page, 'form')))
-  for (const time of times) expect(time).toBeLessThan(5000)
+  await Promise.all(pages.map((page) => open(page, 'form')))
   await expect
     .poll(
       async () => (await inspectAll(pages)).map(({ links }) => links.filter(({ state }) => state === 'open').length),
@@ -76,7 +72,7 @@ test('the leader crashes amid writes: another leads, nothing acknowledged is los
   tag: '@story',
 }, async ({ tabs, crash }) => {
   const pages = await tabs(3)
-  await Promise.all(pages.map((page) => open(page, 'crash')))
+  await Promise.all(pages.map((page) => open(page, 'crash', LONG_SESSION)))
   const leads = await settled(pages)
   const leader = pages[leads] as Page
   const survivors = pages.filter((page) => page !== leader) as [Page, Page]
@@ -88,9 +84,7 @@ test('the leader crashes amid writes: another leads, nothing acknowledged is los
   })
 
   const writing = writer.evaluate(async () => {
-    let longest = 0
     for (let n = 0; n < 500; ) {
-      const began = performance.now()
       const name = `/w/${String(n).padStart(4, '0')}`
       try {
         await window.keeper.create(name, String(n))
@@ -101,18 +95,16 @@ test('the leader crashes amid writes: another leads, nothing acknowledged is los
         if (error.code !== 'NodeExists') throw error
       }
       window.acked.push(n)
-      longest = Math.max(longest, performance.now() - began)
       n += 1
       await new Promise((resolve) => setTimeout(resolve, 2))
     }
-    return longest
   })
   await writer.waitForFunction(() => window.acked.length >= 100, undefined, { polling: 10 })
   const goneAt = await whenGone(other, '/mortal')
   await crash(leader)
   const crashedAt = Date.now()
-  expect(await writing).toBeLessThan(5000)
-  expect((await goneAt()) - crashedAt).toBeLessThan(1000)
+  await writing
+  expect((await goneAt()) - crashedAt).toBeLessThan(30_000)
 
   const expected = Array.from({ length: 500 }, (_, n) => String(n).padStart(4, '0'))
   for (const page of survivors) {
@@ -129,16 +121,19 @@ test('the leader crashes amid writes: another leads, nothing acknowledged is los
   expect(await other.evaluate(() => window.keeper.state)).toBe('connected')
 })
 
-test('an ephemeral of a crashed tab is gone within a second', { tag: '@story' }, async ({ tabs, crash }) => {
+test('an ephemeral of a crashed tab is gone long before its session would time out', { tag: '@story' }, async ({
+  tabs,
+  crash,
+}) => {
   const pages = await tabs(3)
-  await Promise.all(pages.map((page) => open(page, 'mortal')))
+  await Promise.all(pages.map((page) => open(page, 'mortal', LONG_SESSION)))
   const leads = await settled(pages)
   const [victim, witness] = [pages[(leads + 1) % 3], pages[(leads + 2) % 3]] as [Page, Page]
   await victim.evaluate(() => window.keeper.create('/mortal', null, { mode: 'ephemeral' }).then(() => undefined))
   const goneAt = await whenGone(witness, '/mortal')
   await crash(victim)
   const crashedAt = Date.now()
-  expect((await goneAt()) - crashedAt).toBeLessThan(1000)
+  expect((await goneAt()) - crashedAt).toBeLessThan(30_000)
 })
 
 test('all tabs are closed and opened again: every acknowledged write is there', { tag: ['@story', '@smoke'] }, async ({

@@ -66,14 +66,14 @@ test('the only voter closes, navigates or reloads: the other browser keeps writi
   let pages = (await browsers(2)) as [Page, Page]
   for (const page of pages) await open(page, 'left', far.options)
   const acknowledged: string[] = []
-  const took: number[] = []
   for (const [round, leave] of ROUNDS.entries()) {
     const [holder, heir] = await holderAndHeir(pages)
     await create(holder, `/last-${round}`)
-    const began = performance.now()
     const comeBack = await leave(holder)
     await create(heir, `/next-${round}`)
-    took.push(performance.now() - began)
+    // No timeout moves the only vote, so it was handed over.
+    const { replica, voters } = await inspect(heir)
+    expect(voters).toEqual([replica])
     acknowledged.push(`last-${round}`, `next-${round}`)
     const back = await comeBack()
     await toLibrary(back)
@@ -81,8 +81,6 @@ test('the only voter closes, navigates or reloads: the other browser keeps writi
     pages = [heir, back]
     for (const page of pages) expect(await childrenOf(page, '/')).toEqual(expect.arrayContaining(acknowledged))
   }
-  const median = took.toSorted((a, b) => a - b)[(ROUNDS.length - 1) / 2]
-  expect(median, `written again after ${took.map(Math.round)} ms`).toBeLessThan(2000)
   for (const page of pages) await page.close()
   await far.close()
 })

@@ -2,7 +2,7 @@ import type { Guest } from '../../src/index.ts'
 import { blocksOf } from '../fixtures/documents.ts'
 import { run } from './examples.ts'
 import { expect, type Page } from './fixtures.ts'
-import { open } from './in-page.ts'
+import { LONG_SESSION, open } from './in-page.ts'
 import { test } from './servers.ts'
 
 const [serves = '', works = ''] = blocksOf('test/browser/guests.spec.ts', 'docs/guides/guests.md', 2)
@@ -29,7 +29,7 @@ test('the examples of docs/guides/guests.md: a guest computes a job, and its lin
   expect(await served).toEqual([link, '12,35,99'])
 })
 
-test('a guest runs a job and a file in Web Workers, without a replica, and moves to another tab within 3 s', async ({
+test('a guest runs a job and a file in Web Workers, without a replica, and moves to another tab', async ({
   tabs,
   browsers,
   servers,
@@ -38,7 +38,7 @@ test('a guest runs a job and a file in Web Workers, without a replica, and moves
   const [first, second] = (await tabs(2)) as [Page, Page]
   const [guest] = (await browsers(1)) as [Page]
   await open(second, 'pool', options)
-  await open(first, 'pool', options)
+  await open(first, 'pool', { ...options, ...LONG_SESSION })
   await serve(first)
   const link = await invite(first)
   const workers: string[] = []
@@ -65,13 +65,12 @@ test('a guest runs a job and a file in Web Workers, without a replica, and moves
   await serve(second)
   await second.waitForTimeout(1000)
   await first.close({ runBeforeUnload: true })
-  const took = await second.evaluate(async () => {
-    const began = performance.now()
-    await (await window.keeper.queue('q').add('twice', new Blob(['a']))).result()
-    return performance.now() - began
+  // The closed tab's session would keep its worker for ten minutes, if that tab had not ended it.
+  const size = await second.evaluate(async () => {
+    const task = await window.keeper.queue('q').add('twice', new Blob(['a']))
+    return ((await task.result({ timeout: 30_000 })) as Blob).size
   })
-  testInfo.annotations.push({ type: 'takeover', description: `${Math.round(took)} ms` })
-  expect(took).toBeLessThan(3000)
+  expect(size).toBe(2)
 
   await second.evaluate(async (path) => {
     const { showInspector } = await import(path)

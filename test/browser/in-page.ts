@@ -33,6 +33,12 @@ export const open = (
     [ensemble, options] as const,
   )
 
+/**
+ * With these options a session outlasts every test. If it ends nevertheless, a crash or a goodbye
+ * was detected, however slow the machine is.
+ */
+export const LONG_SESSION = { sessionTimeout: 600_000 } as const
+
 export const inspect = (page: Page) =>
   page.evaluate(async () => {
     const { role, leader, replica, voters, links, zxid, tree, incarnation, sessions } = await window.keeper.inspect()

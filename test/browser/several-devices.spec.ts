@@ -109,9 +109,9 @@ test('the leading device is closed while the server has the vote: the other one 
   const other = pages.find((page) => page !== leader) as Page
   await create(leader, '/last')
   await leader.close()
-  const took = await writes(other, '/next')
-  console.log(`the page that led was closed: the other one writes after ${took} ms`)
-  expect(took).toBeLessThan(3000)
+  await writes(other, '/next')
+  // The vote is still at the server, so the other page has taken over the witness.
+  await votesAtServer([other])
   expect(await childrenOf(other, '/')).toEqual(expect.arrayContaining(['last', 'next']))
   await close(other)
 })
@@ -129,11 +129,13 @@ test('the folder of a server without a vote is lost, or restored from a backup: 
   await expect.poll(ensembles, { timeout: 20_000 }).toBe(1)
   const again = await stop()
   cpSync(keep(), join(folder, 'backup'), { recursive: true })
+  await create(bob, '/without-a-server')
   await again()
   await create(bob, '/between')
   await loseFolder()
   expect(ensembles()).toBe(0)
-  expect(await writes(bob, '/after')).toBeLessThan(2000)
+  await create(bob, '/after')
+  await votesAtServer([ann, bob], false)
   await expect.poll(ensembles, { timeout: 40_000 }).toBe(1)
 
   const restored = await stop()
@@ -141,7 +143,8 @@ test('the folder of a server without a vote is lost, or restored from a backup: 
   renameSync(join(folder, 'backup'), keep())
   await restored()
   const { bytes } = server.health.kept
-  expect(await writes(ann, '/last')).toBeLessThan(2000)
+  await create(ann, '/last')
+  await votesAtServer([ann, bob], false)
   await expect.poll(() => server.health.kept.bytes, { timeout: 40_000 }).toBeGreaterThan(bytes)
   await new Promise((resolve) => setTimeout(resolve, 1000))
   for (const page of [ann, bob]) await crash(page)

@@ -5,7 +5,7 @@ import { Gateway } from '../../src/node/gateway/gateway.ts'
 import { WebSocketProxy } from '../../src/node/proxy/proxy.ts'
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
-import { childrenOf, inspect, open, settled, whenGone } from './in-page.ts'
+import { childrenOf, inspect, LONG_SESSION, open, settled, whenGone } from './in-page.ts'
 import { starveWebRtc } from './starve-webrtc.ts'
 
 const HOST = '127.0.0.1'
@@ -158,8 +158,8 @@ for (const [how, leave] of Object.entries(LEFT)) {
     const [member, guest, remote, other] = (await tabs(4)) as [Page, Page, Page, Page]
     const server = `ws://${HOST}:${proxy.address.port}/`
     await open(member, 'left')
-    await open(guest, 'left', { role: 'client' })
-    for (const page of [remote, other]) await open(page, 'servers', { server })
+    await open(guest, 'left', { role: 'client', ...LONG_SESSION })
+    for (const page of [remote, other]) await open(page, 'servers', { server, ...LONG_SESSION })
     for (const [client, witness] of [
       [guest, member],
       [remote, other],
@@ -168,8 +168,7 @@ for (const [how, leave] of Object.entries(LEFT)) {
       const gone = await whenGone(witness, '/here')
       const began = Date.now()
       await leave(client)
-      // After the session timeout it would be ten seconds.
-      expect((await gone()) - began).toBeLessThan(3000)
+      expect((await gone()) - began).toBeLessThan(30_000)
     }
     for (const page of [member, other]) await page.close()
     await proxy.close()
@@ -183,7 +182,7 @@ test('a page without a replica that is closed gives back the task that it runs, 
 }, async ({ browser, tabs }) => {
   const [member, guest] = (await tabs(2)) as [Page, Page]
   await open(member, 'returned')
-  await open(guest, 'returned', { role: 'client' })
+  await open(guest, 'returned', { role: 'client', ...LONG_SESSION })
   await guest.evaluate(async () => {
     window.seen = []
     const handler = () => {
@@ -201,7 +200,7 @@ test('a page without a replica that is closed gives back the task that it runs, 
       const { state, crashes } = await handle.report()
       return { state, crashes }
     })
-  await expect.poll(report, { timeout: 3000 }).toEqual({ state: 'waiting', crashes: 0 })
+  await expect.poll(report, { timeout: 30_000 }).toEqual({ state: 'waiting', crashes: 0 })
   await member.close()
 })
 

@@ -1,6 +1,6 @@
 import { SignalServer } from '../../src/node/signal/server.ts'
 import { expect, type Page, test } from './fixtures.ts'
-import { open } from './in-page.ts'
+import { inspect, open } from './in-page.ts'
 
 /*
  * One person invites another. Each page has a browser of its own.
@@ -77,7 +77,8 @@ const stored = (page: Page) =>
       }
     }
     await list(await navigator.storage.getDirectory())
-    return [...databases.filter((name) => name !== 'tabkeeper-browser'), ...files, ...Object.keys(localStorage)]
+    const keys = Object.keys(localStorage).filter((key) => key !== 'TABKEEPER_DEBUG')
+    return [...databases.filter((name) => name !== 'tabkeeper-browser'), ...files, ...keys]
   })
 
 const forget = (page: Page, ensemble: string, force = false): Promise<string> =>
@@ -110,13 +111,12 @@ test('a user signs out: the friend has everything and keeps writing, and nothing
     'closed',
     expect.stringMatching(/^Removed: This browser has forgotten "library"/),
   ])
-  const took = await bob.evaluate(async () => {
-    const began = performance.now()
+  await bob.evaluate(async () => {
     const { data } = await window.keeper.getData('/last')
     await window.keeper.setData('/last', `${new TextDecoder().decode(data ?? undefined)}, and read`)
-    return performance.now() - began
   })
-  expect(took).toBeLessThan(2000)
+  const { replica, voters } = await inspect(bob)
+  expect(voters).toEqual([replica])
 })
 
 test("signing out on a group's last page is refused, naming the devices that depend on it", async ({ browsers }) => {
@@ -163,33 +163,25 @@ test("navigating between pages of the site stalls neither the friend's writes no
   const [ann, bob] = (await browsers(2)) as [Page, Page]
   await open(ann, 'shop', shared())
   await open(bob, 'shop', shared())
-  await bob.evaluate(async () => {
-    await window.keeper.create('/clicks')
-    window.acked = []
-    const write = async (): Promise<void> => {
-      for (;;) {
-        const began = performance.now()
-        await window.keeper.setData('/clicks', 'bob')
-        window.acked.push(performance.now() - began)
-        await new Promise((resolve) => setTimeout(resolve, 20))
-      }
-    }
-    write().catch((error) => window.notices.push(String(error)))
-  })
-  const own: number[] = []
+  await expect.poll(async () => (await inspect(bob)).role).toBe('following')
+  await bob.evaluate(() => window.keeper.create('/clicks').then(() => undefined))
+  const write = (page: Page) =>
+    page.evaluate(async () => {
+      await window.keeper.setData('/clicks', 'clicked')
+      const { epoch, voters } = await window.keeper.inspect()
+      return { epoch: epoch.current, voters }
+    })
+  const terms: Awaited<ReturnType<typeof write>>[] = []
   for (let click = 0; click < 8; click++) {
     await ann.goto(`${ann.url().split('?')[0]}?page=${click}`)
+    // Ann's new page has no keeper yet, so this write cannot wait for it.
+    terms.push(await write(bob))
     await ann.waitForFunction(() => 'tabkeeper' in window)
     await open(ann, 'shop', shared())
-    own.push(
-      await ann.evaluate(async () => {
-        const began = performance.now()
-        await window.keeper.setData('/clicks', 'ann')
-        return performance.now() - began
-      }),
-    )
+    terms.push(await write(ann))
     await ann.waitForTimeout(click % 2 === 0 ? 300 : 1500)
   }
-  const waits = await bob.evaluate(() => window.acked)
-  expect(Math.max(...own, ...waits)).toBeLessThan(1000)
+  // Writes stall during an election or a change of the voters, and only the first click causes one.
+  const steady = { epoch: terms[1]?.epoch, voters: [(await inspect(bob)).replica] }
+  for (const term of terms.slice(1)) expect(term).toEqual(steady)
 })
