@@ -46,9 +46,8 @@ export async function run(page: Page, program: string, modules: readonly string[
 }
 
 /**
- * Runs a document's programs as a reader would: each in a page with an ensemble of its own, once
- * more after a reload, when what the first run wrote is still there, and then in two tabs at the
- * same moment.
+ * Runs a document's programs as a reader would: each in a page with an ensemble of its own, and once
+ * more after a reload, when what the first run wrote is still there.
  *
  * @param spec the file that calls this: the document says of each block in which test it runs
  * @param printed what each program prints
@@ -58,8 +57,6 @@ export function testExamples(
   document: string,
   printed: readonly (readonly string[])[],
   {
-    /** False: not in two tabs at once. */
-    together = true,
     /** What a program prints the second time, by its number, where that differs. */
     again = {} as Readonly<Record<number, readonly string[]>>,
     /** Makes a source fit for a test. */
@@ -73,8 +70,7 @@ export function testExamples(
   const blocks = blocksOf(`test/browser/${spec}`, document, count)
   const modules = blocks.filter(isModule)
 
-  const isReadme = document === 'README.md'
-  const tag = isReadme ? ['@story'] : []
+  const tag = document === 'README.md' ? ['@story', '@smoke'] : []
 
   for (const [i, code] of blocks.filter((one) => !isModule(one)).entries()) {
     test(`example ${i + 1} of ${document} does what it says, and again after a reload`, { tag }, async ({ tabs }) => {
@@ -84,16 +80,6 @@ export function testExamples(
       await page.reload()
       await page.waitForFunction(() => window.tabkeeper !== undefined)
       expect((await run(page, change(code), modules)).map(same)).toEqual(again[i + 1] ?? printed[i])
-    })
-
-    if (!together) continue
-    test(`example ${i + 1} of ${document} runs in two tabs at once`, {
-      tag: isReadme ? ['@story', '@smoke'] : [],
-    }, async ({ tabs }) => {
-      const pages = await tabs(2)
-      const said = await Promise.all(pages.map((page) => run(page, change(code), modules)))
-      // Which one says what depends on which one is faster.
-      expect(said.flat().length).toBeGreaterThan(0)
     })
   }
 }

@@ -1,4 +1,4 @@
-// What a released build has stored opens with today's, and servers of the previous release work
+// What a released build has stored opens with today's, and servers of the latest release work
 // together with today's pages.
 import { LATEST_RELEASE, RELEASES, type Release } from '../fixtures/releases/releases.ts'
 import { connected, overTcp } from '../integration/zookeeper/clients.ts'
@@ -51,7 +51,71 @@ for (const release of RELEASES) {
   })
 }
 
-test('pages and signaling servers of the previous release and of today take turns with one server log', async ({
+test('an unfinished job, task files, a guest link and a remembered group of 0.4 open in the current build', async ({
+  profile,
+  browsers,
+  servers,
+}) => {
+  const group = { name: 'album', signaling: [await servers.signal()] }
+  const [old] = (await profile.tabs(1)) as [Page]
+  const link = await (await loadRelease(old, '0.4')).evaluate(async (options) => {
+    const keeper = await window.tabkeeper.Keeper.openGroup({ ...options, onInvitation: () => false })
+    const queue = keeper.queue('q')
+    const photos = Array.from({ length: 20 }, (_, n) => new File([`photo ${n}`], `${n}.jpg`))
+    const files = await queue.map('label', photos, { id: 'files', shared: new Blob(['!']) })
+    const numbers = await queue.map('double', Array(300).keys(), { id: 'numbers' })
+    await Promise.all([files.added, numbers.added, queue.add('size', new Blob(['12345']), { id: 'single' })])
+    // This worker finishes five items, and is running the sixth when the browser ends.
+    let runs = 0
+    await new Promise<void>(
+      (sixth) =>
+        void queue.worker(
+          {
+            label: (photo: Blob, { shared }) =>
+              ++runs > 5 ? new Promise(() => sixth()) : new Blob([photo, shared as Blob]),
+          },
+          { slots: 1 },
+        ),
+    )
+    while ((await files.progress()).done < 5) await keeper.sync()
+    return keeper.invitation({ role: 'worker', queue: 'q', tasks: ['double'] })
+  }, group)
+  await profile.restart()
+
+  const [today] = (await profile.tabs(1)) as [Page]
+  const found = today.evaluate(async (options) => {
+    const queue = (await window.tabkeeper.Keeper.openGroup({ ...options, onInvitation: () => false })).queue('q')
+    let runs = 0
+    await queue.worker({
+      size: (file: Blob) => file.size,
+      label(photo: Blob, { shared }) {
+        runs += 1
+        return new Blob([photo, shared as Blob])
+      },
+    })
+    await queue.serveGuests()
+    const labels = (await (await queue.job('files'))?.result()) as Blob[]
+    return {
+      labels: await Promise.all(labels.map((label) => label.text())),
+      runs,
+      size: await queue.handle('size', 'single').result(),
+      doubled: await (await queue.job('numbers'))?.result(),
+    }
+  }, group)
+  const [guest] = (await browsers(1)) as [Page]
+  await guest.evaluate(
+    async (text) => void (await window.tabkeeper.workFor(text, { double: (n: number) => 2 * n })),
+    link,
+  )
+  expect(await found).toEqual({
+    labels: Array.from({ length: 20 }, (_, n) => `photo ${n}!`),
+    runs: 15,
+    size: 5,
+    doubled: Array.from({ length: 300 }, (_, n) => 2 * n),
+  })
+})
+
+test(`pages and signaling servers of ${LATEST_RELEASE} and of today take turns with one server log`, async ({
   browsers,
   servers,
 }) => {
