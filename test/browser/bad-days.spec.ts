@@ -111,7 +111,7 @@ test('a page whose browser cannot transfer channels relays them', async ({ tabs 
   }
 })
 
-test('a page makes more connections over its lifetime than Chromium allows concurrently @slow', async ({ tabs }) => {
+test('a page makes more connections over its lifetime than Chromium allows concurrently', async ({ tabs }) => {
   const [page] = (await tabs(1)) as [Page]
   const made = await page.evaluate(async () => {
     const load = (path: string) => import(/* @vite-ignore */ path)

@@ -49,11 +49,8 @@ const isTold = (page: Page) =>
     .poll(() => page.evaluate(() => [window.keeper.state, ...window.notices].join()))
     .toMatch(/^closed.*SecretChanged: .*new secret or a new link/)
 
-// The stores that need other programs are tested by `npm run test:integration`.
 for (const store of ['leveldb', 'postgres', 'cloudflare'] as const)
-  test(`a tab of 0.3 is removed on ${store}, and no acknowledged write is lost`, {
-    tag: store === 'leveldb' ? [] : ['@slow', '@stores'],
-  }, async ({ browsers, host }) => {
+  test(`a tab of 0.3 is removed on ${store}, and no acknowledged write is lost`, async ({ browsers, host }) => {
     test.setTimeout(120_000)
     const server = await host(store)
     const signaling = [server.url]

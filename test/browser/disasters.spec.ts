@@ -29,7 +29,7 @@ const leads = async (puppet: Puppet): Promise<boolean> => (await inspectPuppet(p
 /** The last write of the page that was acknowledged. */
 const lastAcked = ({ page }: Puppet) => page.evaluate(() => window.writes.at(-1)?.sent ?? 0)
 
-test.describe('severe failures in one browser @slow', () => {
+test.describe('severe failures in one browser', () => {
   let puppets: Puppets
   test.beforeEach(async ({ server }) => {
     test.setTimeout(150_000)

@@ -1,8 +1,9 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type BrowserContext, test as base, chromium, type Page } from '@playwright/test'
 import { type Chromium, chromiumArgs, findChromium, launchChromium } from './chromium.ts'
+import { collect, collecting, SWITCH_ON } from './debug-log.ts'
 import { reportFailure } from './failure-report.ts'
 import { type Serving, serve } from './serve.ts'
 
@@ -83,16 +84,21 @@ export const test = base.extend<TestFixtures, WorkerFixtures>({
     { scope: 'worker', timeout: 60_000 },
   ],
   complaints: [
-    async ({}, use) => {
+    async ({}, use, testInfo) => {
       const complaints: string[] = []
-      await use(complaints)
+      const { whole, end } = await collecting(() => use(complaints))
+      if (complaints.length > 0 || testInfo.status !== testInfo.expectedStatus) {
+        const file = testInfo.outputPath('debug.log')
+        writeFileSync(file, whole)
+        console.log(`${end}\nThe whole debug log is in ${file}`)
+      }
       if (complaints.length > 0) throw new Error(`Pages complained:\n${complaints.join('\n')}`)
     },
     { auto: true },
   ],
   context: async ({ browser, server, complaints }, use, testInfo) => {
     const context = await browser.newContext({ baseURL: server.origin })
-    listen(context, complaints)
+    await listen(context, complaints)
     await use(context)
     await reportFailure([context], testInfo)
     await context.close()
@@ -107,7 +113,7 @@ export const test = base.extend<TestFixtures, WorkerFixtures>({
     const directory = mkdtempSync(join(tmpdir(), 'tabkeeper-profile-'))
     const launch = async () => {
       const context = await launchChromium(directory, chromiumHere, server.origin)
-      listen(context, complaints)
+      await listen(context, complaints)
       return context
     }
     let context = await launch()
@@ -129,7 +135,7 @@ export const test = base.extend<TestFixtures, WorkerFixtures>({
         Array.from({ length: count }, async () => {
           const context = await browser.newContext({ baseURL: server.origin })
           contexts.push(context)
-          listen(context, complaints)
+          await listen(context, complaints)
           return openBlank(context)
         }),
       ),
@@ -163,9 +169,11 @@ async function openBlank(context: BrowserContext): Promise<Page> {
 const openTabs = (context: BrowserContext, count: number): Promise<Page[]> =>
   Promise.all(Array.from({ length: count }, () => openBlank(context)))
 
-function listen(context: BrowserContext, complaints: string[]): void {
+async function listen(context: BrowserContext, complaints: string[]): Promise<void> {
+  await context.addInitScript(SWITCH_ON)
   context.on('weberror', (error) => complaints.push(`uncaught: ${error.error().stack ?? error.error().message}`))
   context.on('console', (message) => {
+    collect(message.page(), message.text())
     if (message.type() === 'error') complaints.push(`console: ${message.text()} (${message.location().url})`)
   })
 }

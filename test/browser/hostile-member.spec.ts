@@ -92,7 +92,7 @@ const GARBAGE: Readonly<Record<string, readonly number[]>> = {
   'a message of 9 MiB announced, and its first frame': [0, 0x90, 0, 0, ...Array<number>(16_000).fill(1)],
 }
 
-test('a member sends garbage: each peer closes that link, counts it, and continues @slow', async ({ tabs }) => {
+test('a member sends garbage: each peer closes that link, counts it, and continues', async ({ tabs }) => {
   test.setTimeout(150_000)
   const here = await ensemble(tabs, 'bytes')
   let times = 0
@@ -116,7 +116,7 @@ test('a member sends garbage: each peer closes that link, counts it, and continu
     })
 })
 
-test('a member that lies is not followed, deposes no leader, speaks for no other member, and is counted @slow', async ({
+test('a member that lies is not followed, deposes no leader, speaks for no other member, and is counted', async ({
   tabs,
 }) => {
   test.setTimeout(150_000)

@@ -187,7 +187,7 @@ test('a leader frozen for a minute returns as the same replica, and its page get
   expect(await missing(other, '/leader', before)).toEqual([])
 })
 
-test("the leader's renderer is stopped and continued, as by a machine that sleeps: it follows, and nothing acknowledged is lost @slow", async () => {
+test("the leader's renderer is stopped and continued, as by a machine that sleeps: it follows, and nothing acknowledged is lost", async () => {
   test.setTimeout(120_000)
   const tabs = await voters(puppets, 'stopped', 3)
   const leader = await leaderOf(tabs)

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import puppeteer, { type Browser, type Page } from 'puppeteer-core'
 import type { Keeper, KeeperOpenOptions } from '../../src/index.ts'
 import { chromiumArgs, findChromium } from './chromium.ts'
+import { collect, isCollecting, SWITCH_ON } from './debug-log.ts'
 
 export type { Page } from 'puppeteer-core'
 
@@ -78,6 +79,10 @@ export class Puppets {
   async open(): Promise<Puppet> {
     const before = await this.#renderers()
     const page = await this.#started().newPage()
+    if (isCollecting()) {
+      await page.evaluateOnNewDocument(SWITCH_ON)
+      page.on('console', (message) => collect(page, message.text()))
+    }
     await page.goto(`${this.origin}/test/browser/pages/blank.html`)
     await page.waitForFunction(() => 'tabkeeper' in window, { polling: 50 })
     const [pid] = (await this.#renderers()).filter((one) => !before.includes(one))

@@ -1,9 +1,11 @@
-import { readFile } from 'node:fs/promises'
+import { readFile, writeFile } from 'node:fs/promises'
 import { createServer as createHttpServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { dirname, extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { deserialize, serialize } from 'node:v8'
 import { build, createServer, type Plugin, type ViteDevServer } from 'vite'
+import { IS_PREBUILT } from '../fixtures/prebuilt.ts'
 import { edited, type Mutant } from '../simulation/mutant.ts'
 
 const THIS_CHECKOUT = join(dirname(fileURLToPath(import.meta.url)), '../..')
@@ -24,7 +26,7 @@ const PAGES = [
  * Released builds are served as they are. Vite would add its client, which connects to a fixed port
  * and complains if another run of tests had that port and has ended.
  */
-const RELEASED = /^\/test\/fixtures\/releases\/[\d.]+\/page\/([\w-]+\.js)?$/
+const RELEASED = /^\/test\/fixtures\/releases\/\d[\w.-]*\/page\/([\w-]+\.js)?$/
 /** The page in the folder of each released build. */
 const RELEASED_PAGE = `<!doctype html>
 <meta charset="utf-8" />
@@ -54,7 +56,13 @@ const mutating = ({ name, edits }: Mutant): Plugin => ({
 })
 
 /** The built pages and their assets, by their paths in the site. */
-async function buildSite(top: string, mutant?: Mutant): Promise<ReadonlyMap<string, string | Uint8Array>> {
+type Site = ReadonlyMap<string, string | Uint8Array>
+
+const SAVED_SITE = join(THIS_CHECKOUT, 'out/test-site')
+
+export const saveSite = async (): Promise<void> => writeFile(SAVED_SITE, serialize(await buildSite(THIS_CHECKOUT)))
+
+async function buildSite(top: string, mutant?: Mutant): Promise<Site> {
   const built = await build({
     ...(mutant && { plugins: [mutating(mutant)], worker: { plugins: () => [mutating(mutant)] } }),
     root: top,
@@ -90,7 +98,8 @@ const serveSources = (top: string): Promise<ViteDevServer> =>
  * `mutant`, their library is broken on purpose.
  */
 export async function serve(top = THIS_CHECKOUT, mutant?: Mutant): Promise<Serving> {
-  const site = await buildSite(top, mutant)
+  const isSaved = IS_PREBUILT && top === THIS_CHECKOUT && mutant === undefined
+  const site: Site = isSaved ? deserialize(await readFile(SAVED_SITE)) : await buildSite(top, mutant)
   let sources: Promise<ViteDevServer> | null = null
   const answer = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const { pathname } = new URL(request.url ?? '/', 'http://here')

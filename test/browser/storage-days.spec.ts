@@ -50,7 +50,7 @@ test.beforeEach(async ({ server }) => {
 })
 test.afterEach(() => puppets.end())
 
-test('full disk: a majority stops and reports it, loses no acked write, and resumes with space @slow', async () => {
+test('full disk: a majority stops and reports it, loses no acked write, and resumes with space', async () => {
   test.setTimeout(150_000)
   const tabs = await voters(puppets, 'full', 3)
   const [writer] = tabs as [Puppet, Puppet, Puppet]
@@ -146,9 +146,7 @@ test('a voter whose database is deleted stops, reports it and rejoins as a new r
     .toEqual((await Promise.all(tabs.map(inspectPuppet))).map((one) => one.replica).sort())
 })
 
-test('a browser restored from a backup detects it, and does not vote until it has caught up @slow', async ({
-  server,
-}) => {
+test('a browser restored from a backup detects it, and does not vote until it has caught up', async ({ server }) => {
   test.setTimeout(180_000)
   const secret = 'correct horse battery staple'
   const signal = await SignalServer.start({ listen: { host: HOST, port: 0 } })

@@ -17,7 +17,7 @@ const PREVIOUS = pageOf(LATEST_RELEASE)
 const CURRENT = '/test/browser/pages/blank.html'
 const TABS = [0, 1, 2]
 
-test('tabs of the previous build become the current one, one by one, amid writes: nothing acknowledged is lost @slow', async ({
+test('tabs of the latest release become the current one, one by one, amid writes: nothing acknowledged is lost', async ({
   context,
   openPage,
   server,
@@ -38,7 +38,7 @@ test('tabs of the previous build become the current one, one by one, amid writes
   const identities = (await inspectAll(pages)).map(({ replica }) => replica)
   await pages[0]?.evaluate(() => window.keeper.create('/written', null).then(() => undefined))
 
-  // The leader first: the other two are of the previous build and go on without it.
+  // The leader first: the other two are of the latest release and go on without it.
   const leader = (await inspectAll(pages)).findIndex(({ role }) => role === 'leading')
   const order = [leader, ...TABS.filter((tab) => tab !== leader)]
   await alike(pages)
@@ -69,7 +69,7 @@ test('tabs of the previous build become the current one, one by one, amid writes
   expect(notices.filter((notice) => !notice.startsWith('LinkFailed: '))).toEqual([])
 })
 
-test('a later build upgrades the database: an open tab releases it, reports it, and cannot reopen it @slow', async ({
+test('a later build upgrades the database: an open tab releases it, reports it, and cannot reopen it', async ({
   tabs,
 }) => {
   const [page] = (await tabs(1)) as [Page]

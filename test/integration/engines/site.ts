@@ -1,5 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { buildPackage } from '../../fixtures/prebuilt.ts'
 import { run } from '../package/run.ts'
 import { type Site, serveFolder } from '../package/static-server.ts'
 
@@ -54,7 +55,7 @@ serveTasks({ square: (n) => n * n })
  * `index.html`, `elsewhere.html` and the Worker `jobs.js`.
  */
 export async function serveApplication(top: string, folder: string): Promise<Site> {
-  await run('npm', ['run', '--silent', 'build'], top)
+  await buildPackage()
   const args = ['pack', '--json', '--ignore-scripts', '--pack-destination', folder]
   const [{ filename }] = JSON.parse(await run('npm', args, top)) as [{ readonly filename: string }]
   const installed = join(folder, 'node_modules/tabkeeper')

@@ -9,6 +9,7 @@ import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { BrowserContext, Page } from '@playwright/test'
 import { launchChromium } from '../../browser/chromium.ts'
+import { buildPackage } from '../../fixtures/prebuilt.ts'
 import { program } from './app.ts'
 import { checkBrowserNames } from './browser-names.ts'
 import { checkCommands } from './commands.ts'
@@ -46,7 +47,7 @@ const MOST_FILES = 80
 const NEEDED = ['lib/index.js', 'lib/index.d.ts', 'lib/worker.js', 'lib/node.js', 'lib/cli.js', 'LICENSE', 'README.md']
 
 async function pack(into: string): Promise<string> {
-  await run('npm', ['run', '--silent', 'build'], top)
+  await buildPackage()
   const args = ['pack', '--json', '--ignore-scripts', '--pack-destination', into]
   const [packed] = JSON.parse(await run('npm', args, top)) as [Packed]
   const paths = packed.files.map(({ path }) => path)

@@ -1,9 +1,7 @@
 // Real ZooKeeper clients on our gateway, and our client on a real ZooKeeper server: `npm run
 // test:zookeeper`. Names of parts may follow. `--lacks` only prints which Debian packages are
 // missing.
-import { execFileSync } from 'node:child_process'
-import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { buildPackage } from '../../fixtures/prebuilt.ts'
 import { Report } from '../../fixtures/report.ts'
 import { besideATab } from './beside-a-tab.ts'
 import { javaClients } from './java-clients.ts'
@@ -30,7 +28,6 @@ const PARTS = {
   random,
   kill,
 }
-const top = join(dirname(fileURLToPath(import.meta.url)), '../../..')
 
 const asked = process.argv.slice(2)
 const unknown = asked.filter((name) => name !== '--lacks' && !Object.hasOwn(PARTS, name))
@@ -42,7 +39,7 @@ if (lacks.length > 0 || unknown.length > 0) {
 }
 if (asked.includes('--lacks')) process.exit(0)
 
-execFileSync('npm', ['run', '--silent', 'build'], { cwd: top, stdio: 'inherit' })
+await buildPackage()
 const report = new Report('test:zookeeper')
 try {
   for (const [name, part] of Object.entries(PARTS)) {

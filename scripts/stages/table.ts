@@ -1,0 +1,145 @@
+// The stages of `npm test`, `npm run test:ci` and `npm run test:nightly`. Stages start in the order
+// of this table, so the long ones of a tier come first.
+import type { Runner } from './reports.ts'
+
+export interface Stage {
+  readonly name: string
+  /** `test:ci` also runs the tier `test`. */
+  readonly tier: 'test' | 'ci' | 'nightly'
+  readonly command: readonly string[]
+  /** The test runner whose report names the failed and skipped tests. */
+  readonly runner?: Runner
+  readonly env?: Readonly<Record<string, string | undefined>>
+  /**
+   * By default, two stages run concurrently. A `background` stage uses only virtual time, so it
+   * runs beside them at the lowest priority. An `alone` stage runs when all others have ended.
+   */
+  readonly lane?: 'background' | 'alone'
+}
+
+type Work = Omit<Stage, 'name' | 'tier'>
+
+const npm = (script: string, ...args: string[]): Work => ({
+  command: ['npm', 'run', '--silent', script, '--', ...args],
+})
+const vitest = (...args: string[]): Work => ({ command: ['npx', 'vitest', 'run', ...args], runner: 'vitest' })
+const browser = (...args: string[]): Work => ({ ...npm('test:browser', ...args), runner: 'playwright' })
+const sim = (...args: string[]): Work => ({ ...npm('sim', ...args), lane: 'background' })
+const seeds = (profile: string, range: string): Work => sim('--profile', profile, '--seeds', range)
+const nemesis = (seconds: number, ...args: string[]): Work => npm('test:nemesis', '--seconds', `${seconds}`, ...args)
+const alone = (work: Work): Work => ({ ...work, lane: 'alone' })
+/** `.ci/run` selects the headless shell for all other tests. This undoes that. */
+const inWholeBrowser = (work: Work): Work => ({ ...work, env: { TABKEEPER_CHROMIUM: undefined } })
+const shard = (n: number): Work => browser('--grep-invert', '@smoke|@slow|@whole-browser|@alone', '--shard', `${n}/4`)
+/** A nightly simulation ends after 20 minutes, even if seeds are left. */
+const manySeeds = (profile: string, count: number): Work =>
+  sim('--profile', profile, '--seeds', `1-${count}`, '--minutes', '20', '--jobs', '2')
+
+/** Each of these breaks a rule that guards data, and dies within seconds. */
+const MUTANT_SAMPLE = [
+  'ack-before-durable',
+  'half-is-a-quorum',
+  'delivered-before-durable',
+  'early-commit-before-the-disk',
+  'journal-unflushed',
+  'journal-unread',
+  'witness-write-counts-early',
+  'block-confirmed-before-durable',
+  'fork-from-the-own-log',
+  'restored-log-dropped',
+  'retry-not-recognised',
+  'completion-without-lease',
+]
+
+const TEST: Readonly<Record<string, Work>> = {
+  unit: vitest('--project', 'quick*'),
+  check: npm('check'),
+  smoke: browser('--grep', '@smoke'),
+  'sim-quick-zab': seeds('zab', '1-6'),
+  'sim-quick-tasks': seeds('tasks', '1-2'),
+  'sim-quick-walk': seeds('walk', '1-200'),
+}
+
+const CI: Readonly<Record<string, Work>> = {
+  'unit-slow': vitest('--project', 'slow'),
+  servers: vitest('--config', 'test/integration/servers/vitest.config.ts'),
+  'browser-1': shard(1),
+  'browser-2': shard(2),
+  'browser-3': shard(3),
+  'browser-4': shard(4),
+  engines: npm('test:engines', 'chromium 116', 'firefox', 'webkit'),
+  zookeeper: npm('test:zookeeper', 'zkcli', 'java', 'kazoo', 'beside-a-tab', 'suite', 'recipes'),
+  'package-commands': npm('test:package', 'commands'),
+  'package-bundlers': npm('test:package'),
+  'nemesis-leveldb': nemesis(30),
+  'nemesis-jobs': nemesis(20, '--workload', 'jobs'),
+  'nemesis-postgres': nemesis(
+    25,
+    '--store',
+    'postgres',
+    '--only',
+    'kill one process,crash the database,kill the browser',
+  ),
+  'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
+  'browser-alone': alone(browser('--grep', '@alone', '--grep-invert', '@slow')),
+  'browser-whole': alone(inWholeBrowser(browser('--grep', '@whole-browser', '--grep-invert', '@slow'))),
+  'sim-witness': seeds('witness', '1-30'),
+  'sim-journal': seeds('journal', '1-30'),
+  'sim-zab': seeds('zab', '7-50'),
+  'sim-tree': seeds('tree', '1-20'),
+  'sim-hostile': seeds('hostile', '1-10'),
+  'sim-tasks': seeds('tasks', '3-15'),
+  'sim-pool': seeds('pool', '1-20'),
+  'sim-files': seeds('files', '1-10'),
+  'sim-jobs': seeds('jobs', '1-3'),
+  'sim-restored': seeds('restored', '1-10'),
+  'sim-visits': seeds('visits', '1-10'),
+  'sim-secret': seeds('secret', '1-10'),
+  'sim-walk': seeds('walk', '201-4000'),
+  'sim-exhaustive': sim('--exhaustive'),
+  mutants: sim('--mutations', '--mutation', MUTANT_SAMPLE.join(',')),
+}
+
+const NIGHTLY: Readonly<Record<string, Work>> = {
+  // Property tests explore new cases here.
+  unit: { ...vitest(), env: { FRESH_SEEDS: '1' } },
+  browser: inWholeBrowser(browser('--grep', '@slow')),
+  engines: npm('test:engines'),
+  package: npm('test:package', '--all'),
+  zookeeper: npm('test:zookeeper'),
+  devices: npm('test:devices', '--long'),
+  'nemesis-leveldb': nemesis(300, '--seeds', '1-10'),
+  'nemesis-jobs': nemesis(180, '--workload', 'jobs', '--seeds', '1-5'),
+  'sim-coverage': sim('--coverage'),
+  'sim-witness': manySeeds('witness', 5000),
+  'sim-secret': manySeeds('secret', 2000),
+  'sim-tasks': manySeeds('tasks', 2000),
+  'sim-pool': manySeeds('pool', 5000),
+  'sim-jobs': manySeeds('jobs', 200),
+  'sim-fresh': sim('--nightly', '--jobs', '2'),
+  'mutants-all': sim('--mutations'),
+  'mutants-exhaustive': sim('--mutations', '--exhaustive'),
+  fuzz: npm('fuzz'),
+}
+
+export const STAGES: readonly Stage[] = [
+  ...Object.entries(TEST).map(([name, work]): Stage => ({ ...work, name, tier: 'test' })),
+  ...Object.entries(CI).map(([name, work]): Stage => ({ ...work, name, tier: 'ci' })),
+  ...Object.entries(NIGHTLY).map(([name, work]): Stage => ({ ...alone(work), name, tier: 'nightly' })),
+]
+
+/**
+ * Returns the stages of a command that these names select, or all of them without names. `sim`
+ * selects every `sim-…`, unless a stage has exactly that name. Throws if a name selects nothing.
+ */
+export function selectStages(tier: Stage['tier'], names: readonly string[]): readonly Stage[] {
+  const all = STAGES.filter((stage) => stage.tier === tier || (tier === 'ci' && stage.tier === 'test'))
+  const selected = names.flatMap((name) => {
+    const exact = all.filter((stage) => stage.name === name)
+    const found = exact.length > 0 ? exact : all.filter((stage) => stage.name.startsWith(`${name}-`))
+    if (found.length === 0)
+      throw new Error(`There is no stage ${name}. Choose from: ${all.map((one) => one.name).join(' ')}`)
+    return found
+  })
+  return names.length === 0 ? all : all.filter((stage) => selected.includes(stage))
+}

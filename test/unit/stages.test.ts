@@ -1,0 +1,20 @@
+import { expect, test } from 'vitest'
+import { selectStages } from '../../scripts/stages/table.ts'
+import { HARNESSES } from '../simulation/harness.ts'
+
+const names = (...args: Parameters<typeof selectStages>): string[] => selectStages(...args).map(({ name }) => name)
+
+test('CI runs every stage of npm test, and every profile of the simulator', () => {
+  expect(names('ci', [])).toEqual(expect.arrayContaining(names('test', [])))
+  const commands = selectStages('ci', []).map(({ command }) => command.join(' '))
+  for (const profile of HARNESSES) expect(commands).toContainEqual(expect.stringContaining(`--profile ${profile} `))
+})
+
+test.each(['ci', 'nightly'] as const)('each stage of %s can be repeated alone', (tier) => {
+  for (const name of names(tier, [])) expect(names(tier, [name])).toEqual([name])
+})
+
+test('a prefix selects a group of stages, and an unknown name is refused', () => {
+  expect(names('nightly', ['mutants'])).toEqual(['mutants-all', 'mutants-exhaustive'])
+  expect(() => names('test', ['unit', 'mutants'])).toThrow(/no stage mutants\. Choose from: unit /)
+})
