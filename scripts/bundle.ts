@@ -9,9 +9,10 @@ import { fileURLToPath } from 'node:url'
 import { type Plugin, rolldown } from 'rolldown'
 import { bundleDeclarations } from './declarations.ts'
 import { bundleLevelDb, LEVELDB } from './leveldb.ts'
+import { pageChunks } from './page-chunks.ts'
 import { slimPeer } from './slim-peer.ts'
 import { stampBuild } from './stamp-build.ts'
-import { bundleWorker, TARGET, workerTexts } from './worker-texts.ts'
+import { bundleWorker, NO_HINTS, TARGET, workerTexts } from './worker-texts.ts'
 
 const top = join(dirname(fileURLToPath(import.meta.url)), '..')
 const lib = join(top, 'lib')
@@ -50,16 +51,16 @@ const WORKERS = { worker: 'replica', timers: 'timers', exchange: 'exchange' }
  */
 const NOT_BUNDLED = [/^node:/, 'ws', 'node-datachannel', 'react']
 
-/** Replaces the paths of workers, which are relative to the sources, by those in lib/. */
-const workerFiles = {
+/** Replaces the paths of workers, which are relative to the sources, by those in `folder`. */
+const workerFiles = (folder: string): Plugin => ({
   name: 'tabkeeper:worker-files',
   transform(code: string) {
     let moved = code
     for (const [file, source] of Object.entries(WORKERS))
-      moved = moved.replace(`../../workers/${source}.js`, `./${file}.js`)
+      moved = moved.replace(`../../workers/${source}.js`, `${folder}/${file}.js`)
     return moved === code ? null : { code: moved, map: null }
   },
-}
+})
 
 /** The licences of all packages that the modules contain, each once, and others. */
 function licences(moduleIds: readonly string[], others: readonly string[]): string {
@@ -111,45 +112,12 @@ for (const [file, name] of Object.entries(WORKERS)) {
 const sourcesOf = (entries: Readonly<Record<string, { readonly source: string }>>): Record<string, string> =>
   Object.fromEntries(Object.entries(entries).map(([name, { source }]) => [name, `${source}.ts`]))
 
-/** Several files that are loaded later need it, and it is too small for a file of its own. */
-const SMALL = 'src/base/witness-id.ts'
-/** Members and pages without a replica both load these later. They become one file. */
-const CONNECTIONS =
-  /mesh\/(rtc-connection|data-channels|channel-pipe|thin-client-)|files\/port|simple-peer|slim-peer|peer-parts/
-/** Several lazy chunks need each of these, and they are too small for a file each. */
-const SMALL_PARTS = new RegExp(
-  'guest-links|invitation-text|files/records|random-replica|signaling/signal.ts|value-text|devalue/src/parse|' +
-    'changes-database|server-connection|fresh-addresses|blocked-servers|private-network',
-)
-const isShared = (id: string, keeper: ReadonlySet<string>): boolean => keeper.has(id) || id.endsWith(SMALL)
-
-/**
- * Bundles some entry points. `shared` is the name of one file for the code that both the keeper and
- * what it loads later (`import()`) need; with null, the bundler makes one file for each combination
- * of entry points. Code that is loaded later may import the shared file, but the shared file must
- * not load it: otherwise bundlers would keep all of it for a Worker that imports only `serveTasks`,
- * and Vite, which wants a single file there, would refuse.
- */
-async function bundle(input: Record<string, string>, plugins: readonly Plugin[], shared: string | null): Promise<void> {
-  const [keeper, later, taskWorkers] = [new Set<string>(), new Set<string>(), new Set<string>()]
+/** Bundles some entry points into lib/, or minified into lib/min/. */
+async function bundle(input: Record<string, string>, plugins: readonly Plugin[], minify = false): Promise<void> {
   const isNode = 'node' in input
   const isEntry = (id: string): boolean => Object.values(input).some((source) => id === join(top, source))
-  const followImports: Plugin = {
-    name: 'tabkeeper:follow-imports',
-    buildEnd() {
-      const follow = (id: string, found: Set<string>): void => {
-        if (found.has(id)) return
-        found.add(id)
-        for (const next of this.getModuleInfo(id)?.importedIds ?? []) follow(next, found)
-      }
-      follow(join(top, 'src/keeper/keeper.ts'), keeper)
-      follow(join(top, 'src/tasks/worker/serve-tasks.ts'), taskWorkers)
-      // Lazy chunks load further ones. A set's iterator also visits what is added meanwhile.
-      for (const modules of [keeper, later])
-        for (const id of modules)
-          for (const next of this.getModuleInfo(id)?.dynamicallyImportedIds ?? []) follow(next, later)
-    },
-  }
+  const chunks = 'index' in input ? pageChunks(top) : null
+  const dir = minify ? join(lib, 'min') : lib
   const made = await rolldown({
     cwd: top,
     input,
@@ -158,16 +126,16 @@ async function bundle(input: Record<string, string>, plugins: readonly Plugin[],
     transform: TARGET,
     // src/react has a directive, which stays at the top of its file.
     checks: { moduleLevelDirective: false },
-    plugins: [...plugins, stamp, followImports],
+    plugins: [...plugins, stamp, chunks?.plugin],
     // package.json says of all sources that to import them has no effect, and it is right but for
     // this.
     treeshake: { moduleSideEffects: [{ test: /testing\/missing-globals/, sideEffects: true }] },
     preserveEntrySignatures: 'allow-extension',
   })
   const { output } = await made.write({
-    dir: lib,
+    dir,
     format: 'es',
-    sourcemap: true,
+    ...(minify ? { minify, comments: NO_HINTS } : { sourcemap: true }),
     // Node and the page have some sources in common, and each has a file of its own for them.
     chunkFileNames: isNode ? 'node-[name].js' : '[name].js',
     codeSplitting: {
@@ -176,22 +144,15 @@ async function bundle(input: Record<string, string>, plugins: readonly Plugin[],
         { name: 'base', test: (id) => id.endsWith(ERRORS), priority: 1 },
         // Node gains nothing from code that is loaded later.
         ...(isNode ? [{ name: 'code', test: (id: string) => !isEntry(id), priority: 1 }] : []),
-        // An application that only opens a keeper loads this when it first uses a queue, or never.
-        { name: 'task-workers', test: (id) => taskWorkers.has(id) && !keeper.has(id) && !SMALL_PARTS.test(id) },
-        ...(shared === null
-          ? []
-          : [
-              { name: shared, test: (id: string) => isShared(id, keeper) && later.has(id) },
-              { name: 'connections', test: CONNECTIONS },
-              { name: 'small-parts', test: SMALL_PARTS },
-            ]),
+        ...(chunks === null ? [] : [{ name: chunks.fileOf, debugName: 'page' }]),
       ],
     },
   })
   await made.close()
   for (const one of output) {
-    if (written.has(one.fileName)) throw new Error(`Two bundles have written lib/${one.fileName}.`)
-    written.add(one.fileName)
+    const path = join(dir, one.fileName)
+    if (written.has(path)) throw new Error(`Two bundles have written ${path}.`)
+    written.add(path)
     if (one.type !== 'chunk') continue
     inside.push(...one.moduleIds)
     if (one.isEntry) exported.set(one.name, one.exports)
@@ -214,15 +175,27 @@ const modulesOfPage: Plugin = {
   name: 'tabkeeper:modules-of-page',
   resolveId: (id) => (id in SHARED_WITH_PAGE ? { id: SHARED_WITH_PAGE[id] as string, external: true } : null),
 }
-await bundle({ ...sourcesOf(PAGE), errors: ERRORS }, [workerTexts([stamp]), workerFiles, slimPeer()], 'shared')
+await bundle({ ...sourcesOf(PAGE), errors: ERRORS }, [workerTexts([stamp]), workerFiles('.'), slimPeer()])
 for (const entry of Object.entries(BESIDE))
-  await bundle(sourcesOf(Object.fromEntries([entry])), [modulesOfPage, errorsOfPage], null)
+  await bundle(sourcesOf(Object.fromEntries([entry])), [modulesOfPage, errorsOfPage])
+// Pages without a bundler load lib/min/. Its workers are those of lib/, which are minified already.
+const inlineWorkerOfLib: Plugin = {
+  name: 'tabkeeper:inline-worker-of-lib',
+  resolveId: (id) => (id === './inline-worker.ts' ? { id: '../inline-worker.js', external: true } : null),
+}
+await bundle(
+  { ...sourcesOf({ index: PAGE.index }), errors: ERRORS },
+  [inlineWorkerOfLib, workerTexts([stamp]), workerFiles('..'), slimPeer()],
+  true,
+)
+for (const name of ['react', 'inspector'] as const)
+  await bundle(sourcesOf({ [name]: BESIDE[name] }), [modulesOfPage, errorsOfPage], true)
 const levelDb: Plugin = {
   name: 'tabkeeper:brought-leveldb',
   resolveId: (id) => (id === 'classic-level' ? { id: LEVELDB, external: true } : null),
 }
-await bundle(sourcesOf(NODE), [errorsOfPage, levelDb], null)
-await bundle(sourcesOf(CLOUDFLARE), [errorsOfPage], null)
+await bundle(sourcesOf(NODE), [errorsOfPage, levelDb])
+await bundle(sourcesOf(CLOUDFLARE), [errorsOfPage])
 dropSmallSourceMaps()
 const levelDbParts = await bundleLevelDb(lib)
 inside.push(...levelDbParts.moduleIds)

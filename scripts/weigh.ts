@@ -1,10 +1,12 @@
-// Prints how many bytes the page and the worker are with all that they contain, minified and
-// gzipped: `npm run weigh`. Exits with 1 if one is over its limit. The limits are a budget, and are
-// not raised.
+// Prints the minified and gzipped sizes of the page's first load and of the workers, and then all
+// that real pages download: `npm run weigh`. The pages need a build in lib/ and Chromium, and
+// `--no-browser` leaves them out. Exits with 1 if a size is over its limit. The limits are a
+// budget, and are not raised.
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { type OutputChunk, type Plugin, rolldown } from 'rolldown'
+import { type Application, downloadsOf } from './downloads.ts'
 import { slimPeer } from './slim-peer.ts'
 import { NO_HINTS, TARGET, workerTexts } from './worker-texts.ts'
 
@@ -16,6 +18,19 @@ const PARTS = [
   { name: 'page: all exports', code: "export * from './src/index.ts'", limit: 68 },
   { name: 'worker', worker: 'replica', limit: 154 },
   { name: 'shared worker', worker: 'exchange', limit: 1 },
+]
+
+const LOCK = "await keeper.locks.request('one', () => keeper.cell('theme').set('dark'))"
+const QUEUE = `const queue = keeper.queue('math')
+await queue.worker({ double: (n) => 2 * n })
+await (await queue.add('double', 21)).result()`
+
+/** `limit`: kB of all scripts that the page fetches until it is idle, gzipped. */
+const PAGES: readonly (Application & { readonly name: string; readonly limit: number })[] = [
+  { name: 'a lock, preload: []', code: LOCK, preload: [], limit: 230 },
+  { name: "a queue, preload: ['queues']", code: QUEUE, preload: ['queues'], limit: 280 },
+  { name: 'the default', code: QUEUE, limit: 320 },
+  { name: 'the default, without a bundler', code: QUEUE, unbundled: true, limit: 320 },
 ]
 
 /**
@@ -107,12 +122,19 @@ for (const { name, code, worker, limit } of PARTS) {
   const chunks = await chunksOf(code, worker)
   const first = [...firstLoad(chunks)]
   const weight = gzipped(first)
-  const later = chunks
-    .filter((chunk) => !first.includes(chunk))
-    .map((chunk) => `${chunk.name} ${kilobytes(gzipped([chunk]))}`)
   const minified = kilobytes(sum(first.map((chunk) => Buffer.byteLength(chunk.code))))
   console.log(`${name}: ${kilobytes(weight)} gzipped (at most ${limit}), ${minified} minified`)
   console.log(`  ${sharesOf(first)}`)
-  if (later.length > 0) console.log(`  on first use: ${later.join(', ')}`)
   if (weight > limit * 1000) process.exitCode = 1
+}
+
+if (!process.argv.includes('--no-browser')) {
+  const downloads = await downloadsOf(top, PAGES)
+  for (const [i, { name, limit }] of PAGES.entries()) {
+    const files = [...(downloads[i] ?? [])]
+    const weight = sum(files.map(([, bytes]) => bytes))
+    console.log(`${name}: ${kilobytes(weight)} gzipped (at most ${limit}) in ${files.length} files`)
+    console.log(`  ${files.map(([file, bytes]) => `${file} ${kilobytes(bytes)}`).join(', ')}`)
+    if (weight > limit * 1000) process.exitCode = 1
+  }
 }

@@ -21,6 +21,7 @@ import { Server } from '../../src/sessions/server.ts'
 import { LeadersDispatcher } from '../../src/tasks/dispatcher/leaders-dispatcher.ts'
 import type { QueueContext } from '../../src/tasks/queue-context.ts'
 import { recordOfLease } from '../../src/tasks/queue-paths.ts'
+import { LOADED_EXTRAS } from '../../src/testing/loaded-extras.ts'
 import type { ByteChannel } from '../../src/transport/byte-channel.ts'
 import { openPeerLink } from '../../src/transport/open-peer-link.ts'
 import { rtcByteChannel } from '../../src/transport/rtc-byte-channel.ts'
@@ -125,7 +126,13 @@ export class VirtualTab {
     this.device = device
     this.#platform = { now, wall, every, soon, entropy: (length) => random.bytes(length) }
     const clock = { now, after: device.after }
-    this.#host = { clock, wallTime: wall, nextTurn: soon, random: (into) => into.set(random.bytes(into.length)) }
+    this.#host = {
+      clock,
+      wallTime: wall,
+      nextTurn: soon,
+      extras: LOADED_EXTRAS,
+      random: (into) => into.set(random.bytes(into.length)),
+    }
     this.#dialing = new Dialing(id, () => random.real())
     const log = new MemoryTxnLog(new MemoryDisk(ENSEMBLE, id, id === 1 ? bootstrapLog(ENSEMBLE, id) : []))
     const write = log.write.bind(log)

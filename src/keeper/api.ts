@@ -425,4 +425,19 @@ export interface KeeperOpenOptions {
    * with your bundler or Content-Security-Policy.
    */
   readonly worker?: () => Worker
+  /**
+   * The features whose code starts loading together with `open`, such as `['queues']` or `[]`. Any
+   * other feature loads on first use, which fails with `UpdateNeeded` if the page is offline or the
+   * site has been redeployed by then.
+   *
+   * - `queues`: tasks, jobs and their files.
+   * - `schedules`: queues, and `queue.schedule`.
+   * - `channels`: channels, and the remote calls of services.
+   * - `leases`: `keeper.leases`.
+   * - `admin`: `invitation`, `revoke`, `inspect`, `stepDown`, `reconfig`, `recover`, `forget` and
+   *   `changeSecret`.
+   *
+   * @defaultValue All features, once the keeper is open and the page is idle.
+   */
+  readonly preload?: readonly ('queues' | 'schedules' | 'channels' | 'leases' | 'admin')[]
 }

@@ -1,11 +1,15 @@
+import { swallow } from '../base/debug.ts'
 import { attempt } from '../signaling/uncaught.ts'
-import { keepName } from './admin/device-names.ts'
 import { endWhenForgotten } from './admin/signed-out.ts'
 import { keeperEvent } from './events.ts'
 import type { Keeper } from './keeper.ts'
+import { backgroundChunk } from './lazy.ts'
 import { loadAhead } from './load-ahead.ts'
-import type { CheckedOptions } from './options.ts'
+import { type CheckedOptions, FEATURES } from './options.ts'
 import { keepStorage } from './tab/persistence.ts'
+
+/** The longest wait for an idle moment after a keeper has opened, in milliseconds. */
+const IDLE_MAX = 1000
 
 /**
  * Starts the background work of an open keeper: prefetching lazily loaded code, requesting
@@ -14,12 +18,22 @@ import { keepStorage } from './tab/persistence.ts'
  */
 export function attend(keeper: Keeper, options: CheckedOptions, end: (reason: string) => void): void {
   const { device, onNotice, persist, role, server } = options
-  loadAhead()
+  if (options.preload === undefined) loadAllAhead(options)
   if (persist !== false && role !== 'client' && server === undefined) void keepStorage(persist === true)
-  if (device !== undefined) keepName(device, keeper)
+  if (device !== undefined) backgroundChunk().then(({ keepName }) => keepName(device, keeper), swallow())
   endWhenForgotten(keeper, options, (why) => {
     keeper.dispatchEvent(keeperEvent('notice', why))
     attempt(() => onNotice?.(why))
     end(why.message)
   })
+}
+
+/** Prefetches every feature: the code that notices may need now, and the rest when idle. */
+function loadAllAhead(options: CheckedOptions): void {
+  loadAhead(['admin'], options)
+  if (!('document' in globalThis)) return
+  const load = (): void => loadAhead(FEATURES, options)
+  // Safari has no requestIdleCallback.
+  if (typeof requestIdleCallback === 'function') requestIdleCallback(load, { timeout: IDLE_MAX })
+  else setTimeout(load, IDLE_MAX)
 }

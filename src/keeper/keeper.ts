@@ -46,7 +46,8 @@ import { LazyChannels } from './channels/lazy-channels.ts'
 import { KeeperEventSource, keeperEvent } from './events.ts'
 import type { GroupOptions } from './joining/groups.ts'
 import type { InvitationOptions } from './joining/invitation.ts'
-import { backgroundChunk, loadChunk, networkChunk } from './lazy.ts'
+import { backgroundChunk, leasesChunk, networkChunk, queueChunks } from './lazy.ts'
+import { startupChunk } from './lazy-startup.ts'
 import type { TimedNotice } from './notices.ts'
 import { type KeeperParts, openKeeper, startMember } from './open-keeper.ts'
 import { type CheckedOptions, checkOpenOptions, ELECTION, IDS, warnOfUnused } from './options.ts'
@@ -243,7 +244,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     const end = (reason: string): void => {
       keeper.#closing ??= keeper.#close(reason)
     }
-    Keeper.#attended = backgroundChunk().then(({ attend }) => attend(keeper, options, end), swallow())
+    Keeper.#attended = startupChunk().then(({ attend }) => attend(keeper, options, end), swallow())
     return keeper
   }
 
@@ -260,7 +261,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
     this.leases = {
       obtain: async (...terms) => {
         if (leases === undefined) {
-          const { LeaseRecipe } = await loadChunk('leases', import('../recipes/lease.ts'))
+          const { LeaseRecipe } = await leasesChunk()
           leases ??= new LeaseRecipe(context)
         }
         return leases.obtain(...terms)
@@ -748,11 +749,11 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    */
   queue<M extends TaskMap<M>>(name: string, options?: TaskQueueOptions<M>): TaskQueue<M> {
     return lazyQueue<M>(name, options, async (...nameAndOptions) => {
-      const { openQueue, dispatch } = await loadChunk('queues', import('../tasks/queue/queue-chunk.ts'))
       const { options: opened, context } = this.#parts
+      const [{ openQueue }, dispatcher] = await queueChunks(opened)
       // In an ensemble of pages, the leader's worker dispatches tasks. ZooKeeper servers cannot, so
       // their clients elect a dispatcher among the pages that use queues.
-      if (opened.server !== undefined && this.#closing === null) this.#stopDispatching ??= dispatch(context)
+      if (dispatcher !== null && this.#closing === null) this.#stopDispatching ??= dispatcher.dispatch(context)
       return openQueue(context, ...nameAndOptions)
     })
   }

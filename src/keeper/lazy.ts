@@ -3,12 +3,14 @@
  * separate file, which a page downloads with a dynamic `import()` when it needs it. Its entry point
  * is a file named `*-chunk.ts`, or a single module that few pages need.
  */
+import type { QueueExtras } from '../tasks/queue/extras.ts'
+import type { KeeperOpenOptions } from './api.ts'
 import { loadChunk } from './load-chunk.ts'
 
 export { networkChunk } from './joining/lazy-network.ts'
 export { loadChunk, untilWorthRetrying } from './load-chunk.ts'
 
-/** Loads the code that is not needed to open a keeper, but may be needed afterwards. */
+/** Loads the code for inspecting and administering an ensemble, and for invitations. */
 export const backgroundChunk = (): Promise<typeof import('./background-chunk.ts')> =>
   loadChunk('keepers', import('./background-chunk.ts'))
 
@@ -25,3 +27,31 @@ export const clientFilesChunk = (): Promise<typeof import('./clients/client-file
  */
 export const guestsChunk = (): Promise<typeof import('./guests/guests-chunk.ts')> =>
   loadChunk('guests', import('./guests/guests-chunk.ts'))
+
+export const webRtcChunk = (): Promise<typeof import('../mesh/rtc-connection.ts')> =>
+  loadChunk('WebRTC', import('../mesh/rtc-connection.ts'))
+
+export const leasesChunk = (): Promise<typeof import('../recipes/lease.ts')> =>
+  loadChunk('leases', import('../recipes/lease.ts'))
+
+/**
+ * Loads the task queue. For a client of ZooKeeper servers, it also loads the dispatcher, which
+ * otherwise runs in the leader's worker.
+ */
+export const queueChunks = ({
+  server,
+}: Pick<KeeperOpenOptions, 'server'>): Promise<
+  [typeof import('../tasks/queue/queue-chunk.ts'), typeof import('../tasks/dispatcher/page-dispatcher.ts') | null]
+> =>
+  loadChunk(
+    'queues',
+    Promise.all([
+      import('../tasks/queue/queue-chunk.ts'),
+      server === undefined ? null : import('../tasks/dispatcher/page-dispatcher.ts'),
+    ]),
+  )
+
+export const QUEUE_EXTRAS: QueueExtras = {
+  schedules: () => loadChunk('schedules', import('../tasks/records/schedule-times.ts')),
+  guests: guestsChunk,
+}

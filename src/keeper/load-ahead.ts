@@ -1,24 +1,26 @@
-/** The longest wait for an idle moment after a keeper has opened, in milliseconds. */
-const IDLE_MAX = 1000
+import { swallow } from '../base/debug.ts'
+import type { KeeperOpenOptions } from './api.ts'
+import { backgroundChunk, leasesChunk, QUEUE_EXTRAS, queueChunks } from './lazy.ts'
+
+type Feature = NonNullable<KeeperOpenOptions['preload']>[number]
+
+const LOADERS: Readonly<Record<Feature, (options: KeeperOpenOptions) => Promise<unknown>>> = {
+  queues: queueChunks,
+  schedules: (options) => Promise.all([queueChunks(options), QUEUE_EXTRAS.schedules()]),
+  channels: () => import('./channels/channels-chunk.ts'),
+  leases: leasesChunk,
+  admin: backgroundChunk,
+}
 
 /**
- * Prefetches the lazily loaded code of channels, queues and leases when the page is idle, because
- * the page may be offline at their first use. Failures are ignored here: the first use retries, and
- * reports its own failure.
+ * Prefetches the lazy chunks of these features, because the page may be offline at their first use.
+ * Failures are ignored here: the first use retries, and reports its own failure.
  */
-export function loadAhead(): void {
+export function loadAhead(features: readonly Feature[], options: KeeperOpenOptions): void {
   const load = (): void => {
-    // Wait until the page is online, because some browsers never retry a failed import.
-    if (navigator.onLine === false) addEventListener('online', load, { once: true })
-    else
-      void Promise.allSettled([
-        import('./channels/channels-chunk.ts'),
-        import('../tasks/queue/queue-chunk.ts'),
-        import('../recipes/lease.ts'),
-      ])
+    for (const feature of features) LOADERS[feature](options).catch(swallow())
   }
-  if (!('document' in globalThis)) return
-  // Safari has no requestIdleCallback.
-  if (typeof requestIdleCallback === 'function') requestIdleCallback(load, { timeout: IDLE_MAX })
-  else setTimeout(load, IDLE_MAX)
+  // Wait until the page is online, because some browsers never retry a failed import.
+  if (globalThis.navigator?.onLine === false) addEventListener('online', load, { once: true })
+  else load()
 }

@@ -13,7 +13,8 @@ import { keeperEvent } from './events.ts'
 import type { Start } from './joining/ensemble-finder.ts'
 import { joinEnsemble } from './joining/join-ensemble.ts'
 import { setUpSignaling } from './joining/page-signaling.ts'
-import { backgroundChunk, guestsChunk, loadChunk } from './lazy.ts'
+import { backgroundChunk, guestsChunk, loadChunk, QUEUE_EXTRAS } from './lazy.ts'
+import { loadAhead } from './load-ahead.ts'
 import { Notices, type TimedNotice } from './notices.ts'
 import { type CheckedOptions, mayHaveMembersElsewhere } from './options.ts'
 import { withOwnWorker } from './own-worker.ts'
@@ -68,6 +69,7 @@ export async function openKeeper<K extends OpenedKeeper>(
   const retired = new AbortController()
   const signal = AbortSignal.any([retired.signal, options.signal ?? retired.signal])
   if (signal.aborted) throw abortedBySignal(signal)
+  loadAhead(options.preload ?? [], options)
   let keeper: K | null = null
   let opened = false
   const dispatch = <E extends keyof KeeperEvents>(event: E, detail: KeeperEvents[E]): void =>
@@ -186,6 +188,7 @@ function partsOf(
     wallTime: () => Date.now(),
     nextTurn,
     guestNetwork: async () => (await guestsChunk()).guestNetwork(options, backend.inspect(sessions.client), notice),
+    extras: QUEUE_EXTRAS,
     device: options.device,
     isOnZooKeeper: options.server !== undefined,
     ...('document' in globalThis ? { page: pageLifecycle() } : {}),

@@ -15,6 +15,8 @@ const NAME_LENGTH_MAX = 128
 export const DEVICE_LENGTH_MAX = 64
 /** In milliseconds. */
 const DAY = 86_400_000
+/** What the option `preload` can name. */
+export const FEATURES = ['queues', 'schedules', 'channels', 'leases', 'admin'] as const
 
 type Defaulted = 'sessionTimeout' | 'voters' | 'create' | 'handoverAfterHidden'
 /** Validated options with their defaults, plus internal options that only the library sets. */
@@ -26,6 +28,8 @@ export type CheckedOptions = KeeperOpenOptions &
     readonly fork?: EnsembleId
     /** Use only this browser's stored data: neither create an ensemble nor search for one. */
     readonly heldHere?: boolean
+    /** True if this browser has just generated the name, so that no other can have the ensemble. */
+    readonly hasNewName?: boolean
     /** The client key from an invitation, which an invited client has instead of the secret. */
     readonly clientKey?: Uint8Array
   }
@@ -50,6 +54,7 @@ export const OPEN: WrongNames<KeeperOpenOptions & { readonly force?: true }> = {
   iceServers: 'ice stun turn',
   iceTransportPolicy: 'relay transportPolicy',
   worker: 'workerUrl',
+  preload: 'prefetch features',
   // Only `Keeper.recover` uses it.
   force: '',
 }
@@ -96,7 +101,9 @@ export function checkOpenOptions(options: KeeperOpenOptions): CheckedOptions {
     throw refuse('signal', 'must be an AbortSignal')
   for (const name of ['worker', 'onNotice', 'onProgress', 'onCopy'] as const)
     if (options[name] !== undefined && typeof options[name] !== 'function') throw refuse(name, 'must be a function')
-  const { role } = options
+  const { role, preload = [] } = options
+  if (!Array.isArray(preload) || ![...preload].every((feature) => FEATURES.includes(feature)))
+    throw refuse('preload', `must be a list with any of ${FEATURES.join(', ')}`)
   if (role !== undefined && role !== 'member' && role !== 'client') throw refuse('role', "must be 'member' or 'client'")
   if (role === 'client' && options.server === undefined && isOwnSignaling(options.signaling))
     throw refuse('signaling', 'of a client must be addresses of servers: a custom Signaling connects only members')

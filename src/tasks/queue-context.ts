@@ -3,6 +3,7 @@ import type { FileKeeper } from '../files/api.ts'
 import type { RecipeContext } from '../recipes/context.ts'
 import type { NodeData } from '../recipes/nodes.ts'
 import type { GuestNetwork } from './guests/guest-types.ts'
+import type { QueueExtras } from './queue/extras.ts'
 
 /** `frozen`: the browser may suspend the page's code at any moment, and may never resume it. */
 export type PageState = 'visible' | 'hidden' | 'frozen'
@@ -31,6 +32,8 @@ export interface QueueContext extends RecipeContext {
    * session). Missing where guests are impossible. May reject with Unsupported.
    */
   readonly guestNetwork?: () => Promise<GuestNetwork>
+  /** Missing where only a dispatcher runs. */
+  readonly extras?: QueueExtras
   /** The name that the application has given this device. */
   readonly device?: string | undefined
   /**

@@ -8,6 +8,7 @@ import type { Random } from '../recipes/context.ts'
 import { ChannelRelay } from '../replica/channels/relay.ts'
 import { LeadersDispatcher } from '../tasks/dispatcher/leaders-dispatcher.ts'
 import type { QueueContext } from '../tasks/queue-context.ts'
+import { LOADED_EXTRAS } from './loaded-extras.ts'
 import { MemoryFiles } from './memory-files.ts'
 import { MemoryPage } from './memory-page.ts'
 import { MemoryServer } from './memory-server.ts'
@@ -66,6 +67,7 @@ export class TestEnsemble {
       clock,
       random,
       wallTime,
+      extras: LOADED_EXTRAS,
       files,
       ...('document' in globalThis && 'addEventListener' in globalThis ? { page: pageLifecycle() } : {}),
     }

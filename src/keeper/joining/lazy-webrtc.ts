@@ -1,6 +1,6 @@
 import { type Connection, type OpenConnection, STEPS_MAX } from '../../mesh/connection.ts'
 import type { Negotiation } from '../../signaling/signal.ts'
-import { backgroundChunk } from '../lazy.ts'
+import { webRtcChunk } from '../lazy.ts'
 
 /**
  * Returns a factory of WebRTC connections that loads the WebRTC code lazily, because tabs of one
@@ -13,7 +13,7 @@ export const lazyWebRtc =
     let open = true
     /** The negotiation steps that arrived before the code had loaded. */
     const steps: Negotiation[] = []
-    backgroundChunk().then(
+    webRtcChunk().then(
       ({ openRelayedConnection, openRtcConnection }) => {
         if (!open) return
         connection = (relayOnly ? openRelayedConnection : openRtcConnection)(initiator, iceServers, events)

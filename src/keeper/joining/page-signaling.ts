@@ -4,7 +4,7 @@ import type { MeshOptions } from '../../mesh/mesh-api.ts'
 import { type Exchange, PortExchange } from '../../mesh/port-exchange.ts'
 import { BroadcastChannelSignaling } from '../../signaling/broadcast-channel.ts'
 import { PlainSignaling } from '../../signaling/plain-signaling.ts'
-import { backgroundChunk, networkChunk } from '../lazy.ts'
+import { networkChunk, webRtcChunk } from '../lazy.ts'
 import { type CheckedOptions, mayHaveMembersElsewhere } from '../options.ts'
 import type { LinkStatus } from './blocked-servers.ts'
 import type { ClientTopic } from './network-chunk.ts'
@@ -42,7 +42,7 @@ export async function setUpSignaling(
   const exchange = new PortExchange(() => performance.now())
   // Prefetch the WebRTC code. Links to other browsers need it, and without SharedWorker so do links
   // within this browser. If loading fails, each connection attempt retries it.
-  if (mayHaveMembersElsewhere(options) || typeof SharedWorker === 'undefined') backgroundChunk().catch(swallow())
+  if (mayHaveMembersElsewhere(options) || typeof SharedWorker === 'undefined') webRtcChunk().catch(swallow())
   const iceServers = await iceServersOf(options, (message) => notice('LinkFailed', message))
   const setup = isLocal(options)
     ? await setUpLocalSignaling(options.ensemble)

@@ -18,6 +18,7 @@ import type { Invitation } from '../joining/invitation-text.ts'
 import { lazyWebRtc } from '../joining/lazy-webrtc.ts'
 import type { PageSignaling } from '../joining/page-signaling.ts'
 import { backgroundChunk, clientFilesChunk } from '../lazy.ts'
+import { startupChunk } from '../lazy-startup.ts'
 import type { CheckedOptions } from '../options.ts'
 import { pageClock } from '../page/clock.ts'
 import { watchVisibility } from '../page/lifecycle.ts'
@@ -446,7 +447,7 @@ export class Tab implements Backend {
     if (this.#thinClients !== null || this.#loadsThinClients) return
     this.#loadsThinClients = true
     try {
-      const { ThinClientServer } = await backgroundChunk()
+      const { ThinClientServer } = await startupChunk()
       if (this.#over.signal.aborted) return
       const { clients, iceServers } = this.#signaling
       const parts = { ...clients, iceServers, openConnection: this.#openConnection }

@@ -15,7 +15,7 @@ import type {
   WorkerEvent,
 } from '../../replica/service/service-api.ts'
 import type { KeeperEvents } from '../api.ts'
-import { backgroundChunk } from '../lazy.ts'
+import { startupChunk } from '../lazy-startup.ts'
 import { suspendsWorkers } from '../page/leaving.ts'
 import { sessionsOfOthers } from './session-marks.ts'
 import { reportWait, SCRIPT_ADVICE, type WaitReason } from './start-wait.ts'
@@ -147,7 +147,7 @@ export class WorkerHost {
 
   /** Resolves with this browser's store of task files, which lives in the worker. */
   async files(): Promise<FileKeeper> {
-    const { filesBehind } = await backgroundChunk()
+    const { filesBehind } = await startupChunk()
     if (this.#files !== null) return this.#files
     const { port1, port2 } = new MessageChannel()
     const files = filesBehind(port1)

@@ -8,7 +8,7 @@
 // - An *ending* is the dispatcher ending a task or attempt itself: after a timeout, an expiry, a
 //   failed dependency, or its replacement by a newer task with the same deduplication key.
 import { type Speculation, sameLease, type TaskLease } from '../queue-paths.ts'
-import { limitsStarts, type QueueConfig } from '../records/queue-config.ts'
+import { COLLECT_AFTER, limitsStarts, type QueueConfig } from '../records/queue-config.ts'
 import type { WorkerRecord } from '../records/worker-record.ts'
 import type { TaskFacts } from '../task-facts.ts'
 import { type Assign, assignToFree, prefetch } from './assignment.ts'
@@ -123,11 +123,6 @@ const COLLECT_MAX = 64
  * is immediate.
  */
 const COLLECT_EVERY = 5000
-/**
- * Every ended task is kept for at least this many milliseconds, whatever the retention settings, so
- * that a page that is about to ask for the result finds it.
- */
-export const COLLECT_AFTER = 10_000
 
 /**
  * The dispatcher's model of one queue: a pure state machine without clock or I/O. Callers report

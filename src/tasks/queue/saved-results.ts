@@ -1,7 +1,7 @@
 import { swallow } from '../../base/debug.ts'
-import { COLLECT_AFTER } from '../dispatcher/state.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
+import { COLLECT_AFTER } from '../records/queue-config.ts'
 import type { TaskHandle } from '../task-types.ts'
 import { partsOf } from '../values/files.ts'
 import { hasFiles } from '../values/value.ts'

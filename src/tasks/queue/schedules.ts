@@ -12,14 +12,13 @@ import type { QueuePaths } from '../queue-paths.ts'
 import {
   encodeSchedule,
   type MissedTimes,
-  newSchedule,
   type OverlapRule,
   readSchedule,
-  replaceSchedule,
   type ScheduleTimes,
 } from '../records/schedule.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { dispatcherTime } from './dispatcher-time.ts'
+import { extrasOf } from './extras.ts'
 
 /** The longest schedule id, in characters. It leaves room for the `@<time>` in its tasks' ids. */
 const ID_MAX = 100
@@ -68,6 +67,7 @@ export async function putSchedule(
     throw refuse('id', `must be at most ${ID_MAX} characters`)
   }
   const { every, tz, timezone } = checkOptions<AllTimes>(checkObject(times, 'times'), TIMES)
+  const { newSchedule, replaceSchedule } = await extrasOf(context).schedules()
   // This call only validates, so that invalid arguments fail before anything is written. It uses
   // the local clock, because `dispatcherTime` has to write a znode to learn the leader's time.
   newSchedule(times, missed, template, context.wallTime(), overlap)

@@ -22,9 +22,8 @@ import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import { pinSession } from '../../recipes/across-sessions.ts'
 import { checkCallback, checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { nonce } from '../../recipes/context.ts'
-import { COLLECT_AFTER } from '../dispatcher/state.ts'
 import { listGuests } from '../guests/guest-links.ts'
-import { GuestService } from '../guests/guest-service.ts'
+import type { GuestService } from '../guests/guest-service.ts'
 import type { GuestInfo, ServeGuestsOptions } from '../guests/guest-types.ts'
 import { StoredJob } from '../jobs/job.ts'
 import type { Job, MapOptions } from '../jobs/job-types.ts'
@@ -34,7 +33,7 @@ import type { QueueContext } from '../queue-context.ts'
 import { QueuePaths } from '../queue-paths.ts'
 import { nonceOfCall } from '../records/call-order.ts'
 import { offerFilesLabel, requireFilesLabel, requireRevisionLabel } from '../records/capabilities.ts'
-import { limitsOf } from '../records/queue-config.ts'
+import { COLLECT_AFTER, limitsOf } from '../records/queue-config.ts'
 import type { MissedTimes, OverlapRule, ScheduleTimes } from '../records/schedule.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { SLOTS_MAX } from '../records/worker-record.ts'
@@ -51,6 +50,7 @@ import { type Batch, batchOf, dependenciesOf, sortByDependencies } from './batch
 import { QueueCapacity } from './capacity.ts'
 import { copyOptions, copyTask } from './copy-options.ts'
 import { checkDedup } from './deduplication.ts'
+import { extrasOf } from './extras.ts'
 import { FileSubmitter } from './file-submitter.ts'
 import { GroupOrder } from './group-order.ts'
 import { submitGuarded } from './guarded-submit.ts'
@@ -504,6 +504,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     checkInteger('resultBytesMax', resultBytesMax, 1, 2 ** 30)
     const context = this.#context
     if (context.guestNetwork === undefined) throw new KeeperError('Unsupported', 'No guest can reach this keeper.')
+    const { GuestService } = await unlessAborted(extrasOf(context).guests(), signal)
     const network = await unlessAborted(context.guestNetwork(), signal)
     this.#checkOpen()
     return new Promise((resolve, reject) => {

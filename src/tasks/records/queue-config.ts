@@ -242,3 +242,9 @@ export const limitsStarts = ({ paused, concurrency, rate, eachGroup, groups }: Q
 /** True if the queue or any group has a rate limit. */
 export const hasRate = ({ rate, eachGroup, groups = {} }: QueueConfig): boolean =>
   rate !== undefined || [eachGroup, ...Object.values(groups)].some((limits) => limits?.rate !== undefined)
+
+/**
+ * Every ended task is kept for at least this many milliseconds, whatever the retention settings, so
+ * that a page that is about to ask for the result finds it.
+ */
+export const COLLECT_AFTER = 10_000

@@ -131,7 +131,7 @@ const fromCdn = (strict: boolean): Setup => ({
   packages: [],
   async serve({ folder }) {
     const cdn = await serveFolder(join(folder, 'node_modules'))
-    const imports = { tabkeeper: `${cdn.url}tabkeeper/lib/index.js` }
+    const imports = { tabkeeper: `${cdn.url}tabkeeper/lib/min/index.js` }
     const map = `<script type="importmap" nonce="of-this-page">${JSON.stringify({ imports })}</script>`
     write(folder, { 'cdn/index.html': page('../main.js', map) })
     const scripts = `script-src 'self' 'nonce-of-this-page' ${cdn.url}`

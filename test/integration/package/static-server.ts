@@ -19,13 +19,18 @@ export interface Site {
 }
 
 /** Serves the files of a folder like any web server, also to pages of other origins. */
-export async function serveFolder(folder: string, headers: Readonly<Record<string, string>> = {}): Promise<Site> {
+export async function serveFolder(
+  folder: string,
+  headers: Readonly<Record<string, string>> = {},
+): Promise<Site & { readonly served: ReadonlySet<string> }> {
+  const served = new Set<string>()
   const missing: string[] = []
   const server = createServer(async (request, response) => {
     const { pathname } = new URL(request.url ?? '/', 'http://here')
     const path = normalize(decodeURIComponent(pathname.endsWith('/') ? `${pathname}index.html` : pathname))
     try {
       const body = await readFile(join(folder, path))
+      served.add(path)
       const type = TYPES[extname(path)] ?? 'application/octet-stream'
       response.writeHead(200, { 'content-type': type, 'access-control-allow-origin': '*', ...headers }).end(body)
     } catch {
@@ -37,6 +42,7 @@ export async function serveFolder(folder: string, headers: Readonly<Record<strin
   return {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/`,
     missing,
+    served,
     async close() {
       server.closeAllConnections()
       await new Promise((resolve) => server.close(resolve))

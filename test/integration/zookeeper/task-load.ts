@@ -1,6 +1,7 @@
 import type { Client } from '../../../src/client/client.ts'
 import { nodeClock } from '../../../src/node/gateway/node-platform.ts'
 import type { QueueContext } from '../../../src/tasks/queue-context.ts'
+import { LOADED_EXTRAS } from '../../../src/testing/loaded-extras.ts'
 
 export interface Jobs {
   readonly job: { readonly in: number; readonly out: number }
@@ -24,5 +25,6 @@ export const taskWorld = (client: Client): QueueContext => ({
   clock: nodeClock,
   random: (into) => crypto.getRandomValues(into),
   wallTime: () => Date.now(),
+  extras: LOADED_EXTRAS,
   isOnZooKeeper: true,
 })

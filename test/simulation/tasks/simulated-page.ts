@@ -2,6 +2,7 @@ import type { Client } from '../../../src/client/client.ts'
 import type { Clock } from '../../../src/client/clock.ts'
 import type { FramePipe } from '../../../src/client/frame-pipe.ts'
 import type { QueueContext } from '../../../src/tasks/queue-context.ts'
+import { LOADED_EXTRAS } from '../../../src/testing/loaded-extras.ts'
 import { connectTo } from '../client-pipe.ts'
 import type { Scene } from '../fault-injector.ts'
 import type { Node } from '../node.ts'
@@ -96,6 +97,7 @@ export function openPage(
     clock,
     random: (into) => into.set(random.bytes(into.length)),
     wallTime: () => wallOf(world) + ahead(),
+    extras: LOADED_EXTRAS,
     nextTurn: (then) => void clock.after(0, then),
     isOnZooKeeper: plain,
     drop,

@@ -81,7 +81,7 @@ export const TASK_MUTANTS: readonly Mutant[] = [
     'schedule-far-ahead',
     'a schedule keeps a next time that a dispatcher has set whose clock was a day ahead',
     400,
-    edit('records/schedule', 'if (next !== 0 && next <= now) return next', 'if (next !== 0) return next'),
+    edit('records/schedule-times', 'if (next !== 0 && next <= now) return next', 'if (next !== 0) return next'),
   ),
   tasks(
     'schedule-beside-itself',

@@ -2,7 +2,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { lazyWebRtc } from '../../../src/keeper/joining/lazy-webrtc.ts'
 
 afterEach(() => {
-  vi.doUnmock('../../../src/keeper/background-chunk.ts')
+  vi.doUnmock('../../../src/mesh/rtc-connection.ts')
   vi.resetModules()
 })
 
@@ -26,7 +26,7 @@ test('a connection starts once its lazy chunk has loaded, unless it was closed b
 
 test('if the lazy chunk fails to load, the connection ends with the advice to reload the page', async () => {
   vi.resetModules()
-  vi.doMock('../../../src/keeper/background-chunk.ts', () => Promise.reject(new Error('404')))
+  vi.doMock('../../../src/mesh/rtc-connection.ts', () => Promise.reject(new Error('404')))
   const { ended } = connect((await import('../../../src/keeper/joining/lazy-webrtc.ts')).lazyWebRtc(false))
   await expect.poll(() => ended).toEqual([expect.stringMatching(/reload the page/)])
 })

@@ -104,7 +104,7 @@ test('a page accepts thin clients from when its replica serves until the page is
   const late = pageOf(async () => [])
   late.host.onevent(serving)
   late.leave(true)
-  await import('../../../src/keeper/background-chunk.ts')
+  await import('../../../src/keeper/startup-chunk.ts')
   await new Promise((resolve) => setTimeout(resolve))
   expect(late.joined).toEqual([])
 })

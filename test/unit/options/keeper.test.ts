@@ -46,6 +46,7 @@ testOptions<null>(
         iceServers: 'list',
         iceTransportPolicy: 'choice',
         worker: 'function',
+        preload: 'list',
       },
       {
         'Keeper.open': (options) => Keeper.open(options),

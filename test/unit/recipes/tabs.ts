@@ -3,6 +3,7 @@ import type { Clock } from '../../../src/client/clock.ts'
 import type { FramePipe } from '../../../src/client/frame-pipe.ts'
 import { Sessions } from '../../../src/client/sessions.ts'
 import type { QueueContext } from '../../../src/tasks/queue-context.ts'
+import { LOADED_EXTRAS } from '../../../src/testing/loaded-extras.ts'
 import { Standalone } from '../../fixtures/standalone.ts'
 
 /** A page: a session with the server, over a connection that can be cut. */
@@ -135,6 +136,7 @@ export class Tabs {
       clock,
       random: this.random,
       wallTime: () => this.server.wall,
+      extras: LOADED_EXTRAS,
       isOnZooKeeper: this.plain,
       cut: () => pipe?.close(),
       deafen: (ms: number) => {

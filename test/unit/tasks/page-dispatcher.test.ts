@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { Dispatcher } from '../../../src/tasks/dispatcher/dispatcher.ts'
-import { dispatch } from '../../../src/tasks/queue/queue-chunk.ts'
+import { dispatch } from '../../../src/tasks/dispatcher/page-dispatcher.ts'
 import { QUEUES_ROOT } from '../../../src/tasks/queue-paths.ts'
 import { QueueTabs } from './queue-tabs.ts'
 

@@ -1,11 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { newRecord } from '../../../src/tasks/queue/new-task.ts'
-import {
-  encodeSchedule,
-  type MissedTimes,
-  newSchedule,
-  type ScheduleTimes,
-} from '../../../src/tasks/records/schedule.ts'
+import { encodeSchedule, type MissedTimes, type ScheduleTimes } from '../../../src/tasks/records/schedule.ts'
+import { newSchedule } from '../../../src/tasks/records/schedule-times.ts'
 import { toValue } from '../../../src/tasks/values/value.ts'
 import { QueueTabs } from './queue-tabs.ts'
 

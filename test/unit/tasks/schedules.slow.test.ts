@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { newRecord } from '../../../src/tasks/queue/new-task.ts'
-import { dueTimes, encodeSchedule, newSchedule, type ScheduleTimes } from '../../../src/tasks/records/schedule.ts'
+import { encodeSchedule, type ScheduleTimes } from '../../../src/tasks/records/schedule.ts'
+import { dueTimes, newSchedule } from '../../../src/tasks/records/schedule-times.ts'
 import { NO_VALUE } from '../../../src/tasks/values/value.ts'
 import { QueueTabs } from './queue-tabs.ts'
 

@@ -1,0 +1,49 @@
+// Decides which file of the package gets each module of the page. Left alone, the bundler makes one
+// file for each combination of lazy chunks, and many small files compress badly.
+import { basename, join } from 'node:path'
+import type { Plugin } from 'rolldown'
+
+/** The queue's chunk, and those that are never loaded without it. */
+const WITH_QUEUE = ['queue-chunk', 'page-dispatcher', 'schedule-times']
+/** Several lazy chunks need each of these, and they are too small for a file each. */
+const TINY = /base\/witness-id|member\/changes-database/
+/** `serveTasks` imports these, but does not use them. */
+const READS_VALUES = /value-text|devalue\/src\/parse/
+
+/**
+ * Returns a plugin that follows the imports, and a function that then names a module's file. It
+ * returns null to leave the choice to the bundler.
+ */
+export function pageChunks(top: string): { readonly plugin: Plugin; readonly fileOf: (id: string) => string | null } {
+  /** For each module, the entry points that import it statically, also through other modules. */
+  const importers = new Map<string, string[]>()
+  const plugin: Plugin = {
+    name: 'tabkeeper:page-chunks',
+    buildEnd() {
+      // A set's iterator also visits what is added meanwhile.
+      const entries = new Set([join(top, 'src/keeper/keeper.ts'), join(top, 'src/tasks/worker/serve-tasks.ts')])
+      for (const entry of entries) {
+        const modules = new Set([entry])
+        for (const id of modules) {
+          importers.set(id, [...(importers.get(id) ?? []), basename(entry, '.ts')])
+          const info = this.getModuleInfo(id)
+          for (const next of info?.importedIds ?? []) modules.add(next)
+          for (const next of info?.dynamicallyImportedIds ?? []) entries.add(next)
+        }
+      }
+    },
+  }
+  const fileOf = (id: string): string | null => {
+    const users = importers.get(id) ?? []
+    // Lazy chunks must not import the entry point. Otherwise bundlers would keep all of it for a
+    // Worker that imports only `serveTasks`, and Vite, which wants one file there, would refuse.
+    if (users.includes('keeper')) return users.length > 1 ? 'shared' : null
+    if (users.includes('serve-tasks') && !READS_VALUES.test(id)) return 'task-workers'
+    if (users.includes('startup-chunk') || TINY.test(id)) return 'startup-chunk'
+    if (!users.includes('queue-chunk')) return null
+    const others = users.filter((user) => !WITH_QUEUE.includes(user))
+    if (others.length === 0) return 'queue-chunk'
+    return others.every((user) => user === 'guests-chunk') ? 'worker-pool' : 'small-parts'
+  }
+  return { plugin, fileOf }
+}

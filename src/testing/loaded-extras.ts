@@ -1,0 +1,9 @@
+import { GuestService } from '../tasks/guests/guest-service.ts'
+import type { QueueExtras } from '../tasks/queue/extras.ts'
+import { newSchedule, replaceSchedule } from '../tasks/records/schedule-times.ts'
+
+/** A queue's optional code, imported statically so that tests need not wait for a module. */
+export const LOADED_EXTRAS: QueueExtras = {
+  schedules: async () => ({ newSchedule, replaceSchedule }),
+  guests: async () => ({ GuestService }),
+}
