@@ -6,6 +6,7 @@ import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
 import { type OutputChunk, type Plugin, rolldown } from 'rolldown'
+import { buildPackage } from '../test/fixtures/prebuilt.ts'
 import { type Application, downloadsOf } from './downloads.ts'
 import { slimPeer } from './slim-peer.ts'
 import { NO_HINTS, TARGET, workerTexts } from './worker-texts.ts'
@@ -129,6 +130,7 @@ for (const { name, code, worker, limit } of PARTS) {
 }
 
 if (!process.argv.includes('--no-browser')) {
+  await buildPackage()
   const downloads = await downloadsOf(top, PAGES)
   for (const [i, { name, limit }] of PAGES.entries()) {
     const files = [...(downloads[i] ?? [])]

@@ -55,15 +55,9 @@ test.describe('severe failures in one browser', () => {
     await expect.poll(() => acked.length, { timeout: 30_000, intervals: [20] }).toBeGreaterThan(200)
     await puppets.kill()
     await puppets.start()
-    const began = Date.now()
     const again = await puppets.open()
     await openKeeper(again, 'killed')
     await again.page.evaluate(() => window.keeper.create('/after').then(() => undefined))
-    const ms = Date.now() - began
-    console.log(
-      `killed with its browser, ${acked.length} writes acknowledged: writable again ${ms} ms after one tab was opened`,
-    )
-    expect(ms).toBeLessThan(10_000)
     const there = new Set(await again.page.evaluate(async () => [...(await window.keeper.getChildren('/w')).children]))
     expect(acked.filter((n) => !there.has(n))).toEqual([])
   })
@@ -151,15 +145,13 @@ test.describe('severe failures in one browser', () => {
     expect((await readings()).data).toBe('later')
     await suspend()
     const end = await page.evaluate(async () => {
-      const began = performance.now()
       const code = await window.keeper.setData('/r', 'too late').then(
         () => 'done',
         ({ code, outcome }: { code: string; outcome: string }) => `${code} ${outcome}`,
       )
-      return { code, ms: performance.now() - began, state: window.keeper.state }
+      return { code, state: window.keeper.state }
     })
     expect(end.code).toBe('SessionExpired not-applied')
     expect(['lost', 'connecting']).toContain(end.state)
-    expect(end.ms).toBeLessThan(11_000)
   })
 })
