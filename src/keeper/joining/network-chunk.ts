@@ -9,6 +9,7 @@ import { SeveralSignalings } from '../../signaling/several.ts'
 import type { SignalServers } from '../../signaling/signal-servers.ts'
 import type { MemberSignaling, Signaling } from '../../signaling/signaling.ts'
 import { type CheckedOptions, isOwnSignaling, isSignaling } from '../options.ts'
+import { withOwnChanges } from '../secret/own-change.ts'
 import { failedStep, type LinkStatus, reportBlockedServers } from './blocked-servers.ts'
 import { EnsembleFinder } from './ensemble-finder.ts'
 import type { PageSignaling } from './page-signaling.ts'
@@ -49,7 +50,13 @@ export async function setUpPageSignaling(
   notice: (code: SignalingNotice, message: string) => void,
 ): Promise<SignalingSetup & Pick<PageSignaling, 'clients' | 'failedStep' | 'hasChanges'>> {
   const own = isOwnSignaling(signaling) ? { own: signaling } : {}
-  const setup = await setUpNetworkSignaling({ ...mediaOf(signaling), ...own, name, secret: secret || null, notice })
+  const setup: SignalingSetup = await setUpNetworkSignaling({
+    ...mediaOf(signaling),
+    ...own,
+    name,
+    secret: secret || null,
+    notice: withOwnChanges(name, () => setup.topic, notice),
+  })
   const stop = watchServers(setup.servers, (message) => notice('LinkFailed', message))
   const end = (): void => {
     stop()
@@ -93,7 +100,13 @@ export async function setUpNetworkClient(
   }
   const clients = await clientTopic(key, name, new SeveralSignalings(media.openMedia()))
   // Emit the notice `SecretChanged` if a server reports that this topic is no longer in use.
-  if (media.servers !== null) reportRetirement(media.servers, clients.topic, name, notice)
+  if (media.servers !== null)
+    reportRetirement(
+      media.servers,
+      clients.topic,
+      name,
+      withOwnChanges(name, () => clients.topic, notice),
+    )
   return { clients, end }
 }
 
