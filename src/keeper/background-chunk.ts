@@ -6,7 +6,7 @@ export { noQuorum } from './admin/no-quorum.ts'
 export { demandForce, heldEnsembleToFork, startFork } from './admin/recover.ts'
 export { offerCopies } from './admin/set-aside.ts'
 export { openGroup } from './joining/groups.ts'
-export { invitationOf, invite, joining, revoke } from './joining/invitation.ts'
+export { guestLinks, invitationOf, invite, joining, revoke } from './joining/invitation.ts'
 export { changeSecret } from './secret/change-secret.ts'
 export { finishChange } from './secret/handover.ts'
 

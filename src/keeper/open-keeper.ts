@@ -36,6 +36,8 @@ export interface KeeperParts {
   readonly sessions: Sessions
   /** The services of this page that recipes and queues use. */
   readonly context: QueueContext
+  /** Aborts when this page changes the secret, or learns that another one has. */
+  readonly retired: AbortController
   /** The latest notices. The array is updated in place. */
   readonly notices: readonly TimedNotice[]
 }
@@ -114,7 +116,7 @@ export async function openKeeper<K extends OpenedKeeper>(
   })
   try {
     await backend.join()
-    const parts = { ...partsOf(options, backend, notice), notices: notices.told }
+    const parts = { ...partsOf(options, backend, notice, retired), notices: notices.told }
     const { sessions } = parts
     client = () => sessions.client
     notices.client = client
@@ -169,6 +171,7 @@ function partsOf(
   options: CheckedOptions,
   backend: Backend,
   notice: TabListener['notice'],
+  retired: AbortController,
 ): Omit<KeeperParts, 'notices'> {
   const { clock, files } = backend
   const sessions = new Sessions(connectorOf(backend), {
@@ -187,14 +190,17 @@ function partsOf(
     random: crypto.getRandomValues.bind(crypto),
     wallTime: () => Date.now(),
     nextTurn,
-    guestNetwork: async () => (await guestsChunk()).guestNetwork(options, backend.inspect(sessions.client), notice),
+    guestNetwork: async () => ({
+      ...(await (await guestsChunk()).guestNetwork(options, backend.inspect(sessions.client), notice)),
+      secretChanged: retired.signal,
+    }),
     extras: QUEUE_EXTRAS,
     device: options.device,
     isOnZooKeeper: options.server !== undefined,
     ...('document' in globalThis ? { page: pageLifecycle() } : {}),
     ...(files === undefined ? {} : { files }),
   }
-  return { options, backend, sessions, context }
+  return { options, backend, sessions, context, retired }
 }
 
 async function startBackend(options: CheckedOptions, listener: TabListener): Promise<Backend> {
