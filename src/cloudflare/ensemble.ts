@@ -1,9 +1,10 @@
 import { GRANT_TERMS } from '../server/bootstrap.ts'
 import { Hub } from '../server/hub.ts'
+import { IceIssuer } from '../server/ice.ts'
 import { DEFAULT_LIMITS } from '../server/limits.ts'
 import { CLOSE } from '../server/line.ts'
 import { ALL_KEYS, firstKey } from '../server/store.ts'
-import { type Attachment, ObjectConnection } from './object-connection.ts'
+import { type Attachment, ObjectConnection, type ObjectServices } from './object-connection.ts'
 import { autoResponse, type ObjectSocket, type ObjectState, upgrade, type WorkerEnvironment } from './platform.ts'
 import { type Settings, settingsOf } from './settings.ts'
 import { SqlStore } from './sql-store.ts'
@@ -29,7 +30,8 @@ const PING = '{"type":"ping","links":true}'
  */
 export class Ensemble {
   readonly #state: ObjectState
-  readonly #limits: Settings['limits']
+  readonly #limits: Settings
+  readonly #services: ObjectServices
   /** The logic of the signaling server, which is shared with the server for Node. */
   readonly #hub: Hub
   readonly #store: SqlStore
@@ -42,7 +44,8 @@ export class Ensemble {
    * @hidden
    */
   constructor(state: object, env: WorkerEnvironment) {
-    const { limits } = settingsOf(env)
+    // The Worker has logged the warnings.
+    const limits = settingsOf(env, () => undefined)
     this.#state = state as ObjectState
     this.#limits = limits
     this.#store = new SqlStore(this.#state.storage, () => this.#scheduleSweep())
@@ -53,6 +56,8 @@ export class Ensemble {
     // that the store knows all existing ensembles. So after a restart, the hub need not wait for
     // members to report their ensembles before it lets a page create one.
     this.#hub = new Hub({ limits, founding, isComplete: true, keepsLogs: true, notice })
+    const issuer = new IceIssuer(limits.turnSecret, limits.turnCredentialsPerMinute, this.#hub.refusals)
+    this.#services = { hub: this.#hub, issuer, fixedIce: limits.ice ?? [] }
     void this.#state.blockConcurrencyWhile(() => this.#wake())
   }
 
@@ -132,7 +137,7 @@ export class Ensemble {
   }
 
   #serve(socket: ObjectSocket, attachment: Attachment): Promise<void> {
-    const connection = new ObjectConnection(this.#hub, socket, attachment, () => this.#connections.delete(socket))
+    const connection = new ObjectConnection(this.#services, socket, attachment, () => this.#connections.delete(socket))
     this.#connections.set(socket, connection)
     return connection.save()
   }

@@ -1,5 +1,6 @@
 import type { Access } from '../server/access.ts'
 import type { ClientState, Hub, HubClient } from '../server/hub.ts'
+import type { IceAnswer, IceIssuer, IceServer } from '../server/ice.ts'
 import { MiB } from '../server/limits.ts'
 import { CLOSE, type Line } from '../server/line.ts'
 import type { ObjectSocket } from './platform.ts'
@@ -11,6 +12,18 @@ export interface Attachment {
   readonly access: Access
   /** What the connection is used for, such as its subscriptions, so that the Hub can resume it. */
   readonly state?: ClientState
+  /**
+   * The result of the Worker's function `ice`, if it has one: null after a failure, and `spent` once
+   * the page has it or the object has hibernated.
+   */
+  readonly ice?: readonly IceServer[] | null | 'spent' | undefined
+}
+
+/** What all connections of an object share. `fixedIce` has the servers of `TABKEEPER_ICE`. */
+export interface ObjectServices {
+  readonly hub: Hub
+  readonly issuer: IceIssuer
+  readonly fixedIce: readonly IceServer[]
 }
 
 /**
@@ -30,18 +43,25 @@ export class ObjectConnection implements Line {
   readonly #client: HubClient
   readonly #onclosed: () => void
   readonly #queue: (string | Uint8Array)[] = []
+  #ice: Attachment['ice']
   #queuedBytes = 0
   #isPaused = false
   #isClosed = false
   /** The JSON of the state that was last attached. */
   #saved = ''
 
-  constructor(hub: Hub, socket: ObjectSocket, { address, access, state }: Attachment, onclosed: () => void) {
+  constructor(
+    services: ObjectServices,
+    socket: ObjectSocket,
+    { address, access, state, ice }: Attachment,
+    onclosed: () => void,
+  ) {
     this.address = address
     this.#socket = socket
     this.#access = access
     this.#onclosed = onclosed
-    this.#client = hub.connect(this, access, state)
+    this.#ice = ice
+    this.#client = services.hub.connect(this, access, () => this.#answerIce(services), state)
   }
 
   async received(data: string | Uint8Array): Promise<void> {
@@ -59,8 +79,9 @@ export class ObjectConnection implements Line {
     const text = JSON.stringify(state)
     if (text === this.#saved || this.#isClosed) return
     this.#saved = text
+    const ice = this.#ice === undefined ? undefined : 'spent'
     try {
-      this.#socket.serializeAttachment({ address: this.address, access: this.#access, state } satisfies Attachment)
+      this.#socket.serializeAttachment({ address: this.address, access: this.#access, state, ice } satisfies Attachment)
     } catch {
       // The runtime limits the size of an attachment.
       this.close(CLOSE.overLimit, 'too many topics')
@@ -98,6 +119,20 @@ export class ObjectConnection implements Line {
   resume(): void {
     this.#isPaused = false
     queueMicrotask(() => this.#deliver())
+  }
+
+  async #answerIce({ issuer, fixedIce }: ObjectServices): Promise<IceAnswer> {
+    const ice = this.#ice
+    if (ice === undefined) return issuer.answer(this.address, fixedIce)
+    if (ice === 'spent') {
+      // Only the Worker can call the function, which it does when the page reconnects.
+      this.close(CLOSE.normal, 'reconnect for new ICE servers')
+      return { iceServers: [] }
+    }
+    return issuer.answer(this.address, fixedIce, async () => {
+      this.#ice = 'spent'
+      return ice
+    })
   }
 
   #deliver(): void {

@@ -1,19 +1,18 @@
-import { KeeperError } from '../base/errors.ts'
-import { DEFAULT_LIMITS, type Limits, MiB, variableOf } from '../server/limits.ts'
+import { DEFAULT_LIMITS, type Limits, MiB } from '../server/limits.ts'
+import { amountReader, COUNT } from '../server/settings/readers.ts'
+import { COMMON_READERS, type CommonSettings, type Readers, readSettings } from '../server/settings/settings.ts'
+import { fromVariables, refuseSetting, type Warn, warnOfUnknownVariables } from '../server/settings/sources.ts'
 import type { WorkerEnvironment } from './platform.ts'
 
-export interface Settings {
-  /** The limits apply per ensemble name, because each name has its own Durable Object. */
-  readonly limits: Limits & { readonly connectionsPerMinute: number; readonly foundingTopicsMax: number }
-  readonly origins: readonly string[] | null
-  readonly token: string | null
-}
+/** The limits apply per ensemble name, because each name has its own Durable Object. */
+type WorkerLimits = Limits & { readonly connectionsPerMinute: number; readonly foundingTopicsMax: number }
+export type Settings = WorkerLimits & Partial<CommonSettings>
 
 /**
  * The default limits are lower than those of the Node server, because anyone who knows a Cloudflare
  * Worker's URL can use it, and a Durable Object has only 128 MB of memory.
  */
-const DEFAULTS: Settings['limits'] = {
+const DEFAULTS: WorkerLimits = {
   ...DEFAULT_LIMITS,
   connectionsMax: 1000,
   connectionsPerAddress: 200,
@@ -23,40 +22,16 @@ const DEFAULTS: Settings['limits'] = {
   foundingTopicsMax: 1000,
 }
 
-const known = new WeakMap<WorkerEnvironment, Settings>()
-
-const refuse = (name: string, why: string): KeeperError =>
-  new KeeperError('BadArguments', `${name} ${why}`, { path: name })
-
-/**
- * Reads the settings from the Cloudflare Worker's environment variables. Throws BadArguments if one
- * is invalid.
- */
-export function settingsOf(env: WorkerEnvironment): Settings {
-  const settings = known.get(env) ?? read(env)
-  known.set(env, settings)
-  return settings
+const READERS: Readers<Settings> = {
+  ...COMMON_READERS,
+  connectionsPerMinute: amountReader(COUNT, 'refused'),
+  foundingTopicsMax: amountReader(COUNT, 'warns'),
 }
 
-function read(env: WorkerEnvironment): Settings {
+/** Reads the Worker's environment variables. Throws BadArguments if one is invalid. */
+export function settingsOf(env: WorkerEnvironment, warn: Warn): Settings {
   if (typeof env.ENSEMBLES?.idFromName !== 'function')
-    throw refuse('ENSEMBLES', 'must be a Durable Object binding of the class Ensemble')
-  // An empty variable counts as unset, except for these two: if a deployment failed to fill one in,
-  // the Worker would run unprotected.
-  for (const name of ['token', 'origin'].map(variableOf))
-    if (Reflect.get(env, name) === '') throw refuse(name, 'is empty: give it a value, or unset it to run without')
-  const text = (option: string): string | null => String(Reflect.get(env, variableOf(option)) ?? '') || null
-  const limits = Object.entries(DEFAULTS).map(([name, standard]) => {
-    const value = Number(text(name) ?? standard)
-    if (!(value >= 0)) throw refuse(variableOf(name), 'must be a number, 0 or more')
-    return [name, value]
-  })
-  return {
-    limits: Object.fromEntries(limits),
-    origins:
-      text('origin')
-        ?.split(',')
-        .map((one) => one.trim().replace(/\/$/, '')) ?? null,
-    token: text('token'),
-  }
+    throw refuseSetting({ name: 'ENSEMBLES' }, 'must be a Durable Object binding of the class Ensemble')
+  warnOfUnknownVariables(env, Object.keys(READERS), warn)
+  return { ...DEFAULTS, ...readSettings(READERS, fromVariables(env), warn) }
 }

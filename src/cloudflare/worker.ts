@@ -1,12 +1,16 @@
 import { equalBytes, utf8 } from '../base/bytes.ts'
 import { KeeperError } from '../base/errors.ts'
 import { routeOf } from '../member/signaling-setup.ts'
-import { type Authorization, decideAccess, routeIn } from '../server/access.ts'
-import { CLOSE, UNAUTHORIZED } from '../server/line.ts'
-import { RateLimit } from '../server/rate-limit.ts'
+import { type Authorization, acceptedTokens, decideAccess, routeIn } from '../server/access.ts'
+import { callIce, type IceResult, isLoopback, NO_ICE } from '../server/ice.ts'
+import { CLOSE, UNAUTHORIZED, WRONG_ORIGIN } from '../server/line.ts'
+import { RatesByAddress } from '../server/rate-limit.ts'
+import { Refusals } from '../server/refusals.ts'
+import { checkTurn } from '../server/settings/settings.ts'
+import { fromVariables, refuseSetting } from '../server/settings/sources.ts'
 import type { Attachment } from './object-connection.ts'
 import { upgrade, type WorkerEnvironment } from './platform.ts'
-import { settingsOf } from './settings.ts'
+import { type Settings, settingsOf } from './settings.ts'
 
 /** The options of {@link signalWorker}. */
 export interface SignalWorkerOptions<Env = WorkerEnvironment> {
@@ -23,6 +27,15 @@ export interface SignalWorkerOptions<Env = WorkerEnvironment> {
     route: string,
     env: Env,
   ) => boolean | Authorization | Promise<boolean | Authorization>
+  /**
+   * Returns STUN and TURN servers for a page, in addition to those of `TABKEEPER_ICE`. It is called
+   * for each accepted connection, so cache what you fetch. A page reconnects after an hour to get new
+   * credentials, so they must last longer. If it throws or takes over 2 s, that is logged, and the
+   * page asks again after a minute.
+   *
+   * @defaultValue Pages get only the servers of `TABKEEPER_ICE`.
+   */
+  readonly ice?: (request: Request, route: string, env: Env) => IceResult | Promise<IceResult>
 }
 
 /**
@@ -43,56 +56,69 @@ export interface SignalWorker<Env = WorkerEnvironment> {
  * The header in which the Worker passes a client's address and authorization to the Durable Object.
  */
 export const ATTACHMENT_HEADER = 'x-tabkeeper-attachment'
-/**
- * The most addresses whose connection rate is tracked. At this number, all of them are forgotten.
- */
-const ADDRESSES_MAX = 10_000
 
 /**
  * Creates a signaling server for Cloudflare Workers, which stores logs like `tabkeeper signal
  * --keep`. Set its limits as environment variables of the Worker.
  *
- * @throws `KeeperError` with the code `BadArguments` for an unknown option, or if `authorize` is
- * not a function.
+ * @throws `KeeperError` with the code `BadArguments` for an unknown option, or if `authorize` or
+ * `ice` is not a function.
  */
 export function signalWorker<Env extends WorkerEnvironment = WorkerEnvironment>(
   options: SignalWorkerOptions<Env> = {},
 ): SignalWorker<Env> {
-  const { authorize = () => true, ...others } = options
-  // `path` names the first invalid option, or is null if all are valid.
-  const [path = typeof authorize === 'function' ? null : 'authorize'] = Object.keys(others)
-  if (path !== null) {
-    const why = path === 'authorize' ? 'must be a function' : 'is no option: set a variable, such as TABKEEPER_ORIGIN'
-    throw new KeeperError('BadArguments', `${path} ${why}`, { path })
+  const { authorize = () => true, ice, ...others } = options
+  const [unknown] = Object.keys(others)
+  if (unknown !== undefined)
+    throw refuseSetting({ name: unknown }, 'is no option: set a variable, such as TABKEEPER_ORIGIN')
+  for (const [name, value] of Object.entries({ authorize, ice }))
+    if (value !== undefined && typeof value !== 'function') throw refuseSetting({ name }, 'must be a function')
+  // Warnings and rate limits are per instance of the Worker, and not global.
+  const refusals = new Refusals((message) => console.warn(message))
+  const warned = new Set<string>()
+  const warnOnce = (message: string): void => {
+    if (!warned.has(message)) console.warn(message)
+    warned.add(message)
   }
-  // Rate limits are per instance of the Worker, and not global.
-  const rates = new Map<string, RateLimit>()
-  const mayConnect = (address: string, perMinute: number): boolean => {
-    if (rates.size >= ADDRESSES_MAX) rates.clear()
-    const rate = rates.get(address) ?? new RateLimit(perMinute / 60, perMinute, Date.now())
-    rates.set(address, rate)
-    return rate.take(1, Date.now())
+  let rates: RatesByAddress | undefined
+  const known = new WeakMap<Env, Settings>()
+  const read = (env: Env): Settings => {
+    const settings = settingsOf(env, warnOnce)
+    checkTurn({ ...settings, ice: ice ?? settings.ice, authorize: options.authorize }, fromVariables(env))
+    known.set(env, settings)
+    return settings
   }
   return {
     async fetch(request, env) {
-      const { limits, origins, token } = settingsOf(env)
+      const settings = known.get(env) ?? read(env)
+      const { origins, token, connectionsPerMinute } = settings
       const { headers } = request
       const url = new URL(request.url)
-      const [origin, address] = [headers.get('origin'), headers.get('cf-connecting-ip') ?? '']
-      if (origins !== null && origin !== null && !origins.includes(origin)) return refuse(403, 'not for this origin')
-      if (!mayConnect(address, limits.connectionsPerMinute))
+      const origin = headers.get('origin')
+      const address = headers.get('cf-connecting-ip') ?? ''
+      if ((ice ?? settings.ice) === undefined && !isLoopback(url.hostname)) warnOnce(`${NO_ICE} Set TABKEEPER_ICE.`)
+      if (origins !== undefined && origin !== null && !origins.includes(origin)) {
+        refusals.wrongOrigin(origin)
+        return dismiss(request, 403, WRONG_ORIGIN)
+      }
+      rates ??= new RatesByAddress(connectionsPerMinute / 60, connectionsPerMinute)
+      if (!rates.take(address, Date.now()))
         return dismiss(request, 429, 'too many connections a minute from its address')
       if (!isUpgrade(request))
         return url.pathname.endsWith('/health') ? callObject(env, 'health', {}) : refuse(426, 'a WebSocket is needed')
-      if (token !== null && !(await isSame(url.searchParams.get('token') ?? '', token)))
+      if (token !== undefined && !(await isAmong(url.searchParams.get('token') ?? '', acceptedTokens(token)))) {
+        refusals.wrongToken()
         return dismiss(request, 401, UNAUTHORIZED)
+      }
       // The route is the hash of the ensemble's name. Each route has its own Durable Object, which
       // runs the signaling server for it.
       const route = routeIn(url)
       if (route === null) return dismiss(request, 400, 'it is of an older release, and names no route; reload it')
-      const access = await decideAccess(() => authorize(request, route, env), route, console.warn)
+      const failed = (message: string): void => refusals.report('unauthorized', message)
+      const access = await decideAccess(() => authorize(request, route, env), route, failed)
       if (access === null) return dismiss(request, 401, UNAUTHORIZED)
-      const attachment = encodeURIComponent(JSON.stringify({ address, access } satisfies Attachment))
+      const servers = ice && (await callIce(() => ice(request, route, env), refusals))
+      const attachment = encodeURIComponent(JSON.stringify({ address, access, ice: servers } satisfies Attachment))
       const passed = { upgrade: 'websocket', [ATTACHMENT_HEADER]: attachment, ...(origin !== null && { origin }) }
       return callObject(env, route, { headers: passed })
     },
@@ -131,8 +157,9 @@ const isUpgrade = ({ headers }: Request): boolean => headers.get('upgrade')?.toL
 const refuse = (status: number, reason: string): Response => new Response(`${reason}\n`, { status })
 
 /** Compares digests, so that the timing reveals nothing about the token. */
-async function isSame(given: string, token: string): Promise<boolean> {
+async function isAmong(given: string, tokens: readonly string[]): Promise<boolean> {
   const digest = async (text: string): Promise<Uint8Array> =>
     new Uint8Array(await crypto.subtle.digest('SHA-256', utf8(text)))
-  return equalBytes(await digest(given), await digest(token))
+  const presented = await digest(given)
+  return (await Promise.all(tokens.map(digest))).some((one) => equalBytes(presented, one))
 }

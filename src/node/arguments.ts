@@ -1,7 +1,7 @@
 // Argument parsing and signal handling, shared by all subcommands of `tabkeeper`.
 import { type ParseArgsConfig, parseArgs } from 'node:util'
 import { KeeperError } from '../base/errors.ts'
-import { probablyMeant } from '../client/known-options.ts'
+import { probablyMeant } from '../base/probably-meant.ts'
 import { addressInHeader } from './net/address.ts'
 
 export type Flags = NonNullable<ParseArgsConfig['options']>
@@ -17,6 +17,9 @@ export function parse<const O extends Flags>(args: readonly string[], options: O
     return parseArgs({ args: [...args], options, strict: true, allowPositionals })
   } catch (error) {
     const message = error instanceof Error ? error.message : String(error)
+    // Node's message would show the argument, which may be part of a token or a password.
+    if (message.startsWith('Unexpected argument'))
+      throw new KeeperError('BadArguments', 'an argument belongs to no flag: put a value with blanks in quotes')
     const [, unknown] = /^Unknown option '(-[^' ]+)/.exec(message) ?? []
     if (unknown === undefined) throw new KeeperError('BadArguments', message, { cause: error })
     const known = Object.keys(options)

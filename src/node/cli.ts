@@ -1,17 +1,22 @@
 #!/usr/bin/env node
 import { setDebugSink } from '../base/debug.ts'
 import { KeeperError } from '../base/errors.ts'
+import { withoutSecrets } from '../server/refusals.ts'
 import { runCommand } from './commands.ts'
 
 if (process.env['TABKEEPER_DEBUG'] === '1') setDebugSink((line) => process.stderr.write(`tabkeeper:node ${line}\n`))
+
+// A reader such as `head` may close the pipe early. The command still finishes its work.
+process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+  if (error.code !== 'EPIPE') throw error
+})
 
 try {
   process.exitCode = await runCommand(process.argv.slice(2))
 } catch (error) {
   // Expected errors, which have a code, are printed without a stack trace.
   const known = error instanceof KeeperError || (error instanceof Error && 'code' in error)
-  process.stderr.write(
-    `tabkeeper: ${known ? (error as Error).message : error instanceof Error ? error.stack : error}\n`,
-  )
+  const text = known ? (error as Error).message : error instanceof Error ? error.stack : error
+  process.stderr.write(`tabkeeper: ${withoutSecrets(String(text))}\n`)
   process.exitCode = error instanceof KeeperError && error.code === 'BadArguments' ? 2 : 1
 }

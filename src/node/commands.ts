@@ -112,7 +112,7 @@ interface EnsembleArguments {
 
 /** Converts the flags that make a gateway a member of an ensemble of pages into its options. */
 function memberOf(given: EnsembleArguments): Pick<GatewayOptions, 'ensemble'> {
-  const { ensemble: name, signal, create = 'never', ice = [], voters = '3' } = given
+  const { ensemble: name, signal, create = 'never', ice, voters = '3' } = given
   if (name === undefined) {
     const [other] = Object.keys(given)
     if (other !== undefined) throw refuse(`--${other}`, 'needs --ensemble')
@@ -122,8 +122,9 @@ function memberOf(given: EnsembleArguments): Pick<GatewayOptions, 'ensemble'> {
   if (signal === undefined) throw refuse('--signal', 'is missing')
   if (create !== 'always' && create !== 'never') throw refuse('--create', 'must be always or never')
   if (voters !== '1' && voters !== '3' && voters !== '5') throw refuse('--voters', 'must be 1, 3 or 5')
-  const iceServers = ice.map((urls) => ({ urls }))
-  return { ensemble: { name, secret, signal, create, iceServers, voters: Number(voters) as 1 | 3 | 5 } }
+  // Without --ice, the gateway uses the servers that the signaling server announces.
+  const own = ice && { iceServers: ice.map((urls) => ({ urls })) }
+  return { ensemble: { name, secret, signal, create, ...own, voters: Number(voters) as 1 | 3 | 5 } }
 }
 
 /** Returns the ensemble's secret. Arguments take precedence over environment variables. */
@@ -172,9 +173,6 @@ async function proxy(args: readonly string[]): Promise<number> {
 async function shell(args: readonly string[]): Promise<number> {
   const { values, positionals } = parseShell(args)
   const timeout = values.timeout === undefined ? undefined : positive(values.timeout, '--timeout')
-  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EPIPE') throw error
-  })
   return runShell({
     server: parseAddress(values.server ?? '127.0.0.1:2181', '--server', 2181),
     ...(timeout === undefined ? {} : { timeout }),

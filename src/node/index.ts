@@ -3,6 +3,7 @@
 // into the key by which a signaling server authorizes connections.
 export { routeOf } from '../member/signaling-setup.ts'
 export type { Authorization } from '../server/access.ts'
+export type { IceResult, IceServer } from '../server/ice.ts'
 export { type EnsembleOptions, Gateway, type GatewayOptions } from './gateway/gateway.ts'
 export type { Address } from './net/address.ts'
 export { type ConnectOptions, connectTcp } from './net/tcp-pipe.ts'

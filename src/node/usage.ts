@@ -41,6 +41,7 @@ const SIGNAL = `tabkeeper signal --listen HOST:PORT [OPTION]...
   ensemble. Without --keep, --data or --first-start, none may for the first 30 s.
 
   Every option can be an environment variable instead: --keep-bytes is TABKEEPER_KEEP_BYTES.
+  Sizes and times may have a unit: 10GB, 512MiB, 30s.
   GET /health and GET /metrics report the server's state, also under --path.
 
   --listen HOST:PORT             where pages connect; default: 0.0.0.0 and the variable PORT
@@ -54,10 +55,21 @@ const SIGNAL = `tabkeeper signal --listen HOST:PORT [OPTION]...
                                  data of all ensembles that have a secret, sealed by their pages, so
                                  that each device can write without the others. Run
                                  \`tabkeeper init STORE\` once before
+  --keep-direct URL              the same database without its pooler, for LISTEN; several
+                                 processes need it if --keep is a pooler in transaction mode
   --data DIR                     only records which ensembles exist, which --keep does, too
   --first-start                  no ensemble exists yet: initializes --keep, and needs no pause
   --open-timeout MS              how long to wait for a locked folder or an absent database;
                                  default 30000
+
+ Direct links between devices:
+  --stun [HOST:]PORT             answers STUN at this UDP port, usually 3478, and tells the pages
+  --ice URL                      another server for the pages: stun:HOST, turn:HOST, or
+                                 turn:USER:PASSWORD@HOST; may be given several times
+  --turn-secret SECRET           coturn's static-auth-secret: pages get credentials for 24 hours
+  --turn-public                  allows that without --token, so that anyone can use the relay
+  --turn-credentials-per-minute N
+                                 for one address; default 60
 
  Limits:
   --keep-bytes N                 the most that is kept in all; default 10 GiB

@@ -1,3 +1,5 @@
+import { unquoted } from './settings/sources.ts'
+
 /**
  * A result of `authorize` that accepts the connection, like `true`, and sets an owner or a quota.
  */
@@ -28,6 +30,16 @@ const OWNER_LENGTH_MAX = 256
 export function routeIn(url: URL): string | null {
   const route = url.searchParams.get('route') ?? ''
   return /^[0-9a-f]{32}$/.test(route) ? route : null
+}
+
+/**
+ * Returns the forms in which a page may present the token: as the operator has typed it, without
+ * quotes and blanks, and as it arrives if it is pasted into a URL unescaped, where `+` is a blank.
+ */
+export function acceptedTokens(typed: string): readonly string[] {
+  const meant = unquoted(typed) || typed
+  const pasted = (token: string): string => new URLSearchParams(`t=${token.replaceAll('&', '%26')}`).get('t') ?? token
+  return [...new Set([typed, meant, pasted(typed), pasted(meant)])]
 }
 
 /**

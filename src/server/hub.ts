@@ -2,6 +2,7 @@ import { swallow } from '../base/debug.ts'
 import type { RetireOutcome } from '../base/server-log-protocol.ts'
 import type { Access } from './access.ts'
 import { Bootstrap, type GrantTerms } from './bootstrap.ts'
+import type { IceAnswer } from './ice.ts'
 import type { LimitName, Limits } from './limits.ts'
 import { type BinaryReceiver, CLOSE, type Line } from './line.ts'
 import { SignalLinks } from './links.ts'
@@ -65,6 +66,7 @@ export interface HubClient {
 interface Client {
   readonly line: Line
   readonly access: Access
+  readonly ice: () => Promise<IceAnswer>
   readonly messages: RateLimit
   readonly bytes: RateLimit
   /**
@@ -141,13 +143,19 @@ export class Hub {
 
   /**
    * The reply to a page's ping. It lists this server's features: `links` if it relays links,
-   * `keeps` if it stores logs, and `retires` if it can retire topics.
+   * `keeps` if it stores logs, `retires` if it can retire topics, and `ice`: it answers that message.
    */
   get pong(): string {
     const keeps = this.#options.keepsLogs && { keeps: true, store: this.#stores?.id ?? undefined }
     // Retiring a topic is offered only if the record of it survives a restart.
     const isDurable = this.#options.keepsLogs || (this.#stores !== null && !(this.#stores.marks instanceof MemoryStore))
-    return JSON.stringify({ type: 'pong', links: this.#links !== null, ...keeps, ...(isDurable && { retires: true }) })
+    return JSON.stringify({
+      type: 'pong',
+      links: this.#links !== null,
+      ice: true,
+      ...keeps,
+      ...(isDurable && { retires: true }),
+    })
   }
 
   /** Deletes expired data. It may be called often, because each step runs only when it is due. */
@@ -165,12 +173,15 @@ export class Hub {
     return this.logs?.delete(applies, (topic, ensemble) => this.bootstrap.forget(topic, ensemble)) ?? []
   }
 
-  /** Serves a connection. `resumed` is its saved state from an earlier process, if any. */
-  connect(line: Line, access: Access, resumed?: ClientState): HubClient {
+  /**
+   * Serves a connection. `ice` returns its ICE servers, and `resumed` is its saved state from an
+   * earlier process, if any.
+   */
+  connect(line: Line, access: Access, ice: () => Promise<IceAnswer>, resumed?: ClientState): HubClient {
     const { messagesPerSecond, signalBytesPerSecond } = this.#options.limits
     const bucket = (rate: number): RateLimit => new RateLimit(rate, rate * BURST_SECONDS, performance.now())
     const [messages, bytes] = [bucket(messagesPerSecond), bucket(signalBytesPerSecond)]
-    const client: Client = { line, access, messages, bytes, receiver: null, isCut: false }
+    const client: Client = { line, access, ice, messages, bytes, receiver: null, isCut: false }
     if (resumed?.role === 'signals') this.#subscribe(client, resumed.topics)
     else if (resumed?.role === 'log') this.#openLog(client, resumed, true)
     // A relayed link is not resumed. The host only suspends idle connections, and a link in use is
@@ -220,6 +231,9 @@ export class Hub {
         return this.#deliver(message.topic, text, client)
       case 'ping':
         return this.#send(client, message.links ? this.pong : '{"type":"pong"}')
+      case 'ice':
+        void client.ice().then((answer) => this.#send(client, JSON.stringify({ type: 'ice', ...answer })))
+        return
       case 'link':
         this.#topics.leave(client)
         client.receiver = this.#links?.join(message.id, client.line) ?? null

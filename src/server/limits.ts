@@ -91,11 +91,18 @@ export interface SignalLimits {
   /**
    * Deletes an ensemble's log when no page has used it for this many days. Days on which the server
    * did not run do not count. If this server had the ensemble's vote, devices that return later can
-   * write only after `recover`.
+   * write only after `recover`. 0 means never, with a warning.
    *
    * @defaultValue Logs are never deleted.
    */
   readonly keepDays?: number
+  /**
+   * How often in a minute one IP address may get TURN credentials, from `turnSecret` or from a
+   * function in `ice`. A page asks when it connects, and then once an hour.
+   *
+   * @defaultValue 60
+   */
+  readonly turnCredentialsPerMinute?: number
 }
 
 export type LimitName = keyof SignalLimits
@@ -118,25 +125,16 @@ export const DEFAULT_LIMITS: Limits = {
   keepBytes: 10 * 1024 * MiB,
   keepBytesPerEnsemble: 256 * MiB,
   keepDays: Number.POSITIVE_INFINITY,
+  turnCredentialsPerMinute: 60,
 }
 
 export const LIMIT_NAMES = Object.keys(DEFAULT_LIMITS) as readonly LimitName[]
 
-/**
- * Fills in the defaults. It also converts strings to numbers, because existing programs may pass
- * those.
- */
-export const withDefaults = <Name extends string>(
-  given: { readonly [N in NoInfer<Name>]?: number },
-  defaults: Readonly<Record<Name, number>>,
-): Record<Name, number> =>
-  Object.fromEntries(
-    (Object.keys(defaults) as Name[]).map((name) => [name, Number(given[name] ?? defaults[name])]),
-  ) as Record<Name, number>
-
 /** The flag of an option without its dashes: `keepBytes` becomes `keep-bytes`. */
 export const flagOf = (option: string): string =>
-  option.replaceAll('.', '-').replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
+  option === 'origins'
+    ? 'origin'
+    : option.replaceAll('.', '-').replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
 
 /** The environment variable of an option or flag: `keepBytes` becomes `TABKEEPER_KEEP_BYTES`. */
 export const variableOf = (option: string): string => `TABKEEPER_${flagOf(option).replaceAll('-', '_').toUpperCase()}`

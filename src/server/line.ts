@@ -30,3 +30,4 @@ export const CLOSE = { normal: 1000, badData: 1007, overLimit: 1008, tooLarge: 1
 
 /** The reason that a page gets if its token or `authorize` refuses it. */
 export const UNAUTHORIZED = 'it is not authorized; its token may have expired'
+export const WRONG_ORIGIN = 'its origin is not among those that the server admits'

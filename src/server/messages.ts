@@ -10,6 +10,8 @@ export type SignalMessage =
   | { readonly type: 'publish'; readonly topic: string }
   /** With `links`, the reply lists the server's features, such as whether it relays links. */
   | { readonly type: 'ping'; readonly links: boolean }
+  /** Asks for the STUN and TURN servers that the page should use. */
+  | { readonly type: 'ice' }
   /** Turns the connection into one end of the relayed link with this id. */
   | { readonly type: 'link'; readonly id: string }
   /**
@@ -59,6 +61,8 @@ export function parseSignalMessage(text: string): SignalMessage | null {
       return isTopic(topic) ? { type, topic } : null
     case 'ping':
       return { type, links: links === true }
+    case 'ice':
+      return { type }
     case 'link':
       return isClaim(id) ? { type, id } : null
     case 'keep':

@@ -24,3 +24,25 @@ export class RateLimit {
     return true
   }
 }
+
+/** The most addresses that are tracked. At this number, all of them are forgotten. */
+const ADDRESSES_MAX = 10_000
+
+/** A token bucket for each address, in bounded memory. */
+export class RatesByAddress {
+  readonly #rates = new Map<string, RateLimit>()
+  readonly #perSecond: number
+  readonly #burst: number
+
+  constructor(perSecond: number, burst: number) {
+    this.#perSecond = perSecond
+    this.#burst = burst
+  }
+
+  take(address: string, now: number): boolean {
+    if (this.#rates.size >= ADDRESSES_MAX) this.#rates.clear()
+    const rate = this.#rates.get(address) ?? new RateLimit(this.#perSecond, this.#burst, now)
+    this.#rates.set(address, rate)
+    return rate.take(1, now)
+  }
+}

@@ -9,8 +9,10 @@ import {
   decodeRequest,
   decodeResponse,
 } from '../../src/jute/protocol.ts'
+import { DecodeError } from '../../src/jute/reader.ts'
 import type { ResponseKind } from '../../src/jute/responses.ts'
 import { decodeTxn } from '../../src/jute/txns.ts'
+import { bindingResponse } from '../../src/node/signal/stun.ts'
 import { decodeTouched } from '../../src/sessions/leader.ts'
 import { decodeMessage } from '../../src/transport/codec.ts'
 import { Assembler } from '../../src/transport/framing.ts'
@@ -91,7 +93,22 @@ export function targetsOf(corpus: Corpus): readonly Target[] {
     { name: 'introduction', samples: introductions, decode: decodeIntroduction },
     { name: 'peer message', samples: peerMessages, decode: decodeMessage },
     { name: 'peer frame', samples: corpus.betweenPeers, decode: (bytes) => new Assembler().take(bytes) },
+    { name: 'STUN request', samples: STUN_REQUESTS, decode: answerStun },
   ]
+}
+
+/** Binding requests: a bare one, and one with the attribute SOFTWARE. */
+const STUN_REQUESTS: readonly Uint8Array[] = [
+  '000100002112a4420102030405060708090a0b0c',
+  '000100082112a4420102030405060708090a0b0c8022000474657374',
+].map((hex) => Uint8Array.from(Buffer.from(hex, 'hex')))
+
+function answerStun(bytes: Uint8Array): Uint8Array {
+  const response = bindingResponse(bytes, { host: '2001:db8::1', port: 5000 })
+  if (response === null) throw new DecodeError('no binding request')
+  if (response.length > bytes.length + 24) throw new Error('the response amplifies the request')
+  if (bindingResponse(response, { host: '192.0.2.1', port: 1 }) !== null) throw new Error('two responders would loop')
+  return response
 }
 
 /** The bodies that can be decoded as a response of this kind, or all if there is none. */

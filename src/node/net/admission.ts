@@ -1,10 +1,12 @@
 // Admission control for WebSocket connections, shared by the signaling server and the proxy: origin
 // and token checks, the count of connections per address, and ways to refuse a connection.
+
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import type { Duplex } from 'node:stream'
 import type { WebSocket } from 'ws'
 import { refuse } from '../../client/arguments.ts'
+import { acceptedTokens } from '../../server/access.ts'
 
 export type HttpRefusal =
   | '400 Bad Request'
@@ -12,6 +14,7 @@ export type HttpRefusal =
   | '403 Forbidden'
   | '404 Not Found'
   | '429 Too Many Requests'
+  | '503 Service Unavailable'
 
 /**
  * Answers an upgrade request with an HTTP error. The socket is destroyed as soon as the response is
@@ -76,8 +79,9 @@ export function admission(terms: {
   if (terms.origins !== undefined && !isTexts(terms.origins))
     throw refuse('origins', 'must be a list of origins, as https://example.org')
   if (terms.token !== undefined && typeof terms.token !== 'string') throw refuse('token', 'must be a string')
-  const origins = terms.origins === undefined ? null : new Set(terms.origins.map((one) => one.replace(/\/$/, '')))
-  const wanted = terms.token === undefined ? null : digest(terms.token)
+  const origins =
+    terms.origins === undefined ? null : new Set(terms.origins.map((one) => one.replace(/(?<!\/)\/$/, '')))
+  const wanted = terms.token === undefined ? null : acceptedTokens(terms.token).map(digest)
   return ({ headers, url }) => {
     // The origin check only restricts web pages: a browser always sends the origin, and scripts
     // cannot change it. A request without an origin passes, because it comes from another kind of
@@ -86,7 +90,9 @@ export function admission(terms: {
     if (wanted === null) return null
     const given = tokens(url ?? '/', headers['sec-websocket-protocol'])
     if (given === null) return '400 Bad Request'
-    return given.some((token) => timingSafeEqual(digest(token), wanted)) ? null : '401 Unauthorized'
+    return given.map(digest).some((token) => wanted.some((one) => timingSafeEqual(token, one)))
+      ? null
+      : '401 Unauthorized'
   }
 }
 

@@ -1,5 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Server } from 'node:net'
+import { withoutSecrets } from '../../server/refusals.ts'
 import type { Address } from './address.ts'
 
 /**
@@ -22,6 +23,10 @@ export function pathOf({ url = '/' }: IncomingMessage): string {
   return URL.canParse(url, 'http://server') ? new URL(url, 'http://server').pathname : ''
 }
 
+/** True if the request is for `path`, with or without a final slash. Undefined matches any path. */
+export const isAt = (request: IncomingMessage, path: string | undefined): boolean =>
+  path === undefined || pathOf(request).replace(/\/$/, '') === path.replace(/\/$/, '')
+
 /** Answers `GET /health` with `health` as JSON, and refuses every other plain HTTP request. */
 export function answerHealth(request: IncomingMessage, response: ServerResponse, health: object): void {
   if (pathOf(request) !== '/health') return refuseRequest(request, response)
@@ -40,5 +45,5 @@ export function refuseRequest(request: IncomingMessage, response: ServerResponse
 
 /** Writes one line to stderr, with a timestamp. */
 export function logLine(message: string): void {
-  process.stderr.write(`${new Date().toISOString()} ${message.replace(/\p{Cc}+/gu, ' ')}\n`)
+  process.stderr.write(`${new Date().toISOString()} ${withoutSecrets(message).replace(/\p{Cc}+/gu, ' ')}\n`)
 }

@@ -5,98 +5,80 @@
 import { routeOf } from '../../member/signaling-setup.ts'
 import { GRANT_TERMS, WHOLE } from '../../server/bootstrap.ts'
 import { Hub } from '../../server/hub.ts'
-import { DEFAULT_LIMITS, flagOf, LIMIT_NAMES, variableOf } from '../../server/limits.ts'
+import { DEFAULT_LIMITS, flagOf } from '../../server/limits.ts'
+import { readText } from '../../server/settings/readers.ts'
+import {
+  fromVariables,
+  type Source,
+  unquoted,
+  variableIn,
+  type Warn,
+  warnOfUnknownVariables,
+} from '../../server/settings/sources.ts'
 import type { StoreEntry } from '../../server/store.ts'
-import { addressFrom, type Flags, interrupted, needed, parse, positive, refuse } from '../arguments.ts'
+import { addressFrom, type Flags, interrupted, needed, parse, refuse } from '../arguments.ts'
 import { type Address, formatAddress, parseAddress } from '../net/address.ts'
 import { logLine } from '../net/http-server.ts'
 import { isPostgresUrl } from '../stores/node-store.ts'
 import { ServerStores } from '../stores/server-stores.ts'
 import { type Admin, type LogFilter, localAdmin } from './admin.ts'
 import { remoteAdmin } from './admin-port.ts'
-import { isOtherUrl, type SignalOptions } from './options.ts'
+import type { SignalOptions } from './options.ts'
 import { SignalServer } from './server.ts'
+import { readPlace, readPort, readSignalSettings, SETTING_NAMES } from './settings.ts'
 
-const NUMBERS = [...LIMIT_NAMES, 'heartbeat', 'openTimeout']
-const FOUNDING = Object.keys(GRANT_TERMS)
-const MAY_BE_ZERO = ['link-bytes-per-second', 'open-timeout', 'founding-youth']
-const TEXTS = ['listen', 'path', 'token', 'data', 'keep', 'addressHeader']
+const OPTIONS: readonly string[] = ['listen', 'addressHeader', ...SETTING_NAMES]
+/** The variables that all commands read, or a gateway that shares the server's environment file. */
+const OTHER_OPTIONS: readonly string[] = ['debug', 'secret', 'secretBytes']
 
 const FLAGS: Flags = {
-  ...Object.fromEntries(
-    [...TEXTS, ...NUMBERS, ...FOUNDING.map((name) => `founding.${name}`)].map((name) => [
-      flagOf(name),
-      { type: 'string' },
-    ]),
-  ),
+  ...Object.fromEntries(OPTIONS.map((name) => [flagOf(name), { type: 'string' }])),
   origin: { type: 'string', multiple: true },
+  ice: { type: 'string', multiple: true },
   'first-start': { type: 'boolean' },
+  'turn-public': { type: 'boolean' },
 }
 
 const OPEN_TIMEOUT = 30_000
 const PROGRESS_EVERY = 2000
 
 /**
- * Reads an environment variable. An empty one counts as unset, because many hosting platforms unset
- * a variable by emptying it.
- */
-const variable = (name: string): string | undefined => process.env[name] || undefined
-
-/**
  * Builds the server's options from flags and environment variables. Flags take precedence. An error
  * names the flag or variable that supplied the bad value.
  */
-export function signalOptionsOf(args: readonly string[]): SignalOptions & { readonly listen: Address } {
+export function signalOptionsOf(
+  args: readonly string[],
+  env: object = process.env,
+  warn: Warn = logLine,
+): SignalOptions & { readonly listen: Address } {
   const { values } = parse(args, FLAGS)
-  const nameOf = (flag: string): string =>
-    values[flag] === undefined && variable(variableOf(flag)) !== undefined ? variableOf(flag) : `--${flag}`
-  const text = (flag: string): string | undefined => values[flag]?.toString() ?? variable(variableOf(flag))
-  const numbers = (names: readonly string[], prefix = ''): Record<string, number> =>
-    Object.fromEntries(
-      names.flatMap((name) => {
-        const flag = prefix + flagOf(name)
-        const given = text(flag)
-        if (given !== undefined && flag.startsWith('keep-') && text('keep') === undefined)
-          throw refuse(nameOf(flag), 'needs --keep DIR')
-        return given === undefined ? [] : [[name, positive(given, nameOf(flag), MAY_BE_ZERO.includes(flag) ? 0 : 1)]]
-      }),
-    )
-  const [path, token, data, keep, origins] = ['path', 'token', 'data', 'keep', 'origin'].map(text)
-  // For these variables, empty does not count as unset, but is an error. If the hosting platform
-  // failed to fill one in, the server would otherwise run unprotected, or without its data.
-  for (const flag of ['token', 'keep', 'origin'])
-    if (process.env[variableOf(flag)] === '' && values[flag] === undefined)
-      throw refuse(variableOf(flag), 'is empty: give it a value, or unset it to run without')
-  const firstStart = text('first-start') ?? 'false'
-  if (!/^(true|false|1|0)$/.test(firstStart)) throw refuse(nameOf('first-start'), 'must be true or false')
-  if (path !== undefined && !path.startsWith('/')) throw refuse(nameOf('path'), 'must begin with /')
+  const source: Source = (option) => {
+    const flag = { name: `--${flagOf(option)}`, value: values[flagOf(option)], isText: true }
+    if (flag.value !== undefined) return flag
+    const variable = fromVariables(env)(option)
+    return variable.value === undefined ? flag : variable
+  }
+  warnOfUnknownVariables(env, [...OPTIONS, ...OTHER_OPTIONS], warn)
+  const header = source('addressHeader')
   return {
-    listen: listenAddress(text('listen'), nameOf('listen')),
-    ...(path !== undefined && { path }),
-    ...(origins !== undefined && { origins: origins.split(',').map((one) => one.trim()) }),
-    ...(token !== undefined && { token }),
-    ...(data !== undefined && { data: needed(data, '--data') }),
-    ...(keep !== undefined && { keep: placeOf(keep, nameOf('keep')) }),
-    ...addressFrom(text('address-header'), nameOf('address-header')),
     openTimeout: OPEN_TIMEOUT,
-    ...numbers(NUMBERS),
-    founding: numbers(FOUNDING, 'founding-'),
-    firstStart: firstStart === 'true' || firstStart === '1',
+    firstStart: false,
+    ...readSignalSettings(source, warn),
+    listen: listenAddress(source, unquoted(String(variableIn(env, 'PORT') ?? ''))),
+    ...addressFrom(header.value === undefined ? undefined : readText(header), header.name),
   }
 }
 
-function listenAddress(given: string | undefined, name: string): Address {
-  const port = variable('PORT')
-  if (given !== undefined || port === undefined) return parseAddress(needed(given, name), name)
-  if (!/^\d{1,5}$/.test(port) || Number(port) > 65_535) throw refuse('PORT', 'must be a whole number up to 65535')
-  return { host: '0.0.0.0', port: Number(port) }
+function listenAddress(source: Source, port: string): Address {
+  const listen = source('listen')
+  if (listen.value !== undefined) return parseAddress(readText(listen), listen.name)
+  return { host: '0.0.0.0', port: readPort({ name: 'PORT', value: needed(port, listen.name), isText: true }) }
 }
 
-function placeOf(given: string | undefined, name: string): string {
-  const place = needed(given, name)
-  if (isOtherUrl(place)) throw refuse(name, 'must be a directory or a postgres:// URL')
-  return place
-}
+const variable = (option: string): string | undefined => fromVariables(process.env)(option).value?.toString()
+
+const placeOf = (given: string | undefined, name: string): string =>
+  readPlace({ name, value: needed(given, name), isText: true }, logLine)
 
 export async function signal(args: readonly string[]): Promise<number> {
   const options = signalOptionsOf(args)
@@ -122,8 +104,8 @@ function parsePlaces<const Options extends Flags>(args: readonly string[], flags
   const { values, positionals } = parse(args, flags, true)
   const extra = positionals[more.length + 1]
   if (extra !== undefined) throw refuse(`argument ${more.length + 2}`, 'is one too many')
-  const inEnvironment = variable(variableOf('keep'))
-  const given = positionals.length <= more.length && inEnvironment ? [inEnvironment, ...positionals] : positionals
+  const inEnvironment = positionals.length <= more.length && variable('keep')
+  const given = inEnvironment ? [inEnvironment, ...positionals] : positionals
   const places = ['STORE', ...more].map((name, i) => placeOf(given[i], name))
   return { values, places: places as [string, ...string[]] }
 }
@@ -195,7 +177,8 @@ export async function backup(args: readonly string[]): Promise<number> {
 async function withAdmin(keep: string, data: string | undefined, act: (admin: Admin) => Promise<void>): Promise<void> {
   const remote = isPostgresUrl(keep) ? null : await remoteAdmin(keep)
   if (remote !== null) return act(remote)
-  const stores = await ServerStores.open({ keep, data: data ?? variable(variableOf('data')) }, 'inspect', logLine)
+  const marks = data ?? variable('data')
+  const stores = await ServerStores.open({ keep, data: marks && placeOf(marks, '--data') }, 'inspect', logLine)
   try {
     const terms = { limits: DEFAULT_LIMITS, founding: GRANT_TERMS, isComplete: false, keepsLogs: true }
     // A Hub is the server's logic. This one gets no connections, and only lists and deletes logs.

@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { REFUSAL_REASONS } from '../../server/refusals.ts'
 import { pathOf } from '../net/http-server.ts'
 
 /**
@@ -29,7 +30,8 @@ export interface SignalHealth {
   readonly cut: number
   /**
    * The number of refused connections and requests, by cause. A cause is the option name of a
-   * limit, or `quota`, `origin`, `unauthorized`, `badMessage`, `splitLink` or `storeFailed`.
+   * limit, or `quota`, `origin`, `unauthorized`, `path`, `badMessage`, `splitLink`, `storeFailed`,
+   * `iceFailed` or `stunRate`.
    */
   readonly refusals: { readonly [cause: string]: number | undefined }
 }
@@ -53,7 +55,8 @@ export function answerStatus(
 
 /** Formats the state in the Prometheus text format. */
 function metricsOf(health: SignalHealth): string {
-  const byCause = Object.entries(health.refusals).map(([cause, count]) => `{cause="${cause}"} ${count}`)
+  // Prometheus sees no increase in a series that first appears with a value, so each starts at 0.
+  const byCause = REFUSAL_REASONS.map((cause) => `{cause="${cause}"} ${health.refusals[cause] ?? 0}`)
   const metrics: readonly (readonly [name: string, help: string, value: number | readonly string[]])[] = [
     ['healthy', '1 if the store works.', Number(health.status === 'ok')],
     ['connections', 'Open connections.', health.connections],

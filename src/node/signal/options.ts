@@ -1,11 +1,14 @@
 import type { IncomingMessage } from 'node:http'
-import { checkAmount, refuse } from '../../client/arguments.ts'
+import { refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
 import type { Authorization } from '../../server/access.ts'
 import type { GrantTerms } from '../../server/bootstrap.ts'
-import { LIMIT_NAMES, type SignalLimits } from '../../server/limits.ts'
+import type { IceResult, IceServer } from '../../server/ice.ts'
+import type { SignalLimits } from '../../server/limits.ts'
+import { fromOptions } from '../../server/settings/sources.ts'
 import type { Address } from '../net/address.ts'
-import { isPostgresUrl } from '../stores/node-store.ts'
+import { logLine } from '../net/http-server.ts'
+import { readSignalSettings } from './settings.ts'
 
 /** Options for {@link SignalServer.start} and {@link attachSignal}. */
 export interface SignalOptions extends SignalLimits {
@@ -18,7 +21,8 @@ export interface SignalOptions extends SignalLimits {
   readonly path?: string
   /**
    * The origins whose pages may connect, such as `https://example.org`. Clients that send no
-   * `Origin` header, which are not browsers, always pass this check.
+   * `Origin` header, which are not browsers, always pass this check. An entry that is no origin is
+   * a warning, or an error if no valid one remains.
    *
    * @defaultValue any origin
    */
@@ -52,6 +56,40 @@ export interface SignalOptions extends SignalLimits {
    */
   readonly addressOf?: (request: IncomingMessage) => string
   /**
+   * The UDP port at which this server answers STUN, usually 3478. Pages use it under the host name
+   * of their signaling URL. A number binds all interfaces. If the port is busy, the server warns,
+   * and keeps trying.
+   *
+   * @defaultValue STUN is not answered
+   */
+  readonly stun?: number | Address
+  /**
+   * Other STUN and TURN servers for pages that have no `iceServers` of their own, such as
+   * `['stun:stun.example.org']`. A TURN server needs credentials or `turnSecret`.
+   *
+   * A function is called with the arguments of `authorize` when a page connects, and then once an
+   * hour, so its credentials must last longer. If it throws or takes over 2 s, that is logged, and
+   * the page asks again after a minute.
+   *
+   * @defaultValue none
+   */
+  readonly ice?:
+    | readonly (string | IceServer)[]
+    | ((request: IncomingMessage, route: string | null) => IceResult | Promise<IceResult>)
+  /**
+   * coturn's `static-auth-secret`. Pages get credentials that last 24 hours for each TURN server in
+   * `ice` that has none. It needs `token`, `authorize` or `turnPublic`.
+   *
+   * @defaultValue no credentials are issued
+   */
+  readonly turnSecret?: string
+  /**
+   * Allows `turnSecret` without `token` or `authorize`. Anyone can then use your TURN server.
+   *
+   * @defaultValue false
+   */
+  readonly turnPublic?: boolean
+  /**
    * The interval at which the server pings each client, in milliseconds. A client that has sent
    * nothing since the previous ping, not even a pong, is disconnected.
    *
@@ -79,6 +117,13 @@ export interface SignalOptions extends SignalLimits {
    * @defaultValue no logs are stored
    */
   readonly keep?: string
+  /**
+   * A direct `postgres://` URL of the database in `keep`, for the one connection that listens for
+   * the other processes. Several processes need it if `keep` leads to a pooler in transaction mode.
+   *
+   * @defaultValue the URL in `keep`
+   */
+  readonly keepDirect?: string
   /**
    * Declares that no ensemble exists yet. The server then initializes an empty `keep` store, and
    * lets pages create ensembles immediately. Do not set it for a restart: a missing disk would be
@@ -130,6 +175,12 @@ const SIGNAL: WrongNames<SignalOptions> = {
   openTopicsMax: '',
   subscribersPerTopic: 'subscribersMax',
   openTimeout: 'timeout',
+  stun: 'stunPort',
+  ice: 'iceServers turn',
+  turnSecret: 'staticAuthSecret',
+  turnPublic: '',
+  turnCredentialsPerMinute: '',
+  keepDirect: 'directUrl',
   heartbeat: 'pingInterval keepAlive',
   data: 'directory dir memory',
   keep: 'store folder storage database',
@@ -144,41 +195,15 @@ const FOUNDING: WrongNames<GrantTerms> = { youth: 'grace', lease: 'ttl', keep: '
 const SERVER: WrongNames<SignalOptions & { readonly listen: Address }> = { ...SIGNAL, listen: 'address port host' }
 
 /**
- * Returns true for a URL that is not a PostgreSQL URL. It must be refused, or it would be treated
- * as a path and create a directory with the URL's password in its name.
+ * Returns the options in their normal form, or throws BadArguments. `hasServer` is true if signaling
+ * is attached to an existing HTTP server, in which case there is no `listen` option.
  */
-export const isOtherUrl = (place: string): boolean => /^\w{2,}:\/\//.test(place) && !isPostgresUrl(place)
-
-/** The longest delay that a timer supports, in milliseconds. */
-const TIMER_MAX = 2 ** 31 - 1
-
-/**
- * Throws BadArguments if an option is invalid. `hasServer` is true if signaling is attached to an
- * existing HTTP server, in which case there is no `listen` option.
- */
-export function checkSignalOptions(options: SignalOptions, hasServer: boolean): void {
+export function readSignalOptions(options: SignalOptions, hasServer: boolean): SignalOptions {
   checkOptions(options, hasServer ? SIGNAL : SERVER)
-  const { path, authorize, addressOf, data, keep, firstStart, notice, founding } = options
-  if (path !== undefined && (typeof path !== 'string' || !path.startsWith('/')))
-    throw refuse('path', 'must start with /')
-  if (authorize !== undefined && typeof authorize !== 'function') throw refuse('authorize', 'must be a function')
-  if (addressOf !== undefined && typeof addressOf !== 'function') throw refuse('addressOf', 'must be a function')
-  if (data !== undefined && (typeof data !== 'string' || data === '' || isPostgresUrl(data)))
-    throw refuse('data', 'must be a directory')
-  if (keep !== undefined && (typeof keep !== 'string' || keep === '' || isOtherUrl(keep)))
-    throw refuse('keep', 'must be a directory or a postgres:// URL')
-  if (keep !== undefined && data !== undefined && isPostgresUrl(keep))
-    throw refuse('data', 'does not go with PostgreSQL, which records the ensembles for all processes')
-  for (const name of LIMIT_NAMES) {
-    checkAmount(options[name], name)
-    if (name.startsWith('keep') && options[name] !== undefined && keep === undefined)
-      throw refuse(name, 'needs `keep`, a directory or a database')
-  }
-  if (firstStart !== undefined && typeof firstStart !== 'boolean') throw refuse('firstStart', 'must be true or false')
-  if (notice !== undefined && typeof notice !== 'function') throw refuse('notice', 'must be a function')
-  checkAmount(options.openTimeout, 'openTimeout')
-  checkAmount(options.heartbeat, 'heartbeat', 1, TIMER_MAX)
-  if (founding === undefined) return
-  checkOptions(founding, FOUNDING, 'founding')
-  for (const name of ['youth', 'lease', 'keep', 'topicsMax'] as const) checkAmount(founding[name], `founding.${name}`)
+  const { authorize, addressOf, notice = logLine, founding } = options
+  for (const [name, value] of Object.entries({ authorize, addressOf, notice }))
+    if (value !== undefined && typeof value !== 'function') throw refuse(name, 'must be a function')
+  if (founding !== undefined) checkOptions(founding, FOUNDING, 'founding')
+  const settings = readSignalSettings(fromOptions(options), notice, authorize)
+  return { ...settings, notice, ...(authorize && { authorize }), ...(addressOf && { addressOf }) }
 }

@@ -4,12 +4,13 @@ import { swallow } from '../../base/debug.ts'
 import { checkObject } from '../../client/arguments.ts'
 import { GRANT_TERMS, TOPICS_IN_MEMORY_MAX } from '../../server/bootstrap.ts'
 import { Hub } from '../../server/hub.ts'
-import { DEFAULT_LIMITS, withDefaults } from '../../server/limits.ts'
+import { DEFAULT_LIMITS } from '../../server/limits.ts'
 import { type Address, checkAddress } from '../net/address.ts'
 import { admission, refuseUpgrade } from '../net/admission.ts'
-import { listenAt, logLine, pathOf, refuseRequest } from '../net/http-server.ts'
+import { isAt, listenAt, logLine, refuseRequest } from '../net/http-server.ts'
 import { answerStatus, type SignalHealth } from './health.ts'
-import { checkSignalOptions, type SignalOptions } from './options.ts'
+import { readSignalOptions, type SignalOptions } from './options.ts'
+import { PageIce } from './page-ice.ts'
 import { SignalSockets } from './sockets.ts'
 import { SignalStorage } from './storage.ts'
 
@@ -58,31 +59,37 @@ export interface AttachedSignal {
  * @throws `KeeperError` with `BadArguments` if an option is invalid.
  */
 export function attachSignal(server: Server, options: SignalOptions = {}): AttachedSignal {
-  checkSignalOptions(options, true)
-  return attach(server, options, true)
+  return attach(server, readSignalOptions(options, true), null)
 }
 
 /**
- * Wires the hub (the server's logic) to its storage and its WebSockets. With `keepsTrying`,
- * attempts to open the store continue after `ready` has rejected.
+ * Wires the hub (the server's logic) to its storage and its WebSockets. `listen` is the address of
+ * a standalone server, or null if the HTTP server belongs to the application.
  */
-function attach(server: Server, options: SignalOptions, keepsTrying: boolean): AttachedSignal {
+function attach(server: Server, options: SignalOptions, listen: Address | null): AttachedSignal {
   const { path, keep, data, founding = {}, firstStart = false, notice = logLine } = options
   const admit = admission(options)
-  const limits = withDefaults(options, DEFAULT_LIMITS)
+  const limits = { ...DEFAULT_LIMITS, ...options }
   const inMemory = (keep ?? data) === undefined && { topicsMax: TOPICS_IN_MEMORY_MAX }
   const hub = new Hub({
     limits,
-    founding: withDefaults(founding, { ...GRANT_TERMS, ...inMemory }),
+    founding: { ...GRANT_TERMS, ...inMemory, ...founding },
     isComplete: firstStart,
     keepsLogs: keep !== undefined,
     notice,
   })
-  const storage = new SignalStorage(hub, options, notice, keepsTrying)
-  const sockets = new SignalSockets(hub, { ...options, limits, admit, attempted: storage.attempted })
+  const storage = new SignalStorage(hub, options, notice, listen === null)
+  const ice = new PageIce(options, limits, hub.refusals, notice)
+  if (listen !== null) ice.warnIfMissing(listen.host)
+  const sockets = new SignalSockets(hub, ice, { ...options, limits, admit, attempted: storage.attempted })
   const upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
-    if (path !== undefined && pathOf(request) !== path) return
-    sockets.upgrade(request, socket, head).catch(() => socket.destroy())
+    if (isAt(request, path)) sockets.upgrade(request, socket, head).catch(() => socket.destroy())
+    // A standalone server has no other listener, so the socket would stay open.
+    else if (listen !== null) {
+      hub.refusals.note('path', `A connection was refused, because its path is not ${path} (path, --path).`)
+      socket.on('error', () => socket.destroy())
+      refuseUpgrade(socket, '404 Not Found')
+    }
   }
   const health = (): SignalHealth => ({
     status: storage.works || inMemory ? 'ok' : 'failing',
@@ -108,6 +115,7 @@ function attach(server: Server, options: SignalOptions, keepsTrying: boolean): A
     close: () => {
       server.off('upgrade', upgrade)
       sockets.close()
+      ice.close()
       storage.close()
     },
   }
@@ -139,8 +147,7 @@ export class SignalServer {
   static async start(options: SignalOptions & { readonly listen: Address }): Promise<SignalServer> {
     const { listen } = checkObject(options, 'options')
     checkAddress(listen, 'listen')
-    checkSignalOptions(options, false)
-    const server = new SignalServer(options)
+    const server = new SignalServer({ ...readSignalOptions(options, false), listen })
     try {
       await server.#attached.ready
       server.#address = await listenAt(server.#http, listen)
@@ -158,14 +165,7 @@ export class SignalServer {
       if (!this.#attached.handle(request, response) && !answerStatus(request, response, '', () => this.health))
         refuseRequest(request, response, options.path)
     })
-    this.#attached = attach(this.#http, options, false)
-    // Signaling handles only upgrades for `path`. This server has no other listener, so refuse the
-    // rest here, or their sockets would stay open.
-    this.#http.on('upgrade', (request, socket) => {
-      if (options.path === undefined || pathOf(request) === options.path) return
-      socket.on('error', () => socket.destroy())
-      refuseUpgrade(socket, '404 Not Found')
-    })
+    this.#attached = attach(this.#http, options, options.listen)
   }
 
   /** The address that the server is bound to. If port 0 was requested, it has the actual port. */

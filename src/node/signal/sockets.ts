@@ -3,11 +3,13 @@ import type { Duplex } from 'node:stream'
 import { type WebSocket, WebSocketServer } from 'ws'
 import { type Access, decideAccess, routeIn } from '../../server/access.ts'
 import type { Hub } from '../../server/hub.ts'
+import type { IceAnswer } from '../../server/ice.ts'
 import { DEFAULT_LIMITS, type Limits } from '../../server/limits.ts'
-import { CLOSE, type Line, UNAUTHORIZED } from '../../server/line.ts'
+import { CLOSE, type Line, UNAUTHORIZED, WRONG_ORIGIN } from '../../server/line.ts'
 import { addressOfClient } from '../net/address.ts'
 import { crowdedNotice, dismiss, type HttpRefusal, OpenByAddress, refuseUpgrade } from '../net/admission.ts'
 import type { SignalOptions } from './options.ts'
+import type { PageIce } from './page-ice.ts'
 
 export interface SocketOptions extends Pick<SignalOptions, 'authorize' | 'addressOf' | 'heartbeat'> {
   readonly limits: Limits
@@ -39,6 +41,7 @@ interface Upgrade {
  */
 export class SignalSockets {
   readonly #hub: Hub
+  readonly #ice: PageIce
   readonly #options: SocketOptions
   readonly #server: WebSocketServer
   /** Whether each client has sent anything since the last heartbeat. */
@@ -53,7 +56,8 @@ export class SignalSockets {
   /** The number of connections that were refused. */
   refused = 0
 
-  constructor(hub: Hub, options: SocketOptions) {
+  constructor(hub: Hub, ice: PageIce, options: SocketOptions) {
+    this.#ice = ice
     this.#hub = hub
     this.#options = options
     this.#server = new WebSocketServer({
@@ -79,8 +83,12 @@ export class SignalSockets {
     const upgrade = { request, socket, head }
     socket.on('error', () => socket.destroy())
     const refusal = admit(request)
+    if (refusal === '403 Forbidden') {
+      refusals.wrongOrigin(request.headers.origin ?? '')
+      return this.#refuse(upgrade, refusal, WRONG_ORIGIN)
+    }
     if (refusal !== null) {
-      refusals.count(refusal === '403 Forbidden' ? 'origin' : 'unauthorized')
+      refusals.wrongToken()
       return this.#refuse(upgrade, refusal, refusal === '401 Unauthorized' ? UNAUTHORIZED : null)
     }
     const address = addressOfClient(request, addressOf)
@@ -103,7 +111,8 @@ export class SignalSockets {
       refusals.count('unauthorized')
       return this.#refuse(upgrade, '401 Unauthorized', UNAUTHORIZED)
     }
-    this.#server.handleUpgrade(request, socket, head, (webSocket) => this.#connected(webSocket, access))
+    const ice = this.#ice.of(request, route, address)
+    this.#server.handleUpgrade(request, socket, head, (webSocket) => this.#connected(webSocket, access, ice))
   }
 
   /** Closes all connections, and accepts no more. Idempotent. */
@@ -126,8 +135,7 @@ export class SignalSockets {
     const { connectionsPerAddress, connectionsMax } = this.#options.limits
     const { refusals } = this.#hub
     if (this.#openByAddress.count(address) >= connectionsPerAddress) {
-      refusals.count('connectionsPerAddress')
-      refusals.report('connectionsPerAddress', crowdedNotice(address, connectionsPerAddress))
+      refusals.note('connectionsPerAddress', crowdedNotice(address, connectionsPerAddress))
       return 'too many connections from its address'
     }
     if (this.#clients.size + this.#waiting.size < connectionsMax) return null
@@ -149,8 +157,8 @@ export class SignalSockets {
     this.#server.handleUpgrade(request, socket, head, (webSocket) => dismiss(webSocket, CLOSE.tryLater, reason))
   }
 
-  #connected(socket: WebSocket, access: Access): void {
-    const client = this.#hub.connect(lineOf(socket), access)
+  #connected(socket: WebSocket, access: Access, ice: () => Promise<IceAnswer>): void {
+    const client = this.#hub.connect(lineOf(socket), access, ice)
     const heard = (): void => void this.#clients.set(socket, true)
     heard()
     socket.on('message', (data, isBinary) => {

@@ -127,8 +127,12 @@ export class PostgresStore extends BatchingStore implements NodeStore {
    * Opens messaging with the other signaling server processes that share this store. `id` is the
    * store's id.
    */
-  peers(id: string, notice: (message: string) => void): Promise<PostgresPeers> {
-    return PostgresPeers.open(() => new this.#driver.Client(this.#config), `tabkeeper_${id}`, notice)
+  peers(id: string, directUrl: string | undefined, notice: (message: string) => void): Promise<PostgresPeers> {
+    return PostgresPeers.open(
+      () => new this.#driver.Client({ ...this.#config, connectionString: directUrl ?? this.#config.connectionString }),
+      `tabkeeper_${id}`,
+      notice,
+    )
   }
 
   async get(key: string): Promise<Uint8Array | undefined> {

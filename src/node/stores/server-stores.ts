@@ -13,9 +13,10 @@ import { isPostgresUrl, type NodeStore } from './node-store.ts'
 import type { PostgresPeers } from './postgres-peers.ts'
 import { nameOfDatabase, PostgresStore } from './postgres-store.ts'
 
-/** The locations of the stores: the signaling server's options `keep` and `data`. */
+/** The locations of the stores: the signaling server's options of these names. */
 export interface StorePlaces {
   readonly keep?: string | undefined
+  readonly keepDirect?: string | undefined
   readonly data?: string | undefined
 }
 
@@ -75,13 +76,15 @@ export class ServerStores implements HubStores {
 
   /** Rejects with StorageFailed or Unsupported. */
   static async open(
-    { keep, data }: StorePlaces,
+    { keep, keepDirect, data }: StorePlaces,
     mode: OpenMode,
     notice: (message: string) => void,
   ): Promise<ServerStores> {
     const stores = new ServerStores()
     try {
       if (keep !== undefined) await stores.#openLogs(keep, mode, notice)
+      if (stores.logs instanceof PostgresStore && stores.id !== null)
+        stores.peers = await stores.logs.peers(stores.id, keepDirect, notice)
       if (stores.logs instanceof PostgresStore) stores.marks = stores.logs
       else if (data !== undefined || keep !== undefined)
         await stores.#openMarks(data ?? join(keep as string, 'founded'))
@@ -182,10 +185,7 @@ export class ServerStores implements HubStores {
     if (mode !== 'inspect') await this.#identify(logs, notice)
   }
 
-  /**
-   * Loads the store's id, or generates it for a new or copied store. With PostgreSQL, it also
-   * connects to the other processes.
-   */
+  /** Loads the store's id, or generates it for a new or copied store. */
   async #identify(logs: FolderStore | PostgresStore, notice: (message: string) => void): Promise<void> {
     const isCopy = logs instanceof FolderStore && (await logs.wasCopied())
     if (isCopy)
@@ -195,7 +195,6 @@ export class ServerStores implements HubStores {
     const expected = textOf(await logs.get(ID))
     if (expected === null || isCopy) await logs.swap({ key: ID, expected, value: randomBytes(8).toString('hex') })
     this.id = textOf(await logs.get(ID))
-    if (logs instanceof PostgresStore) this.peers = await logs.peers(this.id as string, notice)
   }
 
   async #openMarks(directory: string): Promise<void> {

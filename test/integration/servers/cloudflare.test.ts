@@ -32,7 +32,9 @@ test('the Worker of the guide is the example, which the other tests run', () => 
 
 test('the Worker refuses other origins, and tells pages why it refuses them', async () => {
   const route = await routeOf('ann')
-  await expect(Client.to(urlOf('ann'), route, { origin: 'https://evil.example' })).rejects.toThrow('403')
+  const stranger = await Client.to(urlOf('ann'), route, { origin: 'https://evil.example' })
+  expect(await stranger.next()).toMatchObject({ code: 1013, reason: expect.stringContaining('origin') })
+  await expect.poll(() => host.output).toContain('https://evil.example')
   await expect(Client.to(urlOf('ann', 'wrong'), route)).rejects.toThrow('401')
   for (const url of [urlOf('ann', 'wrong'), urlOf('eve')])
     expect(await refusal(url, route)).toMatchObject({ code: 1013, reason: expect.stringContaining('not authorized') })

@@ -20,7 +20,7 @@ describe.each(Object.entries(HOSTS))('a server on %s', (_, make) => {
     const pongs = await six(async () => (await Client.to(url(), route)).ask({ type: 'ping', links: true }))
     const { store } = (await Client.log(url(), route)).kept
     expect(store).toMatch(/^[0-9a-f]{16}$/)
-    expect(pongs).toEqual(Array(6).fill({ type: 'pong', links: true, keeps: true, store, retires: true }))
+    expect(pongs).toEqual(Array(6).fill({ type: 'pong', links: true, ice: true, keeps: true, store, retires: true }))
     expect(await healthAt(url())).toMatchObject({ status: 'ok' })
   })
 

@@ -6,6 +6,7 @@ import WebSocket from 'ws'
 import { runCommand } from '../../../src/node/commands.ts'
 import { addressInHeader } from '../../../src/node/net/address.ts'
 import { attachSignal, SignalServer } from '../../../src/node/signal/server.ts'
+import { Client } from '../../integration/servers/client.ts'
 import { refusedForGood } from './refused-permanently.ts'
 
 const HOST = '127.0.0.1'
@@ -156,7 +157,10 @@ describe('the permission to connect', () => {
       },
     })
     const path = '/?token=open%20sesame'
-    await expect(page(server, { origin: 'https://evil.example' }, path)).rejects.toBe(403)
+    const stranger = await Client.to(`ws://${HOST}:${server.address.port}${path}`, null, {
+      origin: 'https://evil.example',
+    })
+    expect(await stranger.next()).toMatchObject({ code: 1013, reason: expect.stringContaining('origin') })
     await expect(page(server, {}, '/?token=no')).rejects.toBe(401)
     expect(asked).toEqual([])
     await expect(page(server, { headers: { 'x-for': 'evil' } }, path)).rejects.toBe(401)
@@ -338,7 +342,8 @@ describe('a signaling server', () => {
     'started by the command with %j reports whether pages may create ensembles',
     async (args, expected) => {
       const command = ['--import', 'tsx', 'src/node/cli.ts', 'signal', '--listen', `${HOST}:0`, ...args]
-      const child = spawn(process.execPath, command, { stdio: ['ignore', 'pipe', 'pipe'] })
+      const env = { ...process.env, TABKEEPER_CHROMIUM: undefined }
+      const child = spawn(process.execPath, command, { env, stdio: ['ignore', 'pipe', 'pipe'] })
       ends.push(() => child.kill())
       let output = ''
       for (const stream of [child.stdout, child.stderr])

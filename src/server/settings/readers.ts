@@ -1,0 +1,116 @@
+// The readers of single settings. Each accepts the forms that have only one meaning, and throws
+// BadArguments for the others.
+import { type Given, refuseSetting, unquoted, type Warn } from './sources.ts'
+
+/** Returns the value of a setting that was given, or undefined to leave it at its default. */
+export type Reader<T> = (given: Given, warn: Warn) => T | undefined
+
+export function readText(given: Given): string {
+  if (typeof given.value !== 'string') throw refuseSetting(given, 'must be a string')
+  return unquoted(given.value)
+}
+
+export function readBoolean(given: Given): boolean {
+  if (typeof given.value === 'boolean') return given.value
+  const text = given.isText ? readText(given) : ''
+  if (!/^(true|yes|on|1|false|no|off|0)$/i.test(text)) throw refuseSetting(given, 'must be true or false')
+  return /^(true|yes|on|1)$/i.test(text)
+}
+
+/** Reads a list. Its text may have commas or blanks between the entries, or be a JSON array. */
+export function readList(given: Given): readonly unknown[] {
+  if (!given.isText && !Array.isArray(given.value)) throw refuseSetting(given, 'must be a list')
+  const split = (text: string): readonly string[] =>
+    unquoted(text)
+      .replace(/^\[(.*)\]$/s, '$1')
+      .match(/[^\s,"']+/g) ?? []
+  return [given.value].flat().flatMap<unknown>((one) => (typeof one === 'string' ? split(one) : [one]))
+}
+
+export interface Units {
+  readonly expected: string
+  /** The factor of each unit, by its name in lower case. */
+  readonly factors: Readonly<Record<string, number>>
+}
+
+export const COUNT: Units = { expected: 'a number', factors: {} }
+export const DAYS: Units = { expected: 'a number of days, or never', factors: { d: 1, day: 1, days: 1 } }
+export const MILLISECONDS: Units = {
+  expected: 'a number of milliseconds, or a time such as 30s',
+  factors: { ms: 1, s: 1000, min: 60_000, h: 3_600_000, d: 86_400_000, days: 86_400_000 },
+}
+export const BYTES: Units = {
+  expected: 'a number of bytes, or a size such as 10GB or 512MiB',
+  // A single letter is a binary unit, as in nginx, Docker and systemd.
+  factors: Object.fromEntries([
+    ['b', 1],
+    ...[...'kmgt'].flatMap((prefix, i) =>
+      ['b', 'ib', 'i', ''].map((rest) => [prefix + rest, (rest === 'b' ? 1000 : 1024) ** (i + 1)]),
+    ),
+  ]),
+}
+
+function amountIn(text: string, { factors }: Units): number {
+  if (/^(never|unlimited|infinity)$/.test(text)) return Number.POSITIVE_INFINITY
+  const [, digits, unit] = /^([\d.]+) *([a-z]+)$/.exec(text) ?? []
+  return unit === undefined ? Number(text || Number.NaN) : Math.round(Number(digits) * Number(factors[unit]))
+}
+
+/**
+ * Returns the reader of a number. People often write 0 for "no limit", so `zero` says what happens
+ * to it. It is refused where no page could be served with it.
+ */
+export const amountReader =
+  (units: Units, zero: 'accepted' | 'warns' | 'refused', most = Number.POSITIVE_INFINITY): Reader<number> =>
+  (given, warn) => {
+    const { name, value } = given
+    if (value === null) return undefined
+    const amount =
+      typeof value === 'string' ? amountIn(unquoted(value).toLowerCase().replaceAll('_', ''), units) : value
+    if (typeof amount !== 'number' || !(amount >= 0)) throw refuseSetting(given, `must be ${units.expected}`)
+    if (amount > most) throw refuseSetting(given, `must be at most ${most}`)
+    if (amount === 0 && zero === 'refused') throw refuseSetting(given, 'must be above 0')
+    if (amount === 0 && zero === 'warns') warn(`${name} is 0, which allows nothing. For no limit, write "unlimited".`)
+    return amount
+  }
+
+export function readRetention(given: Given, warn: Warn): number | undefined {
+  const days = amountReader(DAYS, 'accepted')(given, warn)
+  if (days !== 0) return days
+  warn(`${given.name} is 0, which is read as "never": no log expires.`)
+  return Number.POSITIVE_INFINITY
+}
+
+/** Returns the origin of an address as browsers send it, or null if no page can have it. */
+function originOf(text: string): string | null {
+  // Sandboxed frames send `null`.
+  if (text === 'null') return text
+  if (!/^[a-z][\w+.-]*:\/\/[^*;]*$/i.test(text) || /^wss?:/i.test(text)) return null
+  try {
+    // `URL.origin` is opaque for the schemes of apps and extensions, such as `capacitor://localhost`.
+    const { protocol, host } = new URL(text)
+    return `${protocol}//${host}`
+  } catch {
+    return null
+  }
+}
+
+export function readOrigins(given: Given, warn: Warn): readonly string[] | undefined {
+  const entries = readList(given).map((value) => readText({ ...given, value }))
+  if (entries.join() === '*') return undefined
+  const origins = entries.map(originOf)
+  const valid = origins.filter((one) => one !== null)
+  const expected = 'with a scheme and without wildcards, such as https://app.example.org'
+  // A program may pass an empty list on purpose, to admit only clients that are not pages.
+  if (valid.length === 0 && (given.isText || entries.length > 0))
+    throw refuseSetting(given, `must be the origins of your pages, ${expected}`)
+  for (const [i, origin] of origins.entries())
+    if (origin === null) warn(`Entry ${i + 1} of ${given.name} admits no page. It must be an origin, ${expected}.`)
+  return valid
+}
+
+/** Returns the token as typed, because pages may present it that way: see `acceptedTokens`. */
+export function readToken(given: Given, warn: Warn): string {
+  if (readText(given) === '') warn(`${given.name} is empty, so it protects nothing.`)
+  return given.value as string
+}

@@ -1,0 +1,84 @@
+// The one parser of settings, for the command, `attachSignal` and the Worker.
+import { type IceServer, needsCredentials, readIceServers } from '../ice.ts'
+import type { Limits } from '../limits.ts'
+import {
+  amountReader,
+  BYTES,
+  COUNT,
+  type Reader,
+  readBoolean,
+  readOrigins,
+  readRetention,
+  readText,
+  readToken,
+} from './readers.ts'
+import { refuseSetting, type Source, unquoted, type Warn } from './sources.ts'
+
+export type Readers<T> = { readonly [Option in keyof T]-?: Reader<T[Option]> }
+
+/** The settings that every host has. */
+export interface CommonSettings extends Limits {
+  readonly origins: readonly string[]
+  readonly token: string
+  readonly ice: readonly IceServer[]
+  readonly turnSecret: string
+  readonly turnPublic: boolean
+}
+
+export const COMMON_READERS: Readers<CommonSettings> = {
+  origins: readOrigins,
+  token: readToken,
+  ice: readIceServers,
+  turnSecret: (given) => readText(given) || undefined,
+  turnPublic: readBoolean,
+  turnCredentialsPerMinute: amountReader(COUNT, 'refused'),
+  connectionsPerAddress: amountReader(COUNT, 'refused'),
+  connectionsMax: amountReader(COUNT, 'refused'),
+  messagesPerSecond: amountReader(COUNT, 'refused'),
+  signalBytesPerSecond: amountReader(BYTES, 'refused'),
+  messageBytesMax: amountReader(BYTES, 'refused'),
+  unsentBytesMax: amountReader(BYTES, 'warns'),
+  linkBytesPerSecond: amountReader(BYTES, 'accepted'),
+  logBytesPerSecond: amountReader(BYTES, 'warns'),
+  topicsPerConnection: amountReader(COUNT, 'refused'),
+  openTopicsMax: amountReader(COUNT, 'refused'),
+  subscribersPerTopic: amountReader(COUNT, 'refused'),
+  keepBytes: amountReader(BYTES, 'warns'),
+  keepBytesPerEnsemble: amountReader(BYTES, 'warns'),
+  keepDays: readRetention,
+}
+
+/** Returns the settings that `source` has. Throws BadArguments, which names an invalid one. */
+export function readSettings<T>(readers: Readers<T>, source: Source, warn: Warn): Partial<T> {
+  const settings: Partial<T> = {}
+  for (const option of Object.keys(readers) as (keyof T & string)[]) {
+    const given = source(option)
+    const value = given.value === undefined ? undefined : readers[option](given, warn)
+    if (value !== undefined) settings[option] = value
+  }
+  return settings
+}
+
+interface TurnSettings extends Partial<Pick<CommonSettings, 'token' | 'turnSecret' | 'turnPublic'>> {
+  readonly ice?: unknown
+  readonly authorize?: unknown
+}
+
+/** Throws BadArguments unless the settings for TURN fit together. */
+export function checkTurn(
+  { ice = [], turnSecret, turnPublic, token = '', authorize }: TurnSettings,
+  source: Source,
+): void {
+  const secret = source('turnSecret')
+  const isNeeded = Array.isArray(ice) && ice.some(needsCredentials)
+  if (turnSecret === undefined) {
+    if (isNeeded)
+      throw refuseSetting(source('ice'), `needs ${secret.name} for TURN, or the form turn:USER:PASSWORD@HOST`)
+  } else if (Array.isArray(ice) && !isNeeded)
+    throw refuseSetting(secret, `needs a turn: URL without a password in ${source('ice').name}`)
+  else if (unquoted(token) === '' && authorize === undefined && !turnPublic)
+    throw refuseSetting(
+      secret,
+      `would let anyone use your TURN server: set ${source('token').name} or authorize, or accept that with ${source('turnPublic').name}`,
+    )
+}

@@ -1,0 +1,82 @@
+// Where the settings of a signaling server come from: options, or environment variables.
+import { KeeperError } from '../../base/errors.ts'
+import { probablyMeant } from '../../base/probably-meant.ts'
+import { variableOf } from '../limits.ts'
+
+/** One setting as the operator has given it. */
+export interface Given {
+  /** The option, flag or variable, for messages. These never show the value, which may be secret. */
+  readonly name: string
+  /** Undefined if the setting is absent. */
+  readonly value: unknown
+  /** True for a flag or a variable, in which a list or a boolean is text, too. */
+  readonly isText: boolean
+}
+
+/** Looks up a setting by the name of its option, such as `keepBytes` or `founding.lease`. */
+export type Source = (option: string) => Given
+export type Warn = (message: string) => void
+
+export const refuseSetting = ({ name }: Pick<Given, 'name'>, why: string): KeeperError =>
+  new KeeperError('BadArguments', `${name} ${why}`, { path: name })
+
+/** Removes what environment files leave around a value: white space, a byte order mark and quotes. */
+export const unquoted = (text: string): string =>
+  text
+    .trim()
+    .replace(/^(["'])(.*)\1$/s, '$2')
+    .trim()
+
+export const fromOptions =
+  (options: object): Source =>
+  (name) => {
+    const value = name.split('.').reduce<unknown>((outer, key) => Reflect.get(outer ?? {}, key), options)
+    return { name, value, isText: false }
+  }
+
+/**
+ * An empty variable counts as unset, because many platforms unset a variable by emptying it. These
+ * are the exceptions: if a deployment failed to fill one in, the server would run unprotected, or
+ * without its data.
+ */
+const NEVER_EMPTY: readonly string[] = ['token', 'origins', 'keep']
+
+/** The name of a file's first variable may begin with a byte order mark. */
+export const variableIn = (env: object, name: string): unknown =>
+  Reflect.get(env, name) ?? Reflect.get(env, `\ufeff${name}`) ?? undefined
+
+export const fromVariables =
+  (env: object): Source =>
+  (option) => {
+    const name = variableOf(option)
+    const found = variableIn(env, name)
+    // The variables of a Worker can also be JSON values.
+    const value = found === undefined || Array.isArray(found) ? found : String(found)
+    const isEmpty = typeof value === 'string' && unquoted(value) === ''
+    if (isEmpty && NEVER_EMPTY.includes(option))
+      throw refuseSetting({ name }, 'is empty: give it a value, or unset it to run without')
+    return { name, value: isEmpty ? undefined : value, isText: true }
+  }
+
+/** Wrong names that people try, and that are no mere typos. */
+const ALSO_CALLED: Readonly<Record<string, string>> = {
+  origins: 'cors allowedOrigins',
+  keep: 'store database databaseUrl',
+  keepDays: 'retention retentionDays',
+  listen: 'port host',
+  connectionsMax: 'maxConnections',
+  ice: 'iceServers stun turn',
+}
+
+/** Warns of each `TABKEEPER_*` variable that belongs to none of these options. */
+export function warnOfUnknownVariables(env: object, options: readonly string[], warn: Warn): void {
+  const known = options.map(variableOf)
+  const wrongNames = Object.fromEntries(options.map((option) => [option, ALSO_CALLED[option] ?? '']))
+  for (const name of Object.keys(env)) {
+    const rest = /^\s*TABKEEPER_(\w*)/i.exec(name)?.[1]
+    if (rest === undefined || known.includes(name.replace(/^\ufeff/, ''))) continue
+    const meant = probablyMeant(rest, wrongNames)
+    const hint = meant === null ? '.' : `: did you mean ${variableOf(meant)}?`
+    warn(`The variable ${JSON.stringify(name)} is unknown and has no effect${hint}`)
+  }
+}
