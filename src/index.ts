@@ -117,6 +117,8 @@ export type {
   Handler,
   Handlers,
   ResultOptions,
+  SetupOptions,
+  SharedOf,
   TaskContext,
   TaskHandle,
   TaskItem,

@@ -4,7 +4,7 @@ import { GuestRunner } from '../../src/tasks/guests/guest-runner.ts'
 import type { GuestNetwork } from '../../src/tasks/guests/guest-types.ts'
 import { TaskQueue } from '../../src/tasks/queue/task-queue.ts'
 import type { Handler } from '../../src/tasks/task-types.ts'
-import { handlersOf } from '../../src/tasks/worker/handlers.ts'
+import { PageExecutor } from '../../src/tasks/worker/page-executor.ts'
 import { Device, dataChannel } from './device.ts'
 import type { VirtualPool, VirtualTab } from './virtual-pool.ts'
 
@@ -32,9 +32,10 @@ export async function addGuests(
     for (const device of devices) {
       const [near, far] = dataChannel(device, member.device, shape.roundTrip / 2)
       accept(pipeOver(far))
+      const clock = { now: () => world.now, after: device.after }
       new GuestRunner(pipeOver(near), {
-        ...{ handlers: handlersOf({ work: handlerOn(device) }), pool: null, slots: 1 },
-        ...{ clock: { now: () => world.now, after: device.after }, nextTurn: (act) => void device.after(0, act) },
+        ...{ executor: new PageExecutor({ work: handlerOn(device) }, clock), slots: 1 },
+        ...{ clock, nextTurn: (act) => void device.after(0, act) },
         ...{ welcomed: () => undefined, ran: () => undefined },
       })
     }

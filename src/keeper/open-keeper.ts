@@ -3,6 +3,7 @@
 import { swallow } from '../base/debug.ts'
 import { abortedBySignal, KeeperError } from '../base/errors.ts'
 import { sessionToHex } from '../base/ids.ts'
+import { pageRelays } from '../base/page-relays.ts'
 import type { ZnodeClient } from '../client/api.ts'
 import { Sessions } from '../client/sessions.ts'
 import { attempt } from '../signaling/uncaught.ts'
@@ -190,6 +191,7 @@ function partsOf(
     random: crypto.getRandomValues.bind(crypto),
     wallTime: () => Date.now(),
     nextTurn,
+    isRelaying: () => pageRelays.size > 0,
     guestNetwork: async () => ({
       ...(await (await guestsChunk()).guestNetwork(options, backend.inspect(sessions.client), notice)),
       secretChanged: retired.signal,

@@ -3,6 +3,7 @@
 // attempt to one worker. The record's state is `wait` until the task has ended, even while it runs.
 import type { Zxid } from '../base/zxid.ts'
 import type { Stat } from '../client/api.ts'
+import { rangeOf } from './jobs/job-records.ts'
 import type { Labels } from './names.ts'
 import { callOf } from './records/call-order.ts'
 import { hasFilesLabel } from './records/capabilities.ts'
@@ -19,6 +20,10 @@ export interface TaskFacts {
   readonly name: string
   readonly requires: Labels
   readonly priority: number
+  /** The czxid of the batch from which the task was split, whose place in the queue it has. */
+  readonly rank?: number | undefined
+  /** For a batch, how many of its items have a result. Undefined for any other task. */
+  readonly batchResults?: number | undefined
   /** Orders the tasks of one transaction: a lower number means an earlier call of `add`. */
   readonly call: number
   /** The group for fair scheduling and for limits. `''` is a group, too. */
@@ -102,6 +107,9 @@ const mayPrefetch = ({ dedup, affinity, fails, crashes, unstarted = 0, maxCrashe
 /** The longest time that a task waits for a worker that has its files, in milliseconds. */
 const NEAR_WAIT_MAX = 3000
 
+/** True if the task holds several items of a job. */
+export const isBatch = (id: string, record: TaskRecord): boolean => (rangeOf(id, record)?.count ?? 1) > 1
+
 const NONE: readonly UnfitWorker[] = []
 
 export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskFacts {
@@ -113,6 +121,8 @@ export function factsOf(id: string, record: TaskRecord, stat: RecordStat): TaskF
     name: record.name,
     requires: record.requires,
     priority: record.priority,
+    rank: record.rank,
+    batchResults: isBatch(id, record) ? Number(record.progress) || 0 : undefined,
     // The nonce contains the sequence number of the `add` call.
     call: callOf(record.nonce),
     group: record.group,

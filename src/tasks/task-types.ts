@@ -352,6 +352,18 @@ export interface TaskHandle<Out> {
   cancel(reason?: string): Promise<'cancelled' | 'already-finished'>
 }
 
+/** The options of {@link TaskContext.setup}. */
+export interface SetupOptions {
+  /** Tells several values of one handler apart. */
+  readonly key?: string
+  /**
+   * The time limit for loading, in milliseconds: 1 to 2,147,483,647.
+   *
+   * @defaultValue 300000
+   */
+  readonly timeout?: number
+}
+
 /** The second argument of a handler: information about the run, and ways to report on it. */
 export interface TaskContext<Shared = SharedOf<TaskType>> {
   /**
@@ -386,6 +398,19 @@ export interface TaskContext<Shared = SharedOf<TaskType>> {
    * Web Worker get the same object, as long as at most four jobs run there.
    */
   readonly shared: Shared
+  /**
+   * Loads an expensive value, such as a model, and resolves with it. `load` runs once for each job
+   * and handler in a page's worker, a Web Worker or a guest, and later items get the same value.
+   * Outside a job, the value lasts as long as the worker. The wait does not count towards the
+   * task's `timeout`, but it does count towards that of a guest's link.
+   *
+   * @param load - Creates the value. If it throws, `setup` rejects, and the next run calls it again.
+   * @param release - Frees the value when the job has ended or four newer jobs have displaced it,
+   * but never while a handler uses it. A Web Worker that is terminated does not call it.
+   * @throws `KeeperError` with `Timeout` if `load` takes longer than `options.timeout`.
+   * @throws `KeeperError` with `BadArguments` for a second call without a key in the same run.
+   */
+  setup<T>(load: () => T | PromiseLike<T>, release?: (value: T) => unknown, options?: SetupOptions): Promise<T>
   /**
    * Resolves with the results of the task's dependencies, in the order of the option `after`. The
    * result of a job is the array of its items' results. With `onDepFail: 'run'`, a dependency
@@ -460,7 +485,7 @@ export interface WorkerOptions {
   readonly speculative?: boolean
   /**
    * Replaces each Web Worker after this many tasks. This frees WebAssembly memory, which never
-   * shrinks. A batch of a job's items counts as one task. Only for handlers in Web Workers.
+   * shrinks. Each item of a job counts as a task. Only for handlers in Web Workers.
    *
    * @defaultValue never
    */

@@ -47,6 +47,7 @@ import { type ErrorCode, KeeperError } from '../base/errors.ts'
 import type { Op } from '../client/api.ts'
 import type { Assign } from './dispatcher/assignment.ts'
 import type { QueuePaths, Speculation, TaskLease } from './queue-paths.ts'
+import { NO_INPUT_LABEL } from './records/capabilities.ts'
 import { replacedBy } from './records/replaced.ts'
 import { retryDelay } from './records/retry-policy.ts'
 import { encodeSchedule, type Schedule } from './records/schedule.ts'
@@ -349,13 +350,17 @@ export const doneRecord = (record: TaskRecord, by: string, output: Value, keepsI
   unfit: undefined,
 })
 
+/** Restores the application's timeout, if a run has raised it to move the dispatcher's deadline. */
+export const withOwnTimeout = (record: TaskRecord): TaskRecord =>
+  record.ownTimeout === undefined ? record : { ...record, timeout: record.ownTimeout, ownTimeout: undefined }
+
 /**
  * Returns `next`, the record after an attempt that did not complete the task. But if a newer task
  * with the same deduplication key has replaced the task while it ran, returns it as cancelled.
  */
 function unlessReplaced(record: TaskRecord, next: TaskRecord): TaskRecord {
   const by = replacedBy(record)
-  return by === null ? next : cancelledRecord(record, `replaced by ${by}`)
+  return by === null ? withOwnTimeout(next) : cancelledRecord(record, `replaced by ${by}`)
 }
 
 /**
@@ -386,6 +391,13 @@ export function failedRecord(
     delay: over ? 0 : retryDelay(record.retry, fails, random),
   })
 }
+
+/**
+ * The record after the first failure of a batch as a whole. It has no backoff, because the next
+ * attempt only splits the batch into single items.
+ */
+export const failedBatchRecord = (record: TaskRecord, failure: TaskFailure): TaskRecord =>
+  givenBackRecord({ ...record, fails: 1, failure })
 
 /** The record after the loss of a worker, which counts towards `maxCrashes`, not `retry`. */
 export function crashedRecord(record: TaskRecord): TaskRecord {
@@ -443,8 +455,8 @@ export const cancelledByHand = (record: TaskRecord, reason: string): TaskRecord 
 })
 
 /** True if a manual retry can run this task again. */
-export const isRetryable = ({ state, hasInput }: TaskRecord): boolean =>
-  state === 'failed' || (state === 'cancelled' && hasInput === true)
+export const isRetryable = ({ state, hasInput, requires }: TaskRecord): boolean =>
+  (state === 'failed' || (state === 'cancelled' && hasInput === true)) && !(NO_INPUT_LABEL in requires)
 
 /**
  * The record of a task that fails permanently without a handler's error: it has expired, or a

@@ -10,7 +10,7 @@ import { attempt } from '../../signaling/uncaught.ts'
 import { GuestRunner, type GuestRunnerParts } from '../../tasks/guests/guest-runner.ts'
 import { checkInteger } from '../../tasks/names.ts'
 import { machineCores } from '../../tasks/worker/core-share.ts'
-import { handlersOf } from '../../tasks/worker/handlers.ts'
+import { PageExecutor } from '../../tasks/worker/page-executor.ts'
 import type { HandlerModule } from '../../tasks/worker/pool-worker.ts'
 import { WorkerPool } from '../../tasks/worker/worker-pool.ts'
 import { readInvitation } from '../joining/invitation-text.ts'
@@ -98,9 +98,10 @@ export async function startGuest(link: string | URL, given: unknown, options: Wo
     })
     // A module of handlers runs in a pool of Web Workers, and plain functions run in this page.
     const isModule = given instanceof URL || typeof given === 'function'
-    const pool = isModule ? await WorkerPool.open(given as HandlerModule, pageClock, signal) : null
-    const handlers = pool === null ? handlersOf(given) : new Map(pool.names.map((name) => [name, pool.handler(name)]))
-    const guest = new GuestPage(connector, { handlers, pool, slots, device }, { until, signal, tell, told })
+    const executor = isModule
+      ? await WorkerPool.open(given as HandlerModule, pageClock, signal)
+      : new PageExecutor(given, pageClock)
+    const guest = new GuestPage(connector, { executor, slots, device }, { until, signal, tell, told })
     void guest.ended.then(media.end)
     // `reason` is undefined if a member has accepted the guest. Otherwise it is the reason why the
     // guest ended first.
@@ -139,7 +140,7 @@ class GuestPage implements Guest {
 
   constructor(
     connector: ThinClientConnector,
-    parts: Pick<GuestRunnerParts, 'handlers' | 'pool' | 'slots' | 'device'>,
+    parts: Pick<GuestRunnerParts, 'executor' | 'slots' | 'device'>,
     terms: GuestTerms,
   ) {
     const { tell, told } = terms
@@ -173,7 +174,7 @@ class GuestPage implements Guest {
     this.ended = this.#work(connector, runs, { ...terms, signal }).finally(() => {
       this.#stop.abort()
       connector.close()
-      parts.pool?.close()
+      parts.executor.close()
     })
   }
 
@@ -206,7 +207,7 @@ class GuestPage implements Guest {
       if (pipe !== undefined && !signal?.aborted) {
         const began = pageClock.now()
         // Let the pool start Web Workers again if earlier ones failed to load.
-        runs.pool?.tryAgain()
+        runs.executor.tryAgain?.()
         this.#runner = new GuestRunner(pipe, runs)
         const { reason, ends } = await this.#runner.ended
         const wasStable = this.connected && pageClock.now() - began > STABLE_MS

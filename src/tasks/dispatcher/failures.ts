@@ -53,11 +53,11 @@ export class Failures {
     if (usual ** this.row * UNLIKELY < 1) this.restsUntil = now + backoff(REST, this.#rests++, REST_MAX)
   }
 
-  /** Records a successful attempt, which ends any rest. */
-  end(): void {
+  /** Records successful attempts, which end any rest. */
+  end(successes = 1): void {
     this.row = 0
     this.restsUntil = 0
     this.#rests = 0
-    this.#share *= 0.9
+    this.#share *= 0.9 ** successes
   }
 }

@@ -1,7 +1,7 @@
 import { equalBytes, utf8 } from '../../base/bytes.ts'
 import type { PreparedChange } from '../../base/prepared-change.ts'
 import type { QueuePaths, QueuePlace, Speculation } from '../queue-paths.ts'
-import { readRecord } from '../records/task-record.ts'
+import { readRecord, type TaskRecord } from '../records/task-record.ts'
 import { readWorker } from '../records/worker-record.ts'
 import { doneFacts, factsOf } from '../task-facts.ts'
 import { isPrefetched } from '../transitions.ts'
@@ -24,6 +24,8 @@ const HEADER_AT = 4
  * a second worker to duplicate a late run.
  */
 export class PreparedFacts {
+  /** Called with each record that is decoded. */
+  onRecord: (id: string, record: TaskRecord | null) => void = () => undefined
   readonly #paths: QueuePaths
   readonly #state: DispatcherState
   /** Called with the time of the latest change. */
@@ -121,14 +123,16 @@ export class PreparedFacts {
     if (created === null) return false
     const { czxid, ctime } = created
     const stat = { czxid, ctime, mzxid: zxid, mtime: time, version, dataLength: data?.length ?? 0 }
-    // Fast path for a completion that directly follows the known version: skip the decoding.
-    if (known !== null && known.version + 1 === version && isDone(data)) {
+    // Fast path for a completion that directly follows the known version: skip the decoding. The
+    // record of a batch is needed, because it tells whether its items have succeeded.
+    if (known?.state === 'wait' && known.batchResults === undefined && known.version + 1 === version && isDone(data)) {
       this.#state.record(doneFacts(known, stat))
       return true
     }
     const record = readRecord(data)
     if (record === null) this.#state.noRecord(id)
     else this.#state.record(factsOf(id, record, stat))
+    this.onRecord(id, record)
     return true
   }
 

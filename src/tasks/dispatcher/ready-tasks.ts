@@ -83,12 +83,12 @@ class GroupQueue {
   }
 }
 
-/**
- * Orders tasks by priority, then by the zxid of their creation, then by the order of the `add`
- * calls.
- */
+/** Orders tasks by priority, then by age, then by the order of the `add` calls. */
 const compareTasks = (a: TaskFacts, b: TaskFacts): number =>
-  a.priority - b.priority || a.czxid - b.czxid || a.call - b.call || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0)
+  a.priority - b.priority ||
+  (a.rank ?? a.czxid) - (b.rank ?? b.czxid) ||
+  a.call - b.call ||
+  (a.id < b.id ? -1 : a.id > b.id ? 1 : 0)
 
 /**
  * The first task of a GroupQueue, with its rank among the other groups of the same demand. It

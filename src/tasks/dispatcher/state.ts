@@ -261,8 +261,10 @@ export class DispatcherState {
     if (run === undefined) return
     this.#overRuns.delete(facts.id)
     const before = this.#tasks.get(facts.id)
-    if (facts.state === 'done') this.#workers.succeeded(run.wid, facts.name, run.took)
-    else if (before !== null && (facts.fails > before.fails || isUnfitFor(facts, run.wid))) {
+    // A batch that is done may have any number of successes, followed by one failure.
+    const successes = facts.state === 'done' ? (facts.batchResults ?? 1) : 0
+    if (successes > 0) this.#workers.succeeded(run.wid, facts.name, run.took, successes)
+    if (before !== null && (facts.fails > before.fails || (successes === 0 && isUnfitFor(facts, run.wid)))) {
       this.#workers.failed(run.wid, facts.name, this.#now)
     }
   }

@@ -4,6 +4,7 @@ import { ZXID_NONE } from '../../base/zxid.ts'
 import type { Op, Stat } from '../../client/api.ts'
 import { randomFraction } from '../../recipes/context.ts'
 import { readNodes } from '../../recipes/nodes.ts'
+import { finishLater } from '../jobs/job-ending.ts'
 import { readNode } from '../nodes.ts'
 import type { DispatcherContext } from '../queue-context.ts'
 import type { QueuePaths, Speculation, TaskLease } from '../queue-paths.ts'
@@ -11,7 +12,7 @@ import { hasRate, readConfig } from '../records/queue-config.ts'
 import { replacedBy } from '../records/replaced.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { readWorker } from '../records/worker-record.ts'
-import { factsOf, inTerm, type TaskFacts, type TermStart } from '../task-facts.ts'
+import { factsOf, inTerm, isBatch, type TaskFacts, type TermStart } from '../task-facts.ts'
 import * as transitions from '../transitions.ts'
 import { cancelledRecord, endedRecord, failedRecord } from '../transitions.ts'
 import type { Assign } from './assignment.ts'
@@ -78,6 +79,7 @@ export class Term {
     this.schedules = new ScheduleRunner(this, this.#termClient, paths, number, state)
     this.#rates = new StoredRates(context.client, paths, number, state.rates)
     this.#facts = new PreparedFacts(paths, state, (time) => this.#sawTime(time))
+    this.#facts.onRecord = (id, record) => finishLater(context, paths, id, record)
   }
 
   /**
@@ -224,6 +226,7 @@ export class Term {
     const stat = inTerm(this.start, node.stat)
     this.#sawTime(stat.mtime)
     this.state.record(factsOf(id, record, stat))
+    this.#facts.onRecord(id, record)
   }
 
   /**
@@ -368,9 +371,11 @@ export class Term {
  * Returns the record after the dispatcher has ended the task or its attempt. `luck` is a random
  * number in [0, 1) for the jitter of the retry delay.
  */
-function endedBy({ kind, detail }: Ending, record: TaskRecord, luck: number): TaskRecord {
+function endedBy({ id, kind, detail }: Ending, record: TaskRecord, luck: number): TaskRecord {
   if (kind === 'Timeout') {
     const message = `the attempt took longer than ${record.timeout} ms, and its worker did not end it`
+    if (record.fails === 0 && isBatch(id, record))
+      return transitions.failedBatchRecord(record, { name: 'Timeout', message })
     return failedRecord(record, null, { name: 'Timeout', message }, false, luck)
   }
   if (kind === 'Replaced') return cancelledRecord(record, `replaced by ${detail}`)

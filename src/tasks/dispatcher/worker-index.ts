@@ -180,10 +180,10 @@ export class WorkerIndex {
    * Records a successful run of a task called `name` that took `duration` milliseconds. It ends the
    * worker's series of failures, and updates its speed relative to the mean for that name.
    */
-  succeeded(wid: string, name: string, duration: number): void {
+  succeeded(wid: string, name: string, duration: number, items = 1): void {
     const worker = this.#workers.get(wid)
     if (worker === undefined) return
-    worker.failures.get(name)?.end()
+    worker.failures.get(name)?.end(items)
     const took = duration + NOISE
     const mean = this.#means.get(name) ?? took
     this.#means.set(name, mean * 0.95 + took * 0.05)

@@ -2,7 +2,7 @@
 // that only runs the tasks that the member sends it).
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import type { FramePipe } from '../../base/frame-pipe.ts'
-import { binaryOf, isBlob, tagOf } from '../values/binary.ts'
+import { binaryOf, isBlob, pathOf, tagOf, withPath } from '../values/binary.ts'
 import type { Binary } from '../values/copier.ts'
 
 /** An encoded value, sent along with a message. `text` refers to the binary `parts` by number. */
@@ -16,11 +16,17 @@ export interface Parcel {
  * parcel that holds the input.
  *
  * A *job* runs one handler over many items, which have a common input. The message `shared` comes
- * with that input as its parcel, and the guest caches it under `key`. `forget` is the key of an
- * older input that the guest should drop from its cache.
+ * with that input as its parcel, and the guest caches it under `key`. `forget` is the key of a job
+ * that the guest then drops from its cache, and may equal `key`.
  */
 export type ToGuest =
-  | { readonly kind: 'welcome'; readonly slots: number }
+  | {
+      readonly kind: 'welcome'
+      readonly slots: number
+      readonly revision?: number
+      /** The size limit of a message from the guest, in bytes. */
+      readonly bytesMax?: number
+    }
   | { readonly kind: 'shared'; readonly key: number; readonly forget?: number | undefined }
   | {
       readonly kind: 'run'
@@ -31,7 +37,15 @@ export type ToGuest =
        * Set if the run belongs to a job. `key` refers to the job's cached `shared` input. If there
        * is a time `budget` (in milliseconds), the parcel holds a batch of inputs instead of one.
        */
-      readonly job?: { readonly key: number; readonly index: number; readonly budget?: number | undefined } | undefined
+      readonly job?:
+        | {
+            readonly key: number
+            readonly index: number
+            readonly budget?: number | undefined
+            readonly isTimed?: boolean | undefined
+            readonly canPack?: boolean | undefined
+          }
+        | undefined
     }
   | { readonly kind: 'abort'; readonly tag: number }
   | { readonly kind: 'bye'; readonly reason: string; readonly ends?: 'revoked' | 'expired' | undefined }
@@ -46,14 +60,28 @@ export type FromGuest =
       readonly names: readonly string[]
       readonly slots: number
       readonly device?: string | undefined
+      readonly revision?: number
     }
+  /** Comes with further results of a batch. The next item's timeout starts with it. */
+  | { readonly kind: 'items'; readonly tag: number }
+  /** The run has begun or ceased to wait in `context.setup`. */
+  | { readonly kind: 'setup'; readonly tag: number; readonly isWaiting: boolean }
   /**
    * `busy` is how long the handler ran, and `held` is how long the guest had the task, including
    * any wait before the handler started. Both are in milliseconds.
    */
   | { readonly kind: 'done'; readonly tag: number; readonly busy: number; readonly held: number }
   | { readonly kind: 'failed'; readonly tag: number; readonly message: string }
-  | { readonly kind: 'returned'; readonly tag: number }
+  /** `mustSplit` means that a batch broke off, and that the guest does not know at which item. */
+  | { readonly kind: 'returned'; readonly tag: number; readonly mustSplit?: boolean }
+
+/**
+ * The `revision` in `hello` and `welcome`.
+ *
+ * COMPAT(0.4): That release sends none, and knows neither `items` nor `setup`. Remove the checks
+ * when 0.4 is refused.
+ */
+export const REVISION = 2
 
 export interface ChannelListener<Message> {
   /**
@@ -75,6 +103,7 @@ interface PartNote {
   readonly type?: string
   readonly name?: string
   readonly modified?: number
+  readonly path?: string | undefined
 }
 
 interface Head<Message> {
@@ -105,13 +134,19 @@ export const sizeOf = (part: Binary): number => (isBlob(part) ? part.size : part
 
 function noteOf(part: Binary): PartNote {
   const { type, name, lastModified: modified } = part as File
-  return { as: tagOf(part), size: sizeOf(part), ...(isBlob(part) && { type, name, modified }) }
+  return { as: tagOf(part), size: sizeOf(part), ...(isBlob(part) && { type, name, modified, path: pathOf(part) }) }
 }
 
 /** Rebuilds a binary part, as its original class, from the received bytes. */
-async function restore({ as, type = '', name = '', modified = 0 }: PartNote, content: Blob): Promise<Binary> {
+async function restore(
+  { as, type = '', name = '', modified = 0, path = '' }: PartNote,
+  content: Blob,
+): Promise<Binary> {
   const [mime, title] = [type, name].map((text) => String(text).slice(0, 255)) as [string, string]
-  if (as === 'File') return new File([content], title, { type: mime, lastModified: Math.max(0, Number(modified)) })
+  if (as === 'File') {
+    const file = new File([content], title, { type: mime, lastModified: Math.max(0, Number(modified)) })
+    return withPath(file, String(path).slice(0, 4096) || undefined)
+  }
   const part = as === 'Blob' ? content.slice(0, content.size, mime) : binaryOf(as, await content.arrayBuffer())
   if (part === null) throw new Error('bytes of an unknown kind')
   return part
@@ -170,6 +205,11 @@ export class GuestChannel<In, Out> {
         if (this.#sending === sent) this.#sending = null
       })
     this.#sending = sent
+  }
+
+  /** Resolves when all messages have been sent. Undefined if they already have. */
+  get sent(): Promise<void> | undefined {
+    return this.#sending ?? undefined
   }
 
   ping(): void {

@@ -2,21 +2,19 @@ import type { FramePipe } from '../../base/frame-pipe.ts'
 import { ZXID_NONE } from '../../base/zxid.ts'
 import { refuse } from '../../client/arguments.ts'
 import type { Clock } from '../../client/clock.ts'
-import { failureOf } from '../records/failure.ts'
+import { failureOf, isInstance } from '../records/failure.ts'
 import { PREFETCH_WAIT_MAX } from '../records/worker-record.ts'
 import { RunEndedError } from '../task-error.ts'
-import type { Handler, TaskContext } from '../task-types.ts'
-import { type ItemsOutcome, runItems } from '../worker/run-items.ts'
-import { GivenBackError } from '../worker/unfit-error.ts'
-import type { WorkerPool } from '../worker/worker-pool.ts'
-import { type FromGuest, GuestChannel, type Parcel, type ToGuest } from './guest-channel.ts'
-import { packResults, unpackInput } from './guest-values.ts'
+import { decodeItem } from '../values/item.ts'
+import type { Call, CallContext, Executor } from '../worker/executor.ts'
+import { type FailedItem, type ItemSink, runItems } from '../worker/run-items.ts'
+import { GivenBackError, RunnerLostError } from '../worker/unfit-error.ts'
+import { type FromGuest, GuestChannel, type Parcel, REVISION, type ToGuest } from './guest-channel.ts'
+import { ResultParcels, unpackInput } from './guest-values.ts'
 
 export interface GuestRunnerParts {
   readonly clock: Clock
-  readonly handlers: ReadonlyMap<string, Handler<unknown, unknown>>
-  /** The Web Workers that run the handlers; null if the page runs them. */
-  readonly pool: WorkerPool | null
+  readonly executor: Executor
   readonly slots: number
   readonly device?: string | undefined
   /** Calls `act` in a later task of the event loop. */
@@ -38,6 +36,10 @@ interface Run {
   readonly shared: unknown
   readonly since: number
   readonly abort: AbortController
+  /** The results that have not been sent. */
+  readonly unsent: ResultParcels
+  /** The number of all results so far. */
+  results: number
 }
 
 /**
@@ -62,8 +64,8 @@ export class GuestRunner {
   readonly #pipe: FramePipe
   readonly #channel: GuestChannel<ToGuest, FromGuest>
   /**
-   * A number for this connection, which becomes part of the ids of its runs. Web Workers cache a
-   * job's common input by that id and outlive a connection, while the member's job keys are unique
+   * A number for this connection, which becomes part of the ids of its runs. The executor caches a
+   * job's values by that id and outlives a connection, while the member's job keys are unique
    * only within one connection.
    */
   readonly #connection = ++connections
@@ -76,6 +78,7 @@ export class GuestRunner {
   readonly #running = new Map<number, Run>()
   /** How many tasks may run concurrently; 0 until the member's `welcome`. */
   #slots = 0
+  #member: Pick<Extract<ToGuest, { readonly kind: 'welcome' }>, 'revision' | 'bytesMax'> = {}
   #resolve: (goodbye: Goodbye) => void = () => undefined
   #stopTimer = (): void => undefined
 
@@ -90,7 +93,13 @@ export class GuestRunner {
       received: (message, parcel) => this.#received(message, parcel),
       closed: (reason) => this.close({ reason }),
     })
-    this.#channel.send({ kind: 'hello', names: [...parts.handlers.keys()], slots: parts.slots, device: parts.device })
+    this.#channel.send({
+      kind: 'hello',
+      names: parts.executor.names,
+      slots: parts.slots,
+      device: parts.device,
+      revision: REVISION,
+    })
     this.#tick(0)
   }
 
@@ -105,6 +114,17 @@ export class GuestRunner {
     this.#pipe.close()
     this.#waiting.clear()
     for (const { abort } of this.#running.values()) abort.abort(new RunEndedError('Closing', goodbye.reason))
+    for (const key of this.#shared.keys()) this.#forget(key)
+  }
+
+  #prefixOf(key = 0): string {
+    return `${this.#connection}-${key}:`
+  }
+
+  #forget(key: number | undefined): void {
+    if (key === undefined) return
+    this.#shared.delete(key)
+    this.#parts.executor.forget(this.#prefixOf(key))
   }
 
   /**
@@ -131,16 +151,28 @@ export class GuestRunner {
   #received(message: ToGuest, parcel: Parcel): void {
     if (message.kind === 'welcome') {
       this.#slots = Math.min(message.slots, this.#parts.slots)
+      this.#member = message
       this.#parts.welcomed()
-    } else if (message.kind === 'shared') this.#shared.set(message.key, unpackInput(parcel)).delete(message.forget)
-    else if (message.kind === 'bye') this.close(message)
+    } else if (message.kind === 'shared') {
+      this.#shared.set(message.key, unpackInput(parcel))
+      this.#forget(message.forget)
+    } else if (message.kind === 'bye') this.close(message)
     else if (message.kind === 'abort') {
       this.#return(message.tag)
       this.#running.get(message.tag)?.abort.abort(new RunEndedError('LeaseLost', 'the task was taken back'))
     } else if (message.kind === 'run') {
       const [inputs, shared] = [unpackInput(parcel) as unknown[], this.#shared.get(message.job?.key)]
       const since = this.#parts.clock.now()
-      this.#waiting.set(message.tag, { order: message, inputs, shared, since, abort: new AbortController() })
+      const unsent = new ResultParcels(this.#member.bytesMax)
+      this.#waiting.set(message.tag, {
+        order: message,
+        inputs,
+        shared,
+        since,
+        abort: new AbortController(),
+        unsent,
+        results: 0,
+      })
       this.#startNext()
     }
   }
@@ -152,6 +184,8 @@ export class GuestRunner {
       this.#running.set(tag, run)
       void this.#answer(run).then(() => {
         this.#running.delete(tag)
+        // The run may have cached its job again after the member had dropped it.
+        if (!this.#shared.has(run.order.job?.key)) this.#forget(run.order.job?.key)
         // Start the next task in a later turn of the event loop. Otherwise a CPU-bound handler
         // would keep this answer from being sent.
         this.#parts.nextTurn(() => this.#startNext())
@@ -164,39 +198,97 @@ export class GuestRunner {
     const { clock, ran } = this.#parts
     const { tag } = run.order
     const began = clock.now()
-    try {
-      const { values, failed } = await this.#call(run)
-      // If a batch fails midway, only the results so far are sent, and the member requeues the
-      // rest.
-      if (failed !== undefined && values.length === 0) throw failed.error
+    const failed = await this.#call(run).catch((error: unknown) => ({ error }))
+    if (run.abort.signal.aborted) return this.#channel.send({ kind: 'returned', tag })
+    if (run.results > 0) ran(run.results)
+    // COMPAT(0.4): Such a member takes results or a failure, not both. Remove when 0.4 is refused.
+    if (failed === undefined || (run.results > 0 && !this.#member.revision)) {
       const now = clock.now()
-      this.#channel.send({ kind: 'done', tag, busy: now - began, held: now - run.since }, packResults(values))
-      ran(values.length)
-    } catch (error) {
-      if (error instanceof GivenBackError || run.abort.signal.aborted)
-        return this.#channel.send({ kind: 'returned', tag })
-      const { message } = failureOf(error)
-      this.#channel.send({ kind: 'failed', tag, message: message.slice(0, 200) })
-      ran(message)
+      return this.#channel.send({ kind: 'done', tag, busy: now - began, held: now - run.since }, run.unsent.take())
     }
+    this.#sendItems(run)
+    const { error } = failed
+    if (isInstance(error, GivenBackError))
+      return this.#channel.send({ kind: 'returned', tag, mustSplit: error instanceof RunnerLostError })
+    const { message } = failureOf(error)
+    this.#channel.send({ kind: 'failed', tag, message: message.slice(0, 200) })
+    ran(message)
   }
 
-  async #call(run: Run): Promise<ItemsOutcome> {
-    const { handlers, pool, clock } = this.#parts
+  #sendItems({ order, unsent }: Run): void {
+    if (!unsent.isEmpty) this.#channel.send({ kind: 'items', tag: order.tag }, unsent.take())
+  }
+
+  #addResult(run: Run, result: unknown): void {
+    while (!run.unsent.add(result)) this.#sendItems(run)
+    run.results++
+  }
+
+  async #call(run: Run): Promise<FailedItem | undefined> {
+    const { executor } = this.#parts
     const { order, inputs } = run
-    const handler = handlers.get(order.name)
-    if (handler === undefined) throw new Error(`this page has no handler for ${order.name}`)
-    const prefix = `${this.#connection}-${order.job?.key ?? 0}:`
-    const context = contextOf(run, prefix + order.tag)
-    const release = await pool?.take(context, false)
+    const { name, job, tag } = order
+    if (!executor.names.includes(name)) throw new Error(`this page has no handler for ${name}`)
+    const prefix = this.#prefixOf(job?.key)
+    const context = contextOf(run, prefix + tag)
+    const call = this.#callOf(run)
+    const runner = await executor.take(context, { timeout: 0, crashes: 0 })
+    let unsendable: FailedItem | undefined
+    const sink: ItemSink = {
+      next: () => {
+        if (!job?.isTimed || unsendable) return undefined
+        this.#sendItems(run)
+        // The results must leave first, because the next item may block this page.
+        return this.#channel.sent
+      },
+      add: (result) => {
+        try {
+          if (!unsendable) this.#addResult(run, decodeItem(result))
+        } catch (error) {
+          unsendable = { error }
+        }
+        return !unsendable
+      },
+    }
+    const brokeOff = (error: unknown): FailedItem => {
+      // The last result may belong to an item that has tried `alsoCommit`, so it must not count.
+      run.unsent.take()
+      run.results = 0
+      return { error: this.#member.revision ? new RunnerLostError() : error }
+    }
     try {
       // With a time `budget`, the inputs are a batch of a job's items. Otherwise there is one
       // input.
-      if (order.job?.budget === undefined) return { values: [await handler(inputs[0], context)] }
-      const items = { inputs, prefix, first: order.job.index, budget: order.job.budget }
-      return await (pool?.runItems(order.name, items, context) ?? runItems(handler, items, context, () => clock.now()))
+      if (job?.budget === undefined) return void this.#addResult(run, await runner.run(call, inputs[0], context))
+      const items = { inputs, prefix, first: job.index, budget: job.budget, isTimed: job.isTimed, canPack: job.canPack }
+      const failed = await (runner.runItems?.(call, items, context, sink).catch(brokeOff) ??
+        runItems((input, own) => runner.run(call, input, own), items, context, sink, this.#parts))
+      return unsendable ?? failed
     } finally {
-      release?.()
+      runner.release?.()
+    }
+  }
+
+  /** The member keeps the time, so a guest only reports when a run waits in `context.setup`. */
+  #callOf({ order: { name, job, tag } }: Run): Call {
+    const waits = new Set<object>()
+    const report = (): void => {
+      if (this.#member.revision) this.#channel.send({ kind: 'setup', tag, isWaiting: waits.size > 0 })
+    }
+    const pause = (): (() => void) => {
+      const end = (): void => {
+        if (waits.delete(end)) report()
+      }
+      waits.add(end)
+      report()
+      return end
+    }
+    return {
+      name,
+      job: job && this.#prefixOf(job.key),
+      pause,
+      beginSetup: pause,
+      allowBlocking: async () => this.#channel.sent,
     }
   }
 }
@@ -205,7 +297,7 @@ export class GuestRunner {
  * Builds a handler's context. Progress, log lines and checkpoints are discarded, not sent to the
  * member.
  */
-const contextOf = ({ order, shared, abort }: Run, id: string): TaskContext => ({
+const contextOf = ({ order, shared, abort }: Run, id: string): CallContext => ({
   id,
   attempt: order.attempt,
   worker: 'guest',

@@ -9,9 +9,16 @@ import { isBinary, isBlob, tagOf } from '../values/binary.ts'
 import { type Binary, SentFile } from '../values/copier.ts'
 import { toPageText } from '../values/page-text.ts'
 import { fromText } from '../values/value-text.ts'
-import type { Parcel } from './guest-channel.ts'
+import { type Parcel, sizeOf } from './guest-channel.ts'
 
 export const RESULT_TEXT_BYTES_MAX: number = 1024 * 1024
+/**
+ * The results of a batch may take this many bytes before its last message. An honest guest stays
+ * far below that, because a batch ends once its results are large.
+ */
+export const BATCH_BYTES_MAX: number = 32 * 1024 * 1024
+/** Several items share a message only up to this many files, which its head must have room for. */
+export const SHARED_PARTS_MAX = 128
 const DEPTH_MAX = 64
 /** Binary values in an input that are smaller than this are embedded in its text. */
 const SEPARATE_BYTES_MIN = 1024
@@ -28,19 +35,61 @@ export function packInput(input: unknown): Parcel {
 
 export const unpackInput = ({ text, parts }: Parcel): unknown => fromText(text, parts)
 
-/** Throws BadArguments if a result is not made of JSON values, Blobs and bytes. */
-export function packResults(results: readonly unknown[]): Parcel {
+/**
+ * Throws BadArguments if a result is not made of JSON values, Blobs and bytes. The parts are
+ * numbered from `firstPart`.
+ */
+export function packResults(results: readonly unknown[], firstPart = 0): Parcel {
   const parts: Binary[] = []
   const replace = (_: string, value: unknown): unknown => {
     if (typeof value === 'object' && value !== null && (isBlob(value) || isBinary(value)))
-      return { [PART]: parts.push(value as Binary) - 1 }
+      return { [PART]: firstPart + parts.push(value as Binary) - 1 }
     const tag = tagOf(value)
     if (/^(Undefined|Null|Boolean|String|Array|Object)$/.test(tag) || Number.isFinite(value)) return value
-    throw refuse('result', `of a guest may only have JSON values, Blobs and bytes, and it has a ${tag}`)
+    throw refuse(
+      'result',
+      `of a guest may only have JSON values, Blobs and bytes, and it has ${tag === 'Number' ? value : `a ${tag}`}`,
+    )
   }
   // Wrapping each result in an object lets JSON distinguish `undefined` from `null`.
   const wrapped = results.map((value) => ({ value }))
   return { text: JSON.stringify(wrapped, replace), parts }
+}
+
+/** Combines results into parcels, each of which stays within the size limit of a single result. */
+export class ResultParcels {
+  readonly #bytesMax: number
+  readonly #partsMax: number
+  readonly #texts: string[] = []
+  readonly #parts: Binary[] = []
+  #bytes = 0
+
+  /** Without `bytesMax`, all results share one parcel. */
+  constructor(bytesMax: number | undefined) {
+    this.#bytesMax = bytesMax === undefined ? Number.POSITIVE_INFINITY : Math.min(bytesMax, RESULT_TEXT_BYTES_MAX)
+    this.#partsMax = bytesMax === undefined ? Number.POSITIVE_INFINITY : SHARED_PARTS_MAX
+  }
+
+  get isEmpty(): boolean {
+    return this.#texts.length === 0
+  }
+
+  /** Adds a result. Returns false if the parcel must be taken first. Throws as `packResults`. */
+  add(result: unknown): boolean {
+    const { text, parts } = packResults([result], this.#parts.length)
+    // A UTF-16 code unit takes at most three bytes.
+    const bytes = parts.reduce((sum, part) => sum + sizeOf(part), this.#bytes + 3 * text.length)
+    if (!this.isEmpty && (bytes > this.#bytesMax || this.#parts.length + parts.length > this.#partsMax)) return false
+    this.#bytes = bytes
+    this.#texts.push(text.slice(1, -1))
+    this.#parts.push(...parts)
+    return true
+  }
+
+  take(): Parcel {
+    this.#bytes = 0
+    return { text: `[${this.#texts.splice(0).join()}]`, parts: this.#parts.splice(0) }
+  }
 }
 
 /**

@@ -1,24 +1,24 @@
 import { swallow } from '../../base/debug.ts'
 import type { FramePipe } from '../../base/frame-pipe.ts'
+import { type PendingCall, PendingCalls } from '../../base/pending-calls.ts'
 import type { Clock } from '../../client/clock.ts'
+import { after } from '../../recipes/deadline.ts'
 import type { Labels } from '../names.ts'
 import { gainsByPrefetch } from '../records/worker-record.ts'
-import type { Handler, TaskContext } from '../task-types.ts'
-import type { GuestPlan } from '../worker/attempt.ts'
-import { SHARED_KEPT } from '../worker/pool-message.ts'
-import type { Items, ItemsOutcome } from '../worker/run-items.ts'
+import { type EncodedItem, encodeItem } from '../values/item.ts'
+import type { Call, CallContext, Executor, Runner } from '../worker/executor.ts'
+import { type FailedItem, type ItemSink, type Items, inputAt } from '../worker/run-items.ts'
 import type { TaskWorker } from '../worker/task-worker.ts'
-import { GivenBackError, UnfitError } from '../worker/unfit-error.ts'
-import { type FromGuest, GuestChannel, type Parcel, type ToGuest } from './guest-channel.ts'
+import { GivenBackError, RunnerLostError, UnfitError } from '../worker/unfit-error.ts'
+import { type FromGuest, GuestChannel, type Parcel, REVISION, type ToGuest } from './guest-channel.ts'
 import type { GuestLink } from './guest-links.ts'
 import type { GuestInfo, GuestResult } from './guest-types.ts'
-import { packInput, RESULT_TEXT_BYTES_MAX, unpackResults } from './guest-values.ts'
+import { BATCH_BYTES_MAX, packInput, RESULT_TEXT_BYTES_MAX, SHARED_PARTS_MAX, unpackResults } from './guest-values.ts'
 
 /** Registers an ordinary worker of the queue for a guest. */
 export type OpenGuestWorker = (
-  handlers: ReadonlyMap<string, Handler<unknown, unknown>>,
+  executor: Executor,
   options: { readonly slots: number; readonly labels: Labels },
-  guest: GuestPlan,
 ) => Promise<TaskWorker>
 
 export interface ServedGuestParts {
@@ -41,11 +41,18 @@ export interface ServedGuestParts {
 /** A task that the guest has not answered yet. */
 interface Sent {
   readonly since: number
-  /** The maximum number of results in the answer. */
-  readonly count: number
-  readonly resolve: (results: readonly unknown[]) => void
-  readonly reject: (error: Error) => void
+  readonly call: Call
+  /** How many more results the guest may send. */
+  missing: number
+  /** The size of the results that were announced so far. */
+  bytes: number
+  /** Takes results, which are unchecked. */
+  readonly deliver: (results: readonly unknown[]) => void
+  /** Cancels the link's timeout. */
   readonly stopTimer: () => void
+  /** These resume the task's timeout, after a wait for a slot of the guest or for a setup. */
+  leaveQueue?: (() => void) | undefined
+  leaveSetup?: (() => void) | undefined
   /** `answering` from the moment an answer is announced, so that a second answer is refused. */
   state: 'waiting' | 'answering'
   /**
@@ -75,30 +82,29 @@ const inRange = (value: unknown, most: number): number => Math.min(most, Math.ma
 
 /**
  * The serving page's proxy for one *guest*, an untrusted page that joined through an invitation
- * *link* and only runs tasks. It registers an ordinary worker whose handlers send the input to the
- * guest and check the answer. A guest can only answer a task that it was sent, and only once.
+ * *link* and only runs tasks. It is the executor of an ordinary worker: it sends the input to the
+ * guest and checks the answer. A guest can only answer a task that it was sent, and only once.
  *
  * Nothing that a guest does fails a task: GivenBackError returns the task to the queue, and
  * UnfitError also keeps it away from this guest.
  */
-export class ServedGuest implements GuestPlan {
+export class ServedGuest implements Executor {
+  /** The task names that the link allows and the guest has handlers for. */
+  names: readonly string[] = []
+  readonly isTrusted = false
+  readonly isInPage = false
   readonly info: { -readonly [Field in keyof GuestInfo]: GuestInfo[Field] }
-  /**
-   * The guest's worker sets this callback. It is called with the number of tasks that the guest can
-   * now take.
-   */
-  onresize: (slots: number) => void = () => undefined
+  onChange: () => void = () => undefined
   readonly #parts: ServedGuestParts
   readonly #pipe: FramePipe
   readonly #channel: GuestChannel<FromGuest, ToGuest>
   /** The unanswered tasks by *tag*, the number that identifies a run in messages. */
-  readonly #sent = new Map<unknown, Sent>()
-  /**
-   * The jobs whose `shared` input the guest has cached: their cache keys by job id, the most
-   * recently used last. A *job* runs one handler over many items, which have that input in common.
-   */
+  readonly #sent = new PendingCalls<FailedItem | undefined, Sent>()
+  /** The jobs whose `shared` value the guest has, each with the number that it knows it by. */
   readonly #jobs = new Map<string, number>()
-  #tags = 0
+  #lastJob = 0
+  /** The guest's revision of the protocol. */
+  #revision = 0
   /** Moving averages of the guest's handler duration and network round trip, in milliseconds. */
   #pace: { duration: number; lag: number } | null = null
   #worker: Promise<TaskWorker | null> | null = null
@@ -141,21 +147,45 @@ export class ServedGuest implements GuestPlan {
       }
       if (penalty > 0) clock.after(penalty, release)
       else release()
-      this.onresize(0)
-      for (const tag of [...this.#sent.keys()]) this.#take(tag).reject(new GivenBackError())
+      this.onChange()
+      for (const tag of [...this.#sent.all.keys()])
+        this.#take(tag).reject(ends ? new GivenBackError() : new RunnerLostError())
       changed()
     }
     // If closing fails, the worker's ephemeral znode is deleted when the session ends.
     await (await this.#worker)?.close({ timeout: 0 }).catch(swallow())
   }
 
-  /** Runs a batch of a job's items on the guest. */
-  async runItems(name: string, { inputs, budget }: Items, context: TaskContext): Promise<ItemsOutcome> {
-    try {
-      return { values: await this.#run(name, inputs, context, budget) }
-    } catch (error) {
-      return { values: [], failed: { error, checkpoint: undefined } }
+  get identity(): Executor['identity'] {
+    return { id: this.info.id, device: this.info.device, isGuest: true }
+  }
+
+  /** Adds enough prefetch that the guest has its next task when it finishes one. */
+  slots(granted: number): number {
+    if (this.info.ended !== null) return 0
+    const pace = this.#pace
+    const ahead = pace !== null && gainsByPrefetch(pace) ? Math.min(PREFETCH_MAX, pace.lag / pace.duration) : 0
+    const abandoned = [...this.#sent.all.values()].filter(({ isAbandoned }) => isAbandoned).length
+    return granted + Math.ceil(granted * ahead) - abandoned
+  }
+
+  take(): Runner {
+    return {
+      run: (...request) => this.#runOne(...request),
+      // COMPAT(0.4): Such a guest gets one item at a time, because it would send more results in
+      // one message than the limits allow. Remove when 0.4 is refused.
+      runItems: this.#revision < REVISION ? undefined : (...request) => this.#runItems(...request),
     }
+  }
+
+  forget(job: string): void {
+    const key = this.#jobs.get(job)
+    this.#jobs.delete(job)
+    if (key !== undefined) this.#channel.send({ kind: 'shared', key, forget: key }, packInput(null))
+  }
+
+  close(): void {
+    void this.drop('the serving page takes no tasks any more')
   }
 
   #punish(reason: string): void {
@@ -168,53 +198,65 @@ export class ServedGuest implements GuestPlan {
    */
   #announced(message: FromGuest, textBytes: number, bytes: number): void {
     if (message.kind === 'hello' && this.#worker === null && bytes === 0) return
-    const sent = 'tag' in message ? this.#sent.get(message.tag) : undefined
-    if (sent?.state !== 'waiting' || !['done', 'failed', 'returned'].includes(message.kind))
+    // A setup that its handler did not await may end after the answer.
+    if (message.kind === 'setup' && bytes === 0) return
+    const sent = 'tag' in message ? this.#sent.all.get(message.tag) : undefined
+    if (sent?.state !== 'waiting' || !['items', 'done', 'failed', 'returned'].includes(message.kind))
       throw new Error('a message that was not asked for')
     const { resultBytesMax } = this.#parts
     if (textBytes > RESULT_TEXT_BYTES_MAX || bytes > resultBytesMax) {
       this.info.refused += 1
       throw new Error(`a result of ${bytes} bytes; the limits are ${resultBytesMax}, and 1 MiB of JSON`)
     }
-    sent.state = 'answering'
+    if (bytes > 0 && sent.bytes > BATCH_BYTES_MAX) throw new Error(`more than ${BATCH_BYTES_MAX} bytes for one batch`)
+    sent.bytes += bytes
+    if (message.kind !== 'items') sent.state = 'answering'
   }
 
   #received(message: FromGuest, parcel: Parcel): void {
     if (message.kind === 'hello') return this.#welcome(message)
-    const results = message.kind === 'done' ? unpackResults(parcel) : null
-    const { count, since } = this.#sent.get(message.tag) as Sent
-    if (results !== null && !(results.length >= 1 && results.length <= count))
-      throw new Error('the wrong number of results')
-    const why = message.kind === 'failed' && typeof message.message === 'string' ? message.message.slice(0, 200) : ''
-    if (message.kind === 'done') this.#measure(this.#parts.clock.now() - since, message)
-    const sent = this.#take(message.tag)
-    this.#offer()
-    if (results !== null) return sent.resolve(results)
-    if (message.kind === 'returned') return sent.reject(new GivenBackError())
+    const sent = this.#sent.all.get(message.tag)
+    if (sent === undefined) return
+    if (message.kind === 'setup') {
+      sent.leaveSetup?.()
+      // The link's timeout limits the wait.
+      if (message.isWaiting) sent.leaveSetup = sent.call.beginSetup(Number.POSITIVE_INFINITY)
+      return
+    }
+    if (message.kind === 'items' || message.kind === 'done') {
+      const results = unpackResults(parcel)
+      sent.missing -= results.length
+      // After `items`, at least one item must be left for the answer.
+      if (results.length === 0 || sent.missing < Number(message.kind === 'items'))
+        throw new Error('the wrong number of results')
+      sent.deliver(results)
+      if (message.kind === 'items') return
+      this.#measure(this.#parts.clock.now() - sent.since, message)
+    }
+    this.#take(message.tag)
+    this.onChange()
+    if (message.kind === 'done') return sent.resolve(undefined)
+    if (message.kind === 'returned')
+      return sent.reject(message.mustSplit ? new RunnerLostError() : new GivenBackError())
     this.info.failed += 1
     this.#parts.changed()
-    sent.reject(new UnfitError(`its guest has failed: ${why}`))
+    const why = typeof message.message === 'string' ? message.message.slice(0, 200) : ''
+    sent.resolve({ error: new UnfitError(`its guest has failed: ${why}`) })
   }
 
   /** Answers `hello`: grants slots, registers the guest's worker and starts the pings. */
-  #welcome({ names, slots: asked, device }: Extract<FromGuest, { readonly kind: 'hello' }>): void {
-    const { clock, link, free, openWorker, changed } = this.#parts
-    // The task names that the link allows and the guest has handlers for.
-    const common = link.tasks.filter((name) => Array.isArray(names) && names.includes(name))
+  #welcome({ names, slots: asked, device, revision }: Extract<FromGuest, { readonly kind: 'hello' }>): void {
+    const { clock, link, free, openWorker, changed, resultBytesMax } = this.#parts
+    this.#revision = inRange(revision, REVISION)
+    this.names = link.tasks.filter((name) => Array.isArray(names) && names.includes(name))
     const slots = Math.min(free.slots, Math.floor(inRange(asked, SLOTS_MAX)))
-    if (common.length === 0) return void this.drop(`it has no handler for ${link.tasks.join(' or ')}`)
+    if (this.names.length === 0) return void this.drop(`it has no handler for ${link.tasks.join(' or ')}`)
     if (slots === 0) return void this.drop('all slots of its link are taken')
     free.slots -= slots
     Object.assign(this.info, { slots, device: typeof device === 'string' ? device.slice(0, 64) : null })
-    const handlerOf =
-      (name: string): Handler<unknown, unknown> =>
-      async (input, context) =>
-        (await this.#run(name, [input], context))[0]
-    const handlers = new Map(common.map((name) => [name, handlerOf(name)]))
-    this.#worker = openWorker(handlers, { slots, labels: link.labels }, this).catch(swallow(null))
-    const gone = (): void => void this.drop('the serving page takes no tasks any more')
-    void this.#worker.then((worker) => worker?.ended).then(gone, gone)
-    this.#channel.send({ kind: 'welcome', slots })
+    this.#worker = openWorker(this, { slots, labels: link.labels }).catch(swallow(null))
+    void this.#worker.then((worker) => worker ?? this.close())
+    this.#channel.send({ kind: 'welcome', slots, revision: REVISION, bytesMax: resultBytesMax })
     const ping = (): void => {
       this.#stopTimer = clock.after(PING_EVERY, ping)
       this.#channel.ping()
@@ -224,98 +266,145 @@ export class ServedGuest implements GuestPlan {
     changed()
   }
 
-  /**
-   * Sends the inputs to the guest, and resolves with the checked results. With a time `budget` (in
-   * milliseconds), the inputs are a batch. The guest may then stop early, so there may be fewer
-   * results than inputs.
-   */
-  async #run(
-    name: string,
-    inputs: readonly unknown[],
-    context: TaskContext,
-    budget?: number,
-  ): Promise<readonly unknown[]> {
-    const { link, check, changed } = this.#parts
-    if (this.info.ended !== null) throw new GivenBackError()
-    const results = await this.#ask(name, inputs, context, budget)
-    for (const [at, result] of results.entries()) {
-      let why = 'a result that `check` has refused'
-      try {
-        if (
-          await check({ name, input: inputs[at], result, shared: context.shared, link: link.id, labels: link.labels })
-        )
-          continue
-      } catch (error) {
-        why += `: ${String(error)}`
-      }
-      this.info.refused += 1
-      changed()
-      this.#punish(`it has sent ${why}`)
-      throw new GivenBackError()
+  async #runOne(call: Call, input: unknown, context: CallContext): Promise<unknown> {
+    const results: unknown[] = []
+    const failed = await this.#run(call, [input], context, (result) => results.push(result))
+    if (failed !== undefined) throw failed.error
+    return results[0]
+  }
+
+  #runItems(call: Call, items: Items, context: CallContext, sink: ItemSink): Promise<FailedItem | undefined> {
+    const inputs: unknown[] = []
+    let parts = 0
+    for (const { members } of items.inputs as readonly EncodedItem[]) {
+      parts += members.length
+      if (inputs.length > 0 && parts > SHARED_PARTS_MAX) break
+      inputs.push(inputAt(items, inputs.length))
     }
-    this.info.done += results.length
-    changed()
-    return results
+    const accept = (result: unknown): void => {
+      sink.add(encodeItem('result', result))
+      void sink.next()
+    }
+    return this.#run(call, inputs, context, accept, items)
   }
 
   /**
-   * Sends a task to the guest, and resolves with its unchecked results. If the run is aborted, the
-   * guest is asked to stop, but the task keeps its slot until the guest answers.
+   * Has the guest run one input, or a batch of `items`, and passes each result to `accept` once it
+   * is checked. Settles as `Runner.runItems` does.
    */
-  #ask(name: string, inputs: readonly unknown[], context: TaskContext, budget?: number): Promise<readonly unknown[]> {
+  async #run(
+    call: Call,
+    inputs: readonly unknown[],
+    context: CallContext,
+    accept: (result: unknown) => void,
+    items?: Items,
+  ): Promise<FailedItem | undefined> {
+    if (this.info.ended !== null) throw new GivenBackError()
+    let at = 0
+    let refused: FailedItem | undefined
+    let checking = Promise.resolve()
+    const deliver: Sent['deliver'] = (results) => {
+      const checkAll = async (): Promise<void> => {
+        for (const result of results) {
+          if (refused !== undefined || context.signal.aborted) return
+          await this.#check(call.name, inputs[at++], result, context.shared)
+          accept(result)
+        }
+      }
+      checking = checking.then(checkAll).catch((error: unknown) => {
+        refused = { error }
+      })
+    }
+    const failed = await this.#ask(call, inputs, context, deliver, items).finally(() => checking)
+    return refused ?? failed
+  }
+
+  /** Counts a result. If the application refuses it, drops the guest and throws GivenBackError. */
+  async #check(name: string, input: unknown, result: unknown, shared: unknown): Promise<void> {
+    const { link, check, changed } = this.#parts
+    let why = 'a result that `check` has refused'
+    try {
+      if (await check({ name, input, result, shared, link: link.id, labels: link.labels })) {
+        this.info.done += 1
+        return changed()
+      }
+    } catch (error) {
+      why += `: ${String(error)}`
+    }
+    this.info.refused += 1
+    changed()
+    this.#punish(`it has sent ${why}`)
+    throw new GivenBackError()
+  }
+
+  /**
+   * Sends a task to the guest, and settles with its answer. If the run is aborted, the guest is
+   * asked to stop, but the task keeps its slot until the guest answers.
+   */
+  #ask(
+    call: Call,
+    inputs: readonly unknown[],
+    context: CallContext,
+    deliver: Sent['deliver'],
+    items?: Items,
+  ): Promise<FailedItem | undefined> {
     const { clock, link } = this.#parts
-    const { signal, attempt, index } = context
+    const { signal, attempt, index = 0 } = context
     signal.throwIfAborted()
     const parcel = packInput(inputs)
-    const job = index === undefined ? undefined : { key: this.#share(context), index, budget }
-    const tag = ++this.#tags
-    return new Promise((resolve, reject) => {
-      const stopTimer = clock.after(link.timeout, () => this.#punish(`it has held a task for ${link.timeout} ms`))
-      const sent: Sent = {
-        since: clock.now(),
-        count: inputs.length,
-        resolve,
-        reject,
-        stopTimer,
-        state: 'waiting',
-        isAbandoned: false,
-      }
-      this.#sent.set(tag, sent)
-      const abandon = (): void => {
-        if (!this.#sent.has(tag)) return
+    const { budget, isTimed, canPack } = items ?? {}
+    const job =
+      call.job === undefined
+        ? undefined
+        : { key: this.#share(call.job, context.shared), index, budget, isTimed, canPack }
+    const sent: Sent = {
+      since: clock.now(),
+      call,
+      missing: inputs.length,
+      bytes: 0,
+      deliver,
+      // The last item of a batch may begin at the end of its budget.
+      stopTimer: after(clock, link.timeout + (budget ?? 0), () =>
+        this.#punish(`it has held a task for ${link.timeout} ms`),
+      ),
+      leaveQueue: this.#sent.all.size >= this.info.slots ? call.pause() : undefined,
+      state: 'waiting',
+      isAbandoned: false,
+    }
+    let abandon = (): void => undefined
+    const answer = this.#sent.start(sent, (tag) => {
+      abandon = () => {
+        if (!this.#sent.all.has(tag)) return
         sent.isAbandoned = true
         this.#channel.send({ kind: 'abort', tag })
-        this.#offer()
-        reject(signal.reason)
+        this.onChange()
+        this.#sent.all.get(tag)?.reject(signal.reason)
       }
-      signal.addEventListener('abort', abandon, { once: true })
-      this.#channel.send({ kind: 'run', tag, name, attempt, job }, parcel)
+      this.#channel.send({ kind: 'run', tag, name: call.name, attempt, job }, parcel)
     })
+    signal.addEventListener('abort', abandon)
+    return answer.finally(() => signal.removeEventListener('abort', abandon))
   }
 
   /**
    * Sends the job's `shared` value to the guest unless it is cached there, and returns its cache
    * key. The key is a counter, so that the guest does not learn the job's id.
    */
-  #share({ id, shared }: TaskContext): number {
-    const jobs = this.#jobs
-    const job = id.slice(0, id.lastIndexOf(':'))
-    const known = jobs.get(job)
-    const key = known ?? ++this.#tags
-    jobs.delete(job)
-    jobs.set(job, key)
-    if (known !== undefined) return key
-    const [oldest] = jobs.size > SHARED_KEPT ? jobs : []
-    jobs.delete(oldest?.[0] ?? '')
-    this.#channel.send({ kind: 'shared', key, forget: oldest?.[1] }, packInput(shared))
+  #share(job: string, shared: unknown): number {
+    const known = this.#jobs.get(job)
+    if (known !== undefined) return known
+    const key = ++this.#lastJob
+    this.#channel.send({ kind: 'shared', key }, packInput(shared))
+    this.#jobs.set(job, key)
     return key
   }
 
-  /** Removes a pending task and stops its timeout. */
-  #take(tag: unknown): Sent {
-    const sent = this.#sent.get(tag) as Sent
-    this.#sent.delete(tag)
+  /** Removes a pending task. The guest starts its tasks in order, so the oldest ones run now. */
+  #take(tag: number): PendingCall<FailedItem | undefined, Sent> {
+    const sent = this.#sent.take(tag) as PendingCall<FailedItem | undefined, Sent>
     sent.stopTimer()
+    sent.leaveSetup?.()
+    for (const { leaveQueue } of [sent, ...this.#sent.all.values()].slice(0, 1 + this.info.slots)) leaveQueue?.()
     return sent
   }
 
@@ -328,17 +417,5 @@ export class ServedGuest implements GuestPlan {
     const [duration, lag] = [Math.max(1, inRange(busy, elapsed)), elapsed - inRange(held, elapsed)]
     const pace = this.#pace ?? { duration, lag }
     this.#pace = { duration: pace.duration + (duration - pace.duration) / 4, lag: pace.lag + (lag - pace.lag) / 4 }
-  }
-
-  /**
-   * Resizes the worker's slots, with enough prefetch that the guest has its next task when it
-   * finishes one.
-   */
-  #offer(): void {
-    const [{ slots, ended }, pace] = [this.info, this.#pace]
-    if (ended !== null) return
-    const ahead = pace !== null && gainsByPrefetch(pace) ? Math.min(PREFETCH_MAX, pace.lag / pace.duration) : 0
-    const abandoned = [...this.#sent.values()].filter(({ isAbandoned }) => isAbandoned).length
-    this.onresize(Math.max(0, slots + Math.ceil(slots * ahead) - abandoned))
   }
 }

@@ -1,9 +1,8 @@
 import { KeeperError } from '../../base/errors.ts'
 import { warn } from '../../client/known-options.ts'
-import type { Handler, TaskMap } from '../task-types.ts'
+import type { TaskMap } from '../task-types.ts'
 import { CopiedInput } from '../values/copier.ts'
 import type { OutgoingValue } from '../values/outgoing.ts'
-import { UnfitError } from '../worker/unfit-error.ts'
 import type { Schemas } from './queue-options.ts'
 
 /**
@@ -70,41 +69,13 @@ export async function checkInput(schemas: Schemas, name: string, input: unknown,
   warned.add(schema)
 }
 
-/**
- * Wraps a handler so that its input and output are validated. An invalid input most probably comes
- * from a page of another release, so the task is returned to the queue for another worker. An
- * invalid output is an ordinary failure, because another attempt may return a valid one.
- */
-export function withSchemas(
-  schemas: Schemas,
-  name: string,
-  handler: Handler<unknown, unknown>,
-): Handler<unknown, unknown> {
-  const { in: input, out: output } = schemas.get(name) ?? {}
-  if (input === undefined && output === undefined) return handler
-  return async (given, context) => {
-    let value = given
-    if (input !== undefined) {
-      const checked = await input['~standard'].validate(given)
-      if (checked.issues !== undefined)
-        throw new UnfitError(`its schema refuses the input of ${name}: ${listIssues(checked.issues)}`)
-      value = checked.value
-    }
-    const made = await handler(value, context)
-    if (output === undefined) return made
-    const checked = await output['~standard'].validate(made)
-    if (checked.issues !== undefined) throw new Error(`output of ${name}: ${listIssues(checked.issues)}`)
-    return checked.value
-  }
-}
-
 /** Throws if the output schema of the task `name` rejects the value. */
 export async function checkOutput(schemas: Schemas, name: string, output: unknown): Promise<void> {
   const issues = (await schemas.get(name)?.out?.['~standard'].validate(output))?.issues
   if (issues !== undefined) throw new Error(`output of ${name}: ${listIssues(issues)}`)
 }
 
-const listIssues = (issues: readonly SchemaIssue[]): string =>
+export const listIssues = (issues: readonly SchemaIssue[]): string =>
   issues
     .map(({ message, path = [] }) => {
       const where = path.map((one) => String(typeof one === 'object' ? one.key : one)).join('.')

@@ -37,12 +37,12 @@ import { COLLECT_AFTER, limitsOf } from '../records/queue-config.ts'
 import type { MissedTimes, OverlapRule, ScheduleTimes } from '../records/schedule.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { SLOTS_MAX } from '../records/worker-record.ts'
-import type { AddOptions, Handler, Handlers, TaskHandle, TaskItem, TaskMap, WorkerOptions } from '../task-types.ts'
+import type { AddOptions, Handlers, TaskHandle, TaskItem, TaskMap, WorkerOptions } from '../task-types.ts'
 import { type OutgoingValue, toOutgoing, type ValueLimit } from '../values/outgoing.ts'
 import { NO_VALUE } from '../values/value.ts'
-import type { GuestPlan } from '../worker/attempt.ts'
 import { machineCores } from '../worker/core-share.ts'
-import { handlersOf } from '../worker/handlers.ts'
+import type { Executor } from '../worker/executor.ts'
+import { PageExecutor } from '../worker/page-executor.ts'
 import type { HandlerModule } from '../worker/pool-worker.ts'
 import { openedUnlessAborted, TaskWorker } from '../worker/task-worker.ts'
 import { WorkerPool } from '../worker/worker-pool.ts'
@@ -58,7 +58,7 @@ import { checkAddOptions, checkTemplateOptions, idOf, newRecord, SCHEDULED_TASK 
 import { QueueAdmin } from './queue-admin.ts'
 import { checkQueueOptions, type Schemas } from './queue-options.ts'
 import { putSchedule } from './schedules.ts'
-import { checkInput, checkOutput, type TaskSchemas, withSchemas } from './schemas.ts'
+import { checkInput, checkOutput, type TaskSchemas } from './schemas.ts'
 import { Submitter } from './submitter.ts'
 import { QueuedTask } from './task-handle.ts'
 import { WriteOrder } from './write-order.ts'
@@ -472,13 +472,10 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
       return checkInteger(option, options[option], 1, 2 ** 31 - 1)
     }
     const limits = { renewAfter: limitOf('renewAfter'), loadTimeout: limitOf('loadTimeout') }
-    if (!isModule) return this.#offer(handlersOf(handlers), options)
+    if (!isModule) return this.#offer(new PageExecutor(handlers, this.#context.clock), options)
     const pool = await WorkerPool.open(handlers, this.#context.clock, signal, limits)
     try {
-      const worker = await this.#offer(new Map(pool.names.map((name) => [name, pool.handler(name)])), options, pool)
-      const close = (): void => pool.close()
-      worker.ended.then(close, close)
-      return worker
+      return await this.#offer(pool, options)
     } catch (error) {
       pool.close()
       throw error
@@ -513,7 +510,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
       const service: GuestService = new GuestService(
         {
           ...{ context, network, resultBytesMax, queue: this.name },
-          openWorker: (handlers, terms, guest) => this.#offer(handlers, terms, null, guest),
+          openWorker: (guest, terms) => this.#offer(guest, terms),
           check: (made) => checkOutput(this.#schemas, made.name, made.result).then(() => check(made)),
         },
         () => resolve(service),
@@ -538,16 +535,8 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
     return listGuests(this.#context.client, this.name)
   }
 
-  /**
-   * Registers a worker for these handlers, and tracks it until it ends. `pool` has its Web Workers,
-   * if it uses any. `guest` is set if it forwards its tasks to a guest.
-   */
-  async #offer(
-    byName: ReadonlyMap<string, Handler<unknown, unknown>>,
-    options: WorkerOptions,
-    pool: WorkerPool | null = null,
-    guest?: GuestPlan,
-  ): Promise<TaskWorker> {
+  /** Registers a worker for the executor's handlers, and tracks it until it ends. */
+  async #offer(executor: Executor, options: WorkerOptions): Promise<TaskWorker> {
     const { slots = 1, speculative = false, whenHidden = 'keep' } = options
     const sharesCores = slots === 'cores'
     if (typeof slots === 'string' && !sharesCores) throw refuse('slots', "must be a number or 'cores'")
@@ -556,24 +545,18 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
       slots: sharesCores ? machineCores() : checkInteger('slots', slots ?? 1, 1, SLOTS_MAX),
       ...(speculative ? { speculative } : {}),
       labels: this.#labels(options),
-      names: [...byName.keys()],
+      names: executor.names,
       browser: this.#context.files?.browser,
     }
     if (whenHidden !== 'keep' && whenHidden !== 'pause' && whenHidden !== 'return') {
       throw refuse('whenHidden', 'must be keep, pause or return')
     }
-    const handlerOf = (name: string): Handler<unknown, unknown> | null => {
-      const handler = byName.get(name)
-      return handler === undefined ? null : withSchemas(this.#schemas, name, handler)
-    }
     const opening = TaskWorker.open(this.#context, this.#paths, record, {
-      handlerOf,
-      hasSchema: (name) => this.#schemas.has(name),
+      executor,
+      schemas: this.#schemas,
       sharesCores,
       valueLimit: this.#valueLimit,
       whenHidden,
-      pool,
-      guest,
     })
     const worker = await openedUnlessAborted(opening, options.signal)
     this.#workers.add(worker)

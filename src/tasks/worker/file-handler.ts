@@ -10,6 +10,7 @@ import { untilConnected } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
+import { lacksFiles, MISSING_FILE } from '../records/file-wait.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import type { TaskContext } from '../task-types.ts'
 import { failedOp, givenBackRecord, settleRun } from '../transitions.ts'
@@ -148,15 +149,6 @@ const WAIT_FOR_FILE = 5000
  */
 const RETRY_AFTER = 2000
 const RETRY_AFTER_MAX = 30_000
-
-const MISSING_FILE = 'FileAway'
-
-/**
- * True if the task is delayed because no open browser has its files, or there was no space for
- * them.
- */
-export const lacksFiles = ({ state, delay, failure }: TaskRecord): boolean =>
-  state === 'wait' && delay > 0 && failure?.name === MISSING_FILE
 
 /** Returns the record of a task that is requeued with a backoff, with `message` as the reason. */
 function waitingRecord(record: TaskRecord, message: string): TaskRecord {

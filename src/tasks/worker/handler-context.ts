@@ -1,8 +1,9 @@
 import type { Op, Stat } from '../../client/api.ts'
 import type { TaskContext } from '../task-types.ts'
-import type { RunContext } from './attempt.ts'
 import type { RunEnding } from './run-ending.ts'
 import type { RunJournal } from './run-journal.ts'
+
+export type RunContext = Omit<TaskContext, 'checkpoint' | 'index' | 'shared' | 'after' | 'setup'>
 
 /**
  * Builds the part of a handler's context that is derived from its lease, the znode that assigns

@@ -2,7 +2,7 @@ import { backoff } from '../../base/backoff.ts'
 import type { Clock } from '../../client/clock.ts'
 import { warn } from '../../client/known-options.ts'
 import { after } from '../../recipes/deadline.ts'
-import type { WorkerPool } from './worker-pool.ts'
+import type { Executor } from './executor.ts'
 
 /**
  * How long a handler that ignores its abort signal keeps its slot, in milliseconds. The time
@@ -18,14 +18,14 @@ const TRY_AGAIN_AFTER_MAX = 300_000
 
 /**
  * The capacity that a task worker currently offers to the dispatcher, in *slots* (concurrent
- * tasks). Pausing, the Web Worker pool and stuck handlers all affect it. The same Offer is used
+ * tasks). Pausing, the executor and stuck handlers all affect it. The same Offer is used
  * across sessions, because running handlers and Web Workers survive the end of a session.
  */
 export class Offer {
   readonly #clock: Clock
   #slots: number
   #isPaused = false
-  readonly #pool: WorkerPool | null
+  readonly #executor: Executor
   readonly #changes = new EventTarget()
   /**
    * These count the handlers that still run although their run has ended. `#kept` counts those that
@@ -45,13 +45,12 @@ export class Offer {
   readonly #timers = new Set<() => void>()
   #isClosed = false
 
-  constructor(clock: Clock, slots: number, pool: WorkerPool | null) {
+  constructor(clock: Clock, slots: number, executor: Executor) {
     this.#clock = clock
     this.#slots = slots
-    this.#pool = pool
-    if (pool === null) return
-    pool.onChange = this.#changed
-    pool.onFailure = () => this.unfitForNow()
+    this.#executor = executor
+    executor.onChange = this.#changed
+    executor.onFailure = () => this.unfitForNow()
   }
 
   /** Stops all timers. Called when the worker has closed. */
@@ -87,9 +86,9 @@ export class Offer {
     this.#changed()
   }
 
-  /** The configured slots, limited by the pool, minus those of stuck handlers. Ignores a pause. */
+  /** The executor's slots, minus those of stuck handlers. Ignores a pause. */
   get slots(): number {
-    return Math.max(0, Math.min(this.#slots, this.#pool?.capacity ?? this.#slots) - this.#kept)
+    return Math.max(0, this.#executor.slots(this.#slots) - this.#kept)
   }
 
   readonly #changed = (): void => {
@@ -159,7 +158,7 @@ export class Offer {
       this.#isUnfit = false
       this.edition++
       this.#editionSince = this.#clock.now()
-      this.#pool?.tryAgain()
+      this.#executor.tryAgain?.()
       this.#changed()
     })
   }

@@ -2,17 +2,22 @@
 // *pool*). The two sides may run different versions of the library, so newer fields are optional.
 import type { Op } from '../../client/api.ts'
 import type { FencingToken } from '../../recipes/hold.ts'
+import { textOf } from '../records/failure.ts'
 import type { TaskFailure } from '../records/task-record.ts'
 import type { RunEnd } from '../task-error.ts'
-import type { Items } from './run-items.ts'
+import type { FilePaths } from '../values/binary.ts'
+import type { EncodedItem } from '../values/item.ts'
+import type { FailedItem, Items } from './run-items.ts'
 
 /** The number of log lines that are kept for a task, and the maximum length of each. */
 export const LOG_LINES = 50
 export const LOG_LINE = 300
 export const PROGRESS_DROPPED =
   'a progress value of more than 4 KiB was dropped: report less, or put it into the result'
-/** A page and each of its Web Workers cache the `shared` values of this many jobs. */
-export const SHARED_KEPT = 4
+
+/** Returns the log with a further line, within those limits. */
+export const withLine = (log: readonly string[], line: unknown): readonly string[] =>
+  [...log, textOf(line).slice(0, LOG_LINE).toWellFormed()].slice(-LOG_LINES)
 
 /**
  * The job data for a run whose task is part of a *job* (`queue.map`), which runs one handler over
@@ -25,13 +30,10 @@ export interface PoolJob {
    */
   readonly key: string
   readonly shared?: { readonly value: unknown }
-  /** The key of a `shared` value to evict from the cache. */
+  /** COMPAT(0.4): This field replaces the message `forget`. Remove when 0.4 is refused. */
   readonly forget?: string | undefined
   readonly index: number
-  /**
-   * Set if the run covers a batch of items. `items` then replaces `input`, and the output is a
-   * list.
-   */
+  /** Set if the run covers a batch of items, which replaces `input`. */
   readonly items?: Items | undefined
 }
 
@@ -55,13 +57,25 @@ export type ToPool =
       readonly token: FencingToken
       readonly checkpoint: unknown
       readonly job?: PoolJob | undefined
+      readonly paths?: FilePaths
+      /** Set if the page accepts `items`. Otherwise a batch's results are the list in `output`. */
+      readonly knowsItems?: true
     }
+  | { readonly kind: 'forget'; readonly job: string }
   | { readonly kind: 'abort'; readonly code: RunEnd; readonly message: string }
   /**
    * The answer to the Web Worker's request with this `call` number. Despite its name, it answers
    * both `save` (store a checkpoint) and `after` (get the results of dependencies).
    */
-  | { readonly kind: 'saved'; readonly call: number; readonly failure: TaskFailure | null; readonly value?: unknown }
+  | {
+      readonly kind: 'saved'
+      readonly call: number
+      readonly failure: TaskFailure | null
+      readonly value?: unknown
+      /** The `results` field of each error in `value`, which postMessage would drop. */
+      readonly partial?: readonly unknown[] | undefined
+      readonly paths?: FilePaths
+    }
 
 /**
  * `isText` is true if the message's value was encoded as text by `toPageText`. Otherwise the
@@ -73,9 +87,10 @@ interface MayBeText {
 
 /**
  * Messages from a Web Worker to its page. `ready` is sent first, and only once. It lists the
- * handlers' `names`, and two features that older versions lack. With `tellsEnd`, the Web Worker
+ * handlers' `names`, and features that older versions lack. With `tellsEnd`, the Web Worker
  * sends `closes` before it closes itself, because the browser gives the page no event for that.
- * With `knowsJobs`, it can run the items of a job.
+ * With `knowsJobs`, it can run the items of a job. With `knowsItems`, it sends `items`, and accepts
+ * encoded inputs and `forget`.
  */
 export type FromPool =
   | {
@@ -83,7 +98,13 @@ export type FromPool =
       readonly names: readonly string[]
       readonly tellsEnd?: boolean
       readonly knowsJobs?: boolean
+      readonly knowsItems?: boolean
     }
+  /** Further results of a batch. With `hasNext`, the next item begins now. */
+  | { readonly kind: 'items'; readonly results: readonly EncodedItem[]; readonly hasNext: boolean }
+  /** A wait in `context.setup` begins or ends. `limit` is in milliseconds. */
+  | { readonly kind: 'setupBegins'; readonly wait: number; readonly limit: number }
+  | { readonly kind: 'setupEnds'; readonly wait: number }
   | { readonly kind: 'after'; readonly call: number }
   | { readonly kind: 'closes' }
   | ({ readonly kind: 'progress'; readonly value: unknown } & MayBeText)
@@ -97,7 +118,8 @@ export type FromPool =
       /** The binary values of the output. The encoded `output` refers to them by number. */
       readonly files?: readonly unknown[]
       /** Set if a failing item ended the batch. */
-      readonly failed?: PoolFailure & { readonly checkpoint: unknown }
+      readonly failed?: PoolFailure & Omit<FailedItem, 'error'>
+      readonly paths?: FilePaths
     } & MayBeText)
   | ({ readonly kind: 'failed' } & PoolFailure)
 
@@ -113,6 +135,7 @@ export interface PoolScope {
   close(): void
   readonly performance: { now(): number }
   setTimeout(act: () => void, ms: number): unknown
+  clearTimeout(timer: unknown): void
   addEventListener(type: 'unhandledrejection', listener: (event: { readonly reason: unknown }) => void): void
   addEventListener(type: 'message', listener: (event: { readonly data: unknown }) => void): void
 }

@@ -5,11 +5,12 @@ import { warnOnce } from '../../client/known-options.ts'
 import { errorOf, failureOf } from '../records/failure.ts'
 import type { TaskFailure } from '../records/task-record.ts'
 import { RunEndedError } from '../task-error.ts'
-import type { TaskContext } from '../task-types.ts'
+import { pathsIn, restorePaths } from '../values/binary.ts'
 import { fromText } from '../values/value-text.ts'
-import { type FromPool, type PoolJob, SHARED_KEPT, type ToPool } from './pool-message.ts'
-import type { Items } from './run-items.ts'
-import { breaksWorker, GivenBackError, UnfitError } from './unfit-error.ts'
+import type { Call, CallContext } from './executor.ts'
+import type { FromPool, PoolJob, ToPool } from './pool-message.ts'
+import type { ItemSink, Items } from './run-items.ts'
+import { breaksWorker, GivenBackError, RunnerLostError, UnfitError } from './unfit-error.ts'
 
 /**
  * A module that calls {@link serveTasks}, so that its handlers run in Web Workers. Pass either the
@@ -76,15 +77,16 @@ export class PoolWorker {
    */
   #tellsEnd = false
   #knowsJobs = false
-  /**
-   * The keys of the jobs' `shared` values (the common input of a job's items) that the Web Worker
-   * has cached, the most recently used last.
-   */
-  readonly #shared = new Set<string>()
+  /** True if it can run a whole batch with the same outcome as item by item. */
+  knowsItems = false
+  /** The jobs whose `shared` value the Web Worker has. */
+  readonly #jobs = new Set<string>()
+  /** COMPAT(0.4): Such a Web Worker forgets one job with each run. Remove when 0.4 is refused. */
+  readonly #toForget = new Set<string>()
   isLoaded = false
   /** True if the Web Worker has ended or is about to. */
   isDead = false
-  /** The number of runs that it has started. */
+  /** The number of tasks and items that it has started. */
   runs = 0
   /** When its latest run ended, in milliseconds. */
   idleSince = 0
@@ -116,12 +118,14 @@ export class PoolWorker {
         this.isLoaded = true
         this.#tellsEnd = message.tellsEnd === true
         this.#knowsJobs = message.knowsJobs === true
+        this.knowsItems = message.knowsItems === true
         resolve(message.names)
       }
     })
     this.names.catch(swallow())
     worker.addEventListener('message', ({ data }) => {
       const message = data as FromPool
+      if (message.kind === 'done') restorePaths(message.paths)
       if (message.kind !== 'closes') return this.#onMessage(message)
       // Wait briefly, because the handler that closed the Web Worker may still send its result.
       this.isDead = true
@@ -133,7 +137,7 @@ export class PoolWorker {
       const error = failed(`failed: ${event.message ?? 'its module could not be loaded'}`)
       // After the first run, code left behind by an earlier run may be the cause. Then the current
       // task is requeued instead of failed.
-      this.end(this.runs > 1 ? new GivenBackError(error.message) : error)
+      this.end(this.runs > 1 ? new RunnerLostError(error.message) : error)
     })
   }
 
@@ -144,7 +148,7 @@ export class PoolWorker {
    */
   #closed(why: string): void {
     const { message } = failed(why)
-    this.end(this.runs > 1 ? new GivenBackError(message) : this.isLoaded ? new UnfitError(message) : failed(why))
+    this.end(this.runs > 1 ? new RunnerLostError(message) : this.isLoaded ? new UnfitError(message) : failed(why))
   }
 
   /**
@@ -158,18 +162,21 @@ export class PoolWorker {
     this.#fail = () => {}
   }
 
-  /**
-   * Returns the job data for a `run` message, or undefined if the task is not part of a job. The
-   * page manages the Web Worker's LRU cache of `shared` values: it sends a value only if the cache
-   * lacks it, and names the key to evict in `forget`.
-   */
-  #jobOf({ id, index, shared }: TaskContext, items: Items | undefined): PoolJob | undefined {
-    if (index === undefined) return undefined
+  forget(job: string): void {
+    if (!this.#jobs.delete(job)) return
+    if (this.knowsItems) this.#worker.postMessage({ kind: 'forget', job } satisfies ToPool)
+    else this.#toForget.add(job)
+  }
+
+  /** Returns the job data for a `run` message, or undefined if the task is not part of a job. */
+  #jobOf(key: string | undefined, { index = 0, shared }: CallContext, items: Items | undefined): PoolJob | undefined {
+    if (key === undefined) return undefined
     if (!this.#knowsJobs) throw new UnfitError('its Web Worker runs Tabkeeper 0.3, which has no jobs')
-    const key = id.slice(0, id.lastIndexOf(':'))
-    const isKnown = this.#shared.delete(key)
-    const [forget] = this.#shared.add(key).size > SHARED_KEPT ? this.#shared : []
-    this.#shared.delete(forget ?? '')
+    const isKnown = this.#jobs.has(key)
+    this.#jobs.add(key)
+    this.#toForget.delete(key)
+    const [forget] = this.#toForget
+    this.#toForget.delete(forget ?? '')
     return { key, index, items, forget, ...(isKnown ? {} : { shared: { value: shared } }) }
   }
 
@@ -186,12 +193,20 @@ export class PoolWorker {
    * message, and rejects with the handler's error or if the Web Worker ends. Meanwhile it forwards
    * the abort signal, and serves the handler's calls on `context`.
    */
-  async run(name: string, input: unknown, context: TaskContext, items?: Items): Promise<RunDone> {
+  async run(call: Call, input: unknown, context: CallContext, items?: Items, sink?: ItemSink): Promise<RunDone> {
     const { id, attempt, worker, token, checkpoint, signal } = context
     const post = (message: ToPool): void => this.#worker.postMessage(message)
     if (this.isDead) throw new GivenBackError()
-    const job = this.#jobOf(context, items)
-    this.runs++
+    const job = this.#jobOf(call.job, context, items)
+    // The number of tasks and items that have ended in this Web Worker.
+    let ended = this.runs++
+    const setupEnds = new Map<number, () => void>()
+    const takeResults = ({ results, hasNext }: Extract<FromPool, { readonly kind: 'items' }>): void => {
+      ended += results.length
+      this.runs = ended + Number(hasNext)
+      for (const result of results) sink?.add(result)
+      if (hasNext) void sink?.next()
+    }
     return new Promise<RunDone>((resolve, reject) => {
       // These cancel the timers for ABORT_GRACE and SILENT_MAX.
       let grace = (): void => {}
@@ -212,6 +227,7 @@ export class PoolWorker {
       const cleanUp = (): void => {
         grace()
         silence()
+        for (const end of setupEnds.values()) end()
         signal.removeEventListener('abort', abort)
       }
       this.#fail = (error) => {
@@ -223,9 +239,13 @@ export class PoolWorker {
         if (message.kind === 'done' || message.kind === 'failed') {
           cleanUp()
           this.#fail = () => {}
+          if (message.kind === 'done' && message.failed) this.runs = ended + 1
           this.#endIfBroken((message.kind === 'done' ? message.failed : message)?.failure)
         }
         if (message.kind === 'done') resolve(message)
+        else if (message.kind === 'items') takeResults(message)
+        else if (message.kind === 'setupBegins') setupEnds.set(message.wait, call.beginSetup(message.limit))
+        else if (message.kind === 'setupEnds') setupEnds.get(message.wait)?.()
         else if (message.kind === 'failed') reject(errorOf(message.failure, message.isFinal))
         else if (message.kind === 'save')
           this.#answer(message.call, post, async () => context.saveCheckpoint(decode(message.state, message.isText)))
@@ -235,7 +255,7 @@ export class PoolWorker {
       listen()
       post({
         kind: 'run',
-        name,
+        name: call.name,
         input,
         id,
         attempt,
@@ -245,6 +265,8 @@ export class PoolWorker {
         job,
         takesFiles: true,
         knowsAfter: true,
+        knowsItems: true,
+        paths: pathsIn([input, job?.shared, items?.isEncoded || items?.inputs]),
       })
       if (signal.aborted) abort()
       else signal.addEventListener('abort', abort)
@@ -255,7 +277,7 @@ export class PoolWorker {
    * Forwards progress and log lines. A value that cannot be stored terminates the Web Worker and
    * fails the run. (A handler that runs in the page could catch that error instead.)
    */
-  #report(message: FromPool, context: TaskContext): void {
+  #report(message: FromPool, context: CallContext): void {
     try {
       if (message.kind === 'progress') context.progress(decode(message.value, message.isText))
       else if (message.kind === 'log') context.log(message.line)
@@ -270,7 +292,12 @@ export class PoolWorker {
    */
   #answer(call: number, post: (message: ToPool) => void, act: () => Promise<unknown>): void {
     act()
-      .then((value) => post({ kind: 'saved', call, failure: null, value }))
+      .then((value) => {
+        const partial = (value as readonly unknown[] | undefined)?.map((one) =>
+          one instanceof Error ? Reflect.get(one, 'results') : undefined,
+        )
+        post({ kind: 'saved', call, failure: null, value, partial, paths: pathsIn([value, partial]) })
+      })
       .catch((error: unknown) => post({ kind: 'saved', call, failure: failureOf(error) }))
   }
 }

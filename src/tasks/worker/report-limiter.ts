@@ -44,21 +44,21 @@ export class ReportLimiter {
     const now = this.#scope.performance.now()
     this.#tokens = Math.min(BURST, this.#tokens + (now - this.#countedAt) / MS_PER_MESSAGE)
     this.#countedAt = now
-    if (this.#tokens >= this.#lines.length + this.#latest.size) return this.#flush()
+    if (this.#tokens >= this.#lines.length + this.#latest.size) return this.flush()
     if (this.#hasTimer) return
     this.#hasTimer = true
     this.#scope.setTimeout(() => {
       this.#hasTimer = false
-      this.#flush()
+      this.flush()
     }, HELD_MAX)
   }
 
   close(): void {
-    this.#flush()
+    this.flush()
     this.#isClosed = true
   }
 
-  #flush(): void {
+  flush(): void {
     const messages = [...this.#lines.splice(0), ...this.#latest.values()]
     this.#latest.clear()
     this.#tokens = Math.max(0, this.#tokens - messages.length)

@@ -9,7 +9,8 @@ const MESSAGES: Readonly<Record<RunEnd, string>> = {
   Closing: 'the worker closes, or its page is hidden or frozen; the task is given back',
 }
 
-export const runEnded = (code: RunEnd): RunEndedError => new RunEndedError(code, MESSAGES[code])
+export const runEnded = (code: RunEnd, message: string = MESSAGES[code]): RunEndedError =>
+  new RunEndedError(code, message)
 
 /**
  * Interrupts one run of a task on timeout, cancellation, loss of its lease (its assignment to this
@@ -34,8 +35,11 @@ export class RunEnding {
   /** True while the handler is running. */
   isHandling = false
   #stopTimer: (() => void) | null = null
-  /** When the attempt times out, in milliseconds. */
-  #endsAt = Number.POSITIVE_INFINITY
+  /** Replaces the usual message of the signal's reason. */
+  #message: string | undefined
+  #lost: AbortController | null = null
+  /** Why the run can no longer write results, or null if it can. */
+  #lostBy: RunEnd | null = null
 
   /**
    * `patience` returns how many milliseconds a handler may continue after its task was cancelled.
@@ -51,9 +55,16 @@ export class RunEnding {
   get signal(): AbortSignal {
     if (this.#abort === null) {
       this.#abort = new AbortController()
-      if (this.aborted !== null) this.#abort.abort(runEnded(this.aborted))
+      if (this.aborted !== null) this.#abort.abort(runEnded(this.aborted, this.#message))
     }
     return this.#abort.signal
+  }
+
+  /** Like `signal`, but ignores a timeout, after which a batch still stores its earlier results. */
+  get lost(): AbortSignal {
+    this.#lost ??= new AbortController()
+    if (this.#lostBy !== null) this.#lost.abort(runEnded(this.#lostBy))
+    return this.#lost.signal
   }
 
   /**
@@ -61,10 +72,15 @@ export class RunEnding {
    * `Cancelled`: the run then keeps waiting, and so keeps its slot, until the handler returns or
    * `patience` runs out.
    */
-  end(code: RunEnd): void {
+  end(code: RunEnd, message?: string): void {
+    if (code !== 'Timeout') {
+      this.#lostBy ??= code
+      this.#lost?.abort(runEnded(code))
+    }
     if (this.aborted === null) {
       this.aborted = code
-      this.#abort?.abort(runEnded(code))
+      this.#message = message
+      this.#abort?.abort(runEnded(code, message))
     }
     if (code !== 'Cancelled') this.#stopWaiting(code)
     else if (this.isHandling) {
@@ -78,19 +94,8 @@ export class RunEnding {
     this.#interrupt(this.ended)
   }
 
-  /** Starts the attempt's timeout of `ms` milliseconds. */
-  limit(ms: number): void {
-    this.#endsAt = this.#clock.now() + ms
-    this.#stopTimer = after(this.#clock, ms, () => this.end('Timeout'))
-  }
-
   /** Cancels the timer. Call it when the handler has ended, or the run no longer waits for it. */
   stopTimer(): void {
     this.#stopTimer?.()
-  }
-
-  /** Milliseconds until the attempt times out. */
-  get left(): number {
-    return Math.max(0, this.#endsAt - this.#clock.now())
   }
 }

@@ -1,50 +1,83 @@
 import type { Op } from '../../client/api.ts'
-import type { Handler, TaskContext } from '../task-types.ts'
 import { CopiedInput } from '../values/copier.ts'
+import { decodeItem, type EncodedItem, encodeItem, ResultBudget } from '../values/item.ts'
+import type { CallContext } from './executor.ts'
+import { withLine } from './pool-message.ts'
 
 /** A batch: consecutive items of a job (`queue.map`) that run as one task. */
 export interface Items {
   readonly inputs: readonly unknown[]
+  /** True if each input is an EncodedItem. */
+  readonly isEncoded?: boolean
   /** An item's id is this prefix followed by its index. */
   readonly prefix: string
   /** The index of the batch's first item within the job. */
   readonly first: number
   /** The time budget: no further item starts once the batch has run for this many milliseconds. */
   readonly budget: number
+  /** True if the items have a timeout, so that the worker must learn when each one begins. */
+  readonly isTimed?: boolean | undefined
+  /** True if the results are stored as a pack, which has room for many more files. */
+  readonly canPack?: boolean | undefined
 }
 
-export interface ItemsOutcome {
-  /** The results of the items that succeeded, from the first on. */
-  readonly values: readonly unknown[]
+/** Receives the results of a batch's items, in order. */
+export interface ItemSink {
   /**
-   * Set if the item after the last successful one failed: what it threw, and its latest checkpoint.
+   * Called before each item but the first. The item waits if this returns a promise. An executor in
+   * another thread needs to report this only for timed items.
    */
-  readonly failed?: { readonly error: unknown; readonly checkpoint: unknown }
+  next(): Promise<unknown> | undefined
+  /** Takes a result. Returns false if no further item should start. */
+  add(result: EncodedItem): boolean
 }
+
+/** The item that has ended a batch: what it threw, its latest checkpoint, and its log. */
+export interface FailedItem {
+  readonly error: unknown
+  readonly checkpoint?: unknown
+  readonly log?: readonly string[] | undefined
+}
+
+interface Thread {
+  readonly clock: { now(): number }
+  /** Set in a page, which must stay responsive. */
+  readonly nextTurn?: (act: () => void) => void
+}
+
+/** A page returns to its event loop after running items for this many milliseconds. */
+const YIELD_EVERY = 8
+
+export const inputAt = ({ inputs, isEncoded }: Items, at: number): unknown =>
+  isEncoded ? decodeItem(inputs[at] as EncodedItem) : inputs[at]
 
 /**
- * Runs the items of a batch sequentially, until one fails or the time budget is spent. It is used
- * both in the page and in Web Workers. A handler can pass znode operations to `alsoCommit`, to be
- * committed with its result. They are dropped if its item fails.
+ * Runs the items of a batch sequentially, until one fails, the time budget is spent, or the results
+ * are as large as one task can store.
+ *
+ * It also stops after an item that has called `alsoCommit`. Those operations are then committed
+ * before the next item starts, and a refusal affects no other item.
  */
 export async function runItems(
-  handler: Handler<unknown, unknown>,
-  { inputs, prefix, first, budget }: Items,
-  batch: TaskContext,
-  now: () => number,
-): Promise<ItemsOutcome> {
-  const { attempt, worker, signal, token, guard, shared, after, log } = batch
-  const values: unknown[] = []
+  run: (input: unknown, context: CallContext) => unknown,
+  items: Items,
+  batch: CallContext,
+  sink: ItemSink,
+  { clock, nextTurn }: Thread,
+): Promise<FailedItem | undefined> {
+  const { attempt, worker, signal, token, guard, shared, after } = batch
   const progress = (): void => undefined
-  const until = now() + budget
-  for (const input of inputs) {
-    const index = first + values.length
+  const space = new ResultBudget(items.canPack === true)
+  let yieldedAt = clock.now()
+  const until = yieldedAt + items.budget
+  for (let at = 0; !signal.aborted; ) {
+    const index = items.first + at
     const also: Op[] = []
-    let saved: unknown
-    // Each item gets its own context. Progress is ignored, and a checkpoint is only kept in memory,
-    // to be stored if the item fails. `CopiedInput` takes a snapshot of a value.
-    const context: TaskContext = {
-      id: prefix + index,
+    let checkpoint: unknown
+    let log: readonly string[] = []
+    // Progress is ignored, and a checkpoint is only kept in memory, to be stored if the item fails.
+    const context: CallContext = {
+      id: items.prefix + index,
       index,
       attempt,
       worker,
@@ -53,23 +86,32 @@ export async function runItems(
       guard,
       shared,
       after,
-      log,
       progress,
+      log: (line) => {
+        log = withLine(log, line)
+        batch.log(line)
+      },
       checkpoint: undefined,
       saveCheckpoint: async (state) => {
-        saved = new CopiedInput(state).copy
+        checkpoint = new CopiedInput(state).copy
       },
       alsoCommit: (ops) => void also.push(...ops.map((op) => ({ ...op }))),
     }
     try {
-      const value = await handler(input, context)
-      // Copy the result, because the handler may reuse the object for the next item.
-      values.push(typeof value === 'object' ? new CopiedInput(value).copy : value)
+      const result = encodeItem('result', await run(inputAt(items, at), context))
+      if (also.length > 0) batch.alsoCommit(also)
+      if (!sink.add(result) || !space.add(result) || also.length > 0) break
     } catch (error) {
-      return { values, failed: { error, checkpoint: saved } }
+      return { error, checkpoint, log }
     }
-    if (also.length > 0) batch.alsoCommit(also)
-    if (signal.aborted || now() >= until) break
+    const now = clock.now()
+    if (++at === items.inputs.length || now >= until) break
+    if (nextTurn !== undefined && now - yieldedAt >= YIELD_EVERY) {
+      await new Promise<void>(nextTurn)
+      yieldedAt = clock.now()
+    }
+    const ready = sink.next()
+    if (ready !== undefined) await ready
   }
-  return { values }
+  return undefined
 }

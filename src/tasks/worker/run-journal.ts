@@ -2,10 +2,9 @@ import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { Clock } from '../../client/clock.ts'
 import { warnOnce } from '../../client/known-options.ts'
-import { textOf } from '../records/failure.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { toJsonPart } from '../values/value.ts'
-import { LOG_LINE, LOG_LINES, PROGRESS_DROPPED } from './pool-message.ts'
+import { PROGRESS_DROPPED, withLine } from './pool-message.ts'
 
 const PROGRESS_BYTES: number = 4 * 1024
 export const CHECKPOINT_BYTES: number = 16 * 1024
@@ -59,8 +58,7 @@ export class RunJournal {
   }
 
   log(line: string): void {
-    // Keep the last LOG_LINES lines, each cut to LOG_LINE characters.
-    this.#log = [...this.#log, textOf(line).slice(0, LOG_LINE).toWellFormed()].slice(-LOG_LINES)
+    this.#log = withLine(this.#log, line)
     this.#writeSoon()
   }
 
@@ -73,7 +71,7 @@ export class RunJournal {
 
   async #save(state: unknown): Promise<void> {
     this.#checkpoint = toJsonPart('checkpoint', state, CHECKPOINT_BYTES)
-    return this.#writeNow()
+    return this.writeNow()
   }
 
   /** Cancels scheduled writes, and resolves when no write is in progress. */
@@ -91,12 +89,12 @@ export class RunJournal {
     this.#timer = this.#clock.after(wait, () => {
       this.#timer = null
       // The error can be ignored: if the run has lost its lease, the handler's signal reports that.
-      if (this.#hasUnwritten) this.#writeNow().catch(swallow())
+      if (this.#hasUnwritten) this.writeNow().catch(swallow())
     })
   }
 
   /** Writes are serialized. Each includes everything that was reported before it started. */
-  #writeNow(): Promise<void> {
+  writeNow(): Promise<void> {
     const write = this.#writing.catch(swallow()).then(() => {
       this.#hasUnwritten = false
       this.#wroteAt = this.#clock.now()

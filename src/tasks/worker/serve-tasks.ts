@@ -1,12 +1,16 @@
 import { swallow } from '../../base/debug.ts'
+import { PendingCalls } from '../../base/pending-calls.ts'
 import type { Op } from '../../client/api.ts'
+import type { Clock } from '../../client/clock.ts'
 import { warnOnce } from '../../client/known-options.ts'
 import { errorOf, failureOf, isInstance, textOf } from '../records/failure.ts'
 import { NonRetryable, NotOnThisDevice, RunEndedError } from '../task-error.ts'
-import type { AnyTasks, Handlers, TaskContext, TaskMap } from '../task-types.ts'
-import { copyBinary, isBlob } from '../values/binary.ts'
+import type { AnyTasks, Handlers, TaskMap } from '../task-types.ts'
+import { copyBinary, isBlob, pathsIn, restorePaths } from '../values/binary.ts'
 import { SentFile, type TakeBinary } from '../values/copier.ts'
+import { decodeItem, type EncodedItem } from '../values/item.ts'
 import { toPageText } from '../values/page-text.ts'
+import type { CallContext } from './executor.ts'
 import { handlersOf } from './handlers.ts'
 import {
   type FromPool,
@@ -17,7 +21,8 @@ import {
   type ToPool,
 } from './pool-message.ts'
 import { ReportLimiter } from './report-limiter.ts'
-import { runItems } from './run-items.ts'
+import { type ItemSink, runItems } from './run-items.ts'
+import { Setups } from './setups.ts'
 
 /** Binary values smaller than this are embedded in the encoded text. */
 const SEPARATE_BYTES_MIN = 1024
@@ -29,8 +34,6 @@ const PROGRESS_TEXT_MAX: number = 32 * 1024
  * waiting for the operation that failed.
  */
 const STUCK_AFTER = 5000
-
-type Answer = Extract<ToPool, { readonly kind: 'saved' }>
 
 const poolFailure = (error: unknown): PoolFailure => ({
   failure: failureOf(error),
@@ -62,26 +65,34 @@ const collectBinary =
  * invalid.
  */
 export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<NoInfer<M>>): void {
-  const scope = globalThis as unknown as PoolScope
+  serveTasksIn(globalThis as unknown as PoolScope, handlers)
+}
+
+/** Implements `serveTasks` for the given global scope. */
+export function serveTasksIn(scope: PoolScope, handlers: unknown): void {
   const byName = handlersOf(handlers)
   let abort = new AbortController()
-  let calls = 0
-  /** Requests that wait for the page's answer, by call number. */
-  const waiting = new Map<number, { readonly isSave: boolean; readonly settle: (answer: Answer) => void }>()
+  const clock: Clock = {
+    now: () => scope.performance.now(),
+    after: (ms, then) => {
+      const timer = scope.setTimeout(then, ms)
+      return () => scope.clearTimeout(timer)
+    },
+  }
+  const requests = new PendingCalls<unknown, { readonly isSave: boolean }>()
+  const setups = new Setups(clock)
+  let setupWaits = 0
   // The common input of each recent job (`queue.map`). The page decides what to add and evict.
   const sharedValues = new Map<string, unknown>()
+  const forget = (job: string): void => {
+    sharedValues.delete(job)
+    setups.forget(job)
+  }
   let onRejection = (_: unknown): void => undefined
   // Sends a request to the page and waits for the answer. It either saves a checkpoint (`isSave`)
   // or asks for the results of the task's dependencies.
   const ask = <T>(isSave: boolean, send: (call: number) => void): Promise<T> => {
-    const answered = new Promise<T>((resolve, reject) => {
-      const call = calls++
-      send(call)
-      waiting.set(call, {
-        isSave,
-        settle: ({ failure, value }) => (failure ? reject(errorOf(failure)) : resolve(value as T)),
-      })
-    })
+    const answered = requests.start({ isSave }, send) as Promise<T>
     // A handler that does not await the promise must not cause an unhandled rejection.
     answered.catch(swallow())
     return answered
@@ -93,6 +104,26 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
     const also: Op[] = []
     const reports = new ReportLimiter(scope)
     let isOver = false
+    const post = (message: FromPool): void => {
+      if (isOver) return
+      reports.flush()
+      scope.postMessage(message)
+    }
+    const beginSetup = (limit: number): (() => void) => {
+      const wait = ++setupWaits
+      post({ kind: 'setupBegins', wait, limit })
+      return () => post({ kind: 'setupEnds', wait })
+    }
+    const call = { name, job: job?.key, beginSetup }
+    // The results of a batch that the page does not have yet.
+    const results: EncodedItem[] = []
+    const postResults = (hasNext: boolean): void => {
+      if (request.knowsItems && results.length > 0) post({ kind: 'items', results: results.splice(0), hasNext })
+    }
+    const sink: ItemSink = {
+      next: () => void (job?.items?.isTimed && postResults(true)),
+      add: (result) => results.push(result) > 0,
+    }
     const finish = (message: FromPool): void => {
       if (isOver) return
       reports.close()
@@ -112,8 +143,8 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
     const encode = (argument: string, value: unknown, take?: TakeBinary): unknown =>
       isText ? toPageText(argument, value, take) : value
     if (job?.shared) sharedValues.set(job.key, job.shared.value)
-    sharedValues.delete(job?.forget ?? '')
-    const context: TaskContext = {
+    if (job?.forget !== undefined) forget(job.forget)
+    const context: CallContext = {
       id,
       attempt,
       worker,
@@ -149,31 +180,45 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
     try {
       const handler = byName.get(name)
       if (handler === undefined) throw new Error(`this Worker has no handler for ${name}`)
-      // `job.items` is a batch of inputs, which run one after another until one fails.
-      const batch = job?.items && (await runItems(handler, job.items, context, () => scope.performance.now()))
-      const output = batch?.values ?? (await handler(input, context))
-      const failed = batch?.failed && {
-        failed: { ...poolFailure(batch.failed.error), checkpoint: batch.failed.checkpoint },
-      }
+      const runOne = (one: unknown, own: CallContext): Promise<unknown> => setups.run(handler, call, one, own)
+      const item = job?.items && (await runItems(runOne, job.items, context, sink, { clock }))
+      postResults(false)
+      // COMPAT(0.4): The results that are left go into `output`. Remove when 0.4 is refused.
+      const output = job?.items ? results.map((one) => decodeItem(one)) : await runOne(input, context)
+      const failed = item && { failed: { ...poolFailure(item.error), checkpoint: item.checkpoint, log: item.log } }
       const files: unknown[] = []
       const take = request.takesFiles === true ? collectBinary(files) : undefined
-      finish({ kind: 'done', output: encode('result', output, take), isText, files, also, ...failed })
+      finish({
+        kind: 'done',
+        output: encode('result', output, take),
+        isText,
+        files,
+        paths: pathsIn(files),
+        also,
+        ...failed,
+      })
     } catch (error) {
       finish({ kind: 'failed', ...poolFailure(error) })
     }
   }
   scope.addEventListener('message', ({ data }) => {
     const message = data as ToPool
+    if ('paths' in message) restorePaths(message.paths)
+    if (message.kind === 'forget') return forget(message.job)
     if (message.kind === 'run') return void run(message)
     if (message.kind === 'abort') return abort.abort(new RunEndedError(message.code, message.message))
+    message.partial?.forEach((results, at) => {
+      if (results !== undefined) Object.assign((message.value as readonly object[])[at] as object, { results })
+    })
     // The message answers a request. The answer for a checkpoint also settles all earlier
     // checkpoints, because the ReportLimiter may have dropped those without sending them.
-    const isSave = waiting.get(message.call)?.isSave
-    for (const [call, one] of waiting) {
+    const isSave = requests.all.get(message.call)?.isSave
+    for (const [call, one] of requests.all) {
       if (call > message.call) break
       if (call < message.call && !(isSave && one.isSave)) continue
-      waiting.delete(call)
-      one.settle(message)
+      requests.take(call)
+      if (message.failure) one.reject(errorOf(message.failure))
+      else one.resolve(message.value)
     }
   })
   scope.addEventListener('unhandledrejection', ({ reason }) => onRejection(reason))
@@ -181,7 +226,7 @@ export function serveTasks<M extends TaskMap<M> = AnyTasks>(handlers: Handlers<N
   const { close } = scope
   scope.close = () => {
     scope.postMessage({ kind: 'closes' })
-    close.call(globalThis)
+    close.call(scope)
   }
-  scope.postMessage({ kind: 'ready', names: [...byName.keys()], tellsEnd: true, knowsJobs: true })
+  scope.postMessage({ kind: 'ready', names: [...byName.keys()], tellsEnd: true, knowsJobs: true, knowsItems: true })
 }

@@ -16,8 +16,8 @@ import type { QueuePaths } from '../queue-paths.ts'
 import { encodeWorker, gainsByPrefetch, type WorkerPace, type WorkerRecord } from '../records/worker-record.ts'
 import * as transitions from '../transitions.ts'
 import { shareCores } from './core-share.ts'
+import { watchForDeadlock } from './deadlock.ts'
 import { GroupCommit } from './group-commit.ts'
-import { SharedValues } from './job-runs.ts'
 import { PaceMeter } from './pace-meter.ts'
 import { RunRight } from './run-right.ts'
 import { Slots } from './slots.ts'
@@ -50,8 +50,7 @@ interface LeavingPage {
 type WhenHidden = 'keep' | 'pause' | 'return'
 
 /** The worker's handlers and settings, which stay the same across sessions. */
-export interface WorkerPlan
-  extends Pick<RunPlan, 'handlerOf' | 'hasSchema' | 'valueLimit' | 'pool' | 'guest' | 'offer'> {
+export interface WorkerPlan extends Pick<RunPlan, 'executor' | 'schemas' | 'valueLimit' | 'jobs' | 'offer'> {
   /** True if the worker's slots are a share of the machine's cores. */
   readonly sharesCores: boolean
   readonly whenHidden: WhenHidden
@@ -137,7 +136,6 @@ export class SessionWorker implements AsyncDisposable {
       right,
       nextTurn,
       slots: new Slots(clock, right),
-      sharedValues: new SharedValues(),
       commits: new GroupCommit({ clock, nextTurn, multi, isUrgent: () => this.#givesBack }),
       onResult: (duration, transfers) => this.#onResult(duration, transfers),
       isClosing: () => this.#closing !== null,
@@ -173,7 +171,14 @@ export class SessionWorker implements AsyncDisposable {
     const page = context.page as (PageLifecycle & LeavingPage) | undefined
     worker.#leaving = page?.watchLeaving?.(signal)
     worker.#update()
+    if (plan.executor.isInPage) watchForDeadlock(context, paths, record.names, () => worker.#occupants(), signal)
     return worker
+  }
+
+  /** Returns the leases of the running handlers if they occupy all slots, and none otherwise. */
+  #occupants(): readonly string[] {
+    const leases = [...this.#runs].filter(([, { run }]) => run.isRunning).map(([path]) => path)
+    return leases.length >= this.#offeredSlots ? leases : []
   }
 
   /** The number of running tasks. */
@@ -349,7 +354,7 @@ export class SessionWorker implements AsyncDisposable {
       else if (type === 'NodeDataChanged' && path === this.#paths.mailbox(this.id)) this.#prefetchZxid = zxid
     } else if (type === 'NodeDeleted') {
       // A run that is committing its outcome deletes the lease itself.
-      if (!run.isSettling) run.end('LeaseLost')
+      if (!run.isCommitting) run.end('LeaseLost')
     } else if (type === 'NodeDataChanged') run.leaseChanged(zxid)
   }
 

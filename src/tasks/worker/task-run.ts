@@ -11,32 +11,34 @@
 import { debug, swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import { ZXID_NONE, type Zxid } from '../../base/zxid.ts'
-import type { Op, Stat } from '../../client/api.ts'
-import { randomFraction } from '../../recipes/context.ts'
+import type { Op } from '../../client/api.ts'
 import { sleep } from '../../recipes/deadline.ts'
 import { deleteNode, type NodeData } from '../../recipes/nodes.ts'
 import { sessionIsOver, untilAnswered, untilConnected } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
+import type { Schemas } from '../queue/queue-options.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, type QueuePaths, type TaskLease } from '../queue-paths.ts'
-import { failureOf, isFinal, isInstance } from '../records/failure.ts'
+import { failureOf } from '../records/failure.ts'
 import { attemptOf, isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
-import { thisEdition } from '../records/unfit.ts'
 import type { RunEnd } from '../task-error.ts'
-import type { Handler } from '../task-types.ts'
 import * as transitions from '../transitions.ts'
 import { failedOp } from '../transitions.ts'
 import { fetchValue } from '../values/files.ts'
 import { fromJsonPart, fromValue, hasFiles, type Value } from '../values/value.ts'
-import { Attempt, type AttemptPlan, type RunContext } from './attempt.ts'
+import { Attempt, type Parts } from './attempt.ts'
+import { Blame } from './blame.ts'
+import type { ActiveRun, AttemptPlan } from './completion.ts'
+import type { Runner } from './executor.ts'
 import type { GroupCommit } from './group-commit.ts'
-import { handlerContext } from './handler-context.ts'
-import type { Offer } from './offer.ts'
+import { handlerContext, type RunContext } from './handler-context.ts'
 import { RunEnding, runEnded } from './run-ending.ts'
 import { RunJournal } from './run-journal.ts'
 import type { RunRight } from './run-right.ts'
+import { RunTimer } from './run-timer.ts'
 import type { Preempt, Slots } from './slots.ts'
-import { GivenBackError, UnfitError, unfitOf } from './unfit-error.ts'
+import { UnfitError } from './unfit-error.ts'
+import { withSchemas } from './with-schemas.ts'
 import { GIVEN_BACK, type Outcome, UNSTARTED, writeOutcome } from './write-outcome.ts'
 
 /**
@@ -56,8 +58,6 @@ export interface RunOrder {
 
 /** What all runs of a worker share. */
 export interface RunPlan extends AttemptPlan {
-  /** The worker's id. A run whose lease belongs to another worker is speculative. */
-  readonly wid: string
   readonly slots: Slots
   /**
    * The worker's time-limited permission to start prefetched and speculative runs. Pausing the
@@ -68,19 +68,7 @@ export interface RunPlan extends AttemptPlan {
   readonly commits: GroupCommit
   /** Calls `act` in a later turn of the event loop. */
   readonly nextTurn: (act: () => void) => void
-  /** Returns the handler for a task name, wrapped with its schema checks. */
-  readonly handlerOf: (name: string) => Handler<unknown, unknown> | null
-  readonly offer: Offer
-  /**
-   * Resolves when the current `offer`, the capacity that the worker advertises, has been written to
-   * the worker's znode.
-   */
-  readonly isOffered: () => Promise<void>
-  /**
-   * Returns null unless the page is navigating away. Then it returns a promise that resolves if the
-   * page stays after all.
-   */
-  readonly leaving: () => Promise<void> | null
+  readonly schemas: Schemas
   /**
    * True if the worker is closing. The code `Closing` does not imply that: it is also used when the
    * page is hidden or frozen, and the worker then resumes later.
@@ -95,13 +83,29 @@ export interface RunPlan extends AttemptPlan {
 const HANDLER_GRACE = 300
 
 /** Decodes the input and the checkpoint. Throws UnfitError if this version cannot read them. */
-function readParts(record: TaskRecord): { readonly input: unknown; readonly checkpoint: unknown } {
+function readParts(record: TaskRecord): Parts {
   try {
     return { input: fromValue(record.value), checkpoint: fromJsonPart(record.checkpoint) }
   } catch (error) {
     throw new UnfitError(`its release cannot read the input or the checkpoint: ${failureOf(error).message}`)
   }
 }
+
+/** The phases of a run, in their usual order. `cancel` ends the phase's wait. */
+type Phase =
+  | { readonly kind: 'reading' }
+  | { readonly kind: 'waitingForSlot'; readonly cancel: () => void }
+  /** The run has a slot, and waits until its start marker has left the page. */
+  | { readonly kind: 'starting'; readonly cancel: () => void; readonly releaseSlot: () => void }
+  | { readonly kind: 'running'; readonly releaseSlot: () => void }
+  /** The run has no slot. It stores its result's files, or prepares a commit. */
+  | { readonly kind: 'finishing' }
+  /** The transaction that deletes the lease is in flight. */
+  | { readonly kind: 'committing' }
+  | { readonly kind: 'ended'; readonly how: Exit }
+
+/** `lease lost` means that another transaction has deleted the lease. */
+type Exit = 'written' | 'lease lost' | 'nothing to write'
 
 /**
  * One attempt at a task: reads the record, gets a slot, runs the handler, and commits the outcome
@@ -116,16 +120,13 @@ export class TaskRun {
   readonly #paths: QueuePaths
   readonly #plan: RunPlan
   readonly #path: string
-  /** Owns the handler's abort signal and the attempt's timeout. */
+  /** Owns the handler's abort signal. */
   readonly #ending: RunEnding
-  /**
-   * True if the run found its lease deleted. If the dispatcher deleted it because of a timeout or
-   * expiry, the dispatcher assigns this worker no more tasks until the worker writes its own znode
-   * again.
-   */
-  wasLeaseTaken = false
-  /** True while the outcome is being committed, which deletes the lease. */
-  isSettling = false
+  #phase: Phase = { kind: 'reading' }
+  /** Set once the run has a slot. */
+  #timer: RunTimer | undefined
+  /** The timeout that this run has asked the dispatcher to apply instead of the task's. */
+  #extended: Pick<TaskRecord, 'timeout' | 'ownTimeout'> | undefined
   /**
    * Resolves with the zxid of this run's start marker, or with 0 if that write was refused. Null if
    * the run has written no start marker.
@@ -137,14 +138,8 @@ export class TaskRun {
   #checkingStop: Promise<void> | null = null
   /** True for a prefetched or speculative run, which needs the worker's RunRight to start. */
   #needsRight = false
-  /**
-   * Cancels the wait for a slot or for the next event-loop turn. Null if the run is not waiting.
-   */
-  #stopWaiting: (() => void) | null = null
   /** The input with its files, if they have arrived while the run waited for a slot. */
   #fetched: { readonly input: unknown } | null = null
-  /** Set while the run has a slot. */
-  #releaseSlot: (() => void) | null = null
 
   constructor(context: QueueContext, paths: QueuePaths, plan: RunPlan, order: RunOrder) {
     const { lease } = order
@@ -161,7 +156,37 @@ export class TaskRun {
   /** Aborts the handler's signal with this code, and cancels any wait for a slot. */
   end(code: RunEnd): void {
     this.#ending.end(code)
-    this.#stopWaiting?.()
+    this.#timer?.close()
+    if ('cancel' in this.#phase) this.#phase.cancel()
+  }
+
+  /** True if the run has a slot, and nothing has asked it to stop. */
+  get isRunning(): boolean {
+    return this.#phase.kind === 'running' && this.#ending.aborted === null
+  }
+
+  get #hasSlot(): boolean {
+    return 'releaseSlot' in this.#phase
+  }
+
+  get isCommitting(): boolean {
+    return this.#phase.kind === 'committing'
+  }
+
+  /**
+   * True if the run found its lease deleted. If the dispatcher deleted it because of a timeout or
+   * expiry, the dispatcher assigns this worker no more tasks until the worker writes its own znode
+   * again.
+   */
+  get wasLeaseTaken(): boolean {
+    return this.#phase.kind === 'ended' && this.#phase.how === 'lease lost'
+  }
+
+  /** Enters a phase that needs no slot, and releases the slot if the run has one. */
+  #leaveSlot(next: Phase): void {
+    const before = this.#phase
+    this.#phase = next
+    if ('releaseSlot' in before) before.releaseSlot()
   }
 
   /**
@@ -202,21 +227,21 @@ export class TaskRun {
   async run(): Promise<void> {
     try {
       debug?.('lease', `${this.#path} received`)
-      const isWritten = await this.#run()
-      debug?.('lease', `${this.#path} ended ${isWritten ? 'with' : 'without'} an outcome`)
-      this.#releaseSlot?.()
+      const how = await this.#run()
+      debug?.('lease', `${this.#path} ended: ${how}`)
+      this.#leaveSlot({ kind: 'ended', how })
       // Abort the signal to stop any work that the handler left running.
       this.end('LeaseLost')
-      if (this.#speculation !== null && !isWritten) await deleteNode(this.#context.client, this.#speculation)
+      if (this.#speculation !== null && how !== 'written') await deleteNode(this.#context.client, this.#speculation)
     } catch (error) {
-      this.#releaseSlot?.()
+      this.#leaveSlot({ kind: 'ended', how: 'nothing to write' })
+      this.#timer?.close()
       if (!sessionIsOver(error)) throw error
       this.end('LeaseLost')
     }
   }
 
-  /** Resolves with true if the run has written its outcome. */
-  async #run(): Promise<boolean> {
+  async #run(): Promise<Exit> {
     const { client, clock } = this.#context
     const { leaseZxid, task: brought, isPrefetched: isAnnounced = false } = this.#order
     // Read the lease and the record, unless the watch event has already supplied them.
@@ -224,9 +249,10 @@ export class TaskRun {
       leaseZxid > ZXID_NONE ? { stat: { czxid: leaseZxid, version: 0 }, data: null } : readNode(client, this.#path),
       brought ?? readNode(client, this.#paths.record(this.lease.id)),
     ])
-    if (lease === null) return this.#loseLease()
-    const record = readRecord(task?.data ?? null)
-    if (task === null || record === null || isTerminal(record)) return this.#dropLease()
+    if (lease === null) return 'lease lost'
+    const stored = readRecord(task?.data ?? null)
+    if (task === null || stored === null || isTerminal(stored)) return this.#dropLease()
+    const record = transitions.withOwnTimeout(stored)
     const { isSpeculative } = this
     // Only the original run stores progress and checkpoints, so that they never go backwards.
     const journal = new RunJournal(clock, record, async () => (isSpeculative ? undefined : this.#report(journal)))
@@ -236,24 +262,65 @@ export class TaskRun {
     const { czxid, version } = lease.stat
     // The lease's czxid and version form the handler's fencing token. A start marker sets the
     // version to 1.
-    const outcome = await this.#handle(record, { czxid, version: this.#startZxid === null ? version : 1 }, journal)
+    const token = { czxid, version: this.#startZxid === null ? version : 1 }
+    const also: Op[] = []
+    const names = { id: this.lease.id, attempt: attemptOf(record), worker: this.#plan.wid }
+    const context = handlerContext(names, this.#path, token, this.#ending, journal, also)
+    const attempt = this.#attemptOf({ task: context, record, czxid: task.stat.czxid, also }, journal)
+    const outcome = await this.#handle(attempt, record, context)
+    this.#timer?.close()
     await journal.stop()
+    if (outcome === null) return 'lease lost'
     // A speculative run writes its outcome only if it has succeeded. Only the original run can fail
     // the attempt.
-    if (outcome === null || (isSpeculative && !outcome.isResult)) return false
+    if (isSpeculative && !outcome.isResult) return 'nothing to write'
     // This retries until the outcome is written, the lease is gone or the task has ended otherwise.
-    // `failure` supplies the outcome to write instead if the result is refused.
     const left = await writeOutcome(this.#context, this.#paths, outcome, {
       lease: this.lease,
       record,
       version: task.stat.version,
       journal,
       isClosing: this.#plan.isClosing,
-      failure: (error) => (isSpeculative ? null : this.#failure(error)),
+      refused: isSpeculative ? null : (error, op) => attempt.refused(error, op),
       commit: (ops) => this.#settle(ops),
       mustGiveBack: () => this.#ending.ended === 'Closing',
     })
-    return left === 'written' || (left === 'lease lost' ? this.#loseLease() : this.#dropLease())
+    return left === 'task ended' ? this.#dropLease() : left
+  }
+
+  #attemptOf(
+    { task, record, czxid, also }: Pick<ActiveRun, 'task' | 'record' | 'czxid' | 'also'>,
+    journal: RunJournal,
+  ): Attempt {
+    const by = `${this.#plan.wid}/${leaseName(this.lease.id, this.lease.attempt)}`
+    const timer = new RunTimer({
+      clock: this.#context.clock,
+      timeout: record.timeout,
+      expire: (message) => this.#ending.end('Timeout', message),
+      extend: (timeout) => {
+        this.#extended = { timeout, ownTimeout: record.timeout }
+        // If the write fails, the dispatcher ends the attempt at its earlier deadline.
+        return journal.writeNow().catch(swallow())
+      },
+    })
+    this.#timer = timer
+    return new Attempt({
+      queue: this.#context,
+      paths: this.#paths,
+      plan: this.#plan,
+      ending: this.#ending,
+      isSpeculative: this.isSpeculative,
+      task,
+      record,
+      czxid,
+      also,
+      by,
+      timer,
+      blame: new Blame(this.#context, this.#plan, by, timer),
+      releaseSlot: () => {
+        if (this.#hasSlot) this.#leaveSlot({ kind: 'finishing' })
+      },
+    })
   }
 
   /**
@@ -261,25 +328,21 @@ export class TaskRun {
    */
   async #settle(ops: readonly Op[]): Promise<void> {
     const path = this.#speculation
-    this.isSettling = true
     const committed = this.#plan.commits.commit(path === null ? ops : [...ops, { op: 'delete', path }])
     // Release the slot now, so that the next prefetched task's start marker joins the same group
     // commit.
-    this.#releaseSlot?.()
+    this.#leaveSlot({ kind: 'committing' })
     try {
       await committed
     } catch (error) {
-      this.isSettling = false
+      this.#phase = { kind: 'finishing' }
       throw error
     }
   }
 
   #takeSlot(): Promise<void> | null {
     const { slots } = this.#plan
-    this.#releaseSlot = () => {
-      this.#releaseSlot = null
-      slots.release()
-    }
+    this.#phase = { kind: 'running', releaseSlot: () => slots.release() }
     return slots.take()
   }
 
@@ -288,26 +351,30 @@ export class TaskRun {
    * slot.
    */
   #waitForSlot(record: TaskRecord): Promise<void> | null {
-    const { slots, commits, nextTurn } = this.#plan
+    const { slots, commits, nextTurn, executor } = this.#plan
     if (this.#ending.aborted !== null) return null
     if (hasFiles(record.value)) void this.#fetchAhead(record.value)
     return new Promise((resolve) => {
       const proceed = (): void => {
-        this.#stopWaiting = null
+        const phase = this.#phase
+        if (phase.kind === 'starting') this.#phase = { kind: 'running', releaseSlot: phase.releaseSlot }
+        else if (phase.kind === 'waitingForSlot') this.#phase = { kind: 'finishing' }
         resolve()
       }
       const decide = (hasSlot: boolean): void => {
         if (!hasSlot) return proceed()
         // Stay interruptible: a page that freezes gets no further event-loop turn, and must give
         // the task back first.
-        this.#stopWaiting = proceed
-        this.#occupySlot()
+        this.#phase = { kind: 'starting', cancel: proceed, releaseSlot: this.#occupySlot() }
+        // If the page relays its replica's traffic, only the reply proves that the marker has left.
+        const reply = executor.isInPage && this.#context.isRelaying?.() ? this.#startZxid : null
+        const start = (): void => nextTurn(proceed)
         // Start the handler in its own event-loop turn. A CPU-bound handler would otherwise keep
         // the writes from being sent, and a pause or cancellation from being received.
-        commits.whenSent(() => nextTurn(proceed))
+        commits.whenSent(reply === null ? start : () => void reply.then(start))
       }
       const request = { priority: this.isSpeculative ? Number.POSITIVE_INFINITY : record.priority, decide }
-      this.#stopWaiting = () => slots.withdraw(request)
+      this.#phase = { kind: 'waitingForSlot', cancel: () => slots.withdraw(request) }
       slots.request(request)
     })
   }
@@ -324,23 +391,27 @@ export class TaskRun {
   /**
    * Occupies the slot that a waiting run was granted. A speculative run registers a callback, by
    * which a regular run can take the slot from it. A prefetched run writes its start marker.
+   * Returns the function that releases the slot.
    */
-  #occupySlot(): void {
-    const { slots, commits } = this.#plan
+  #occupySlot(): () => void {
+    const { slots } = this.#plan
     let onReleased = (): void => {}
     const preempt: Preempt = () =>
       new Promise((resolve) => {
         onReleased = resolve
         this.end('LeaseLost')
       })
-    this.#releaseSlot = () => {
-      this.#releaseSlot = null
+    if (this.isSpeculative) slots.preemptible.add(preempt)
+    else this.#writeStartMarker()
+    return () => {
       slots.preemptible.delete(preempt)
       slots.release()
       onReleased()
     }
-    if (this.isSpeculative) return void slots.preemptible.add(preempt)
-    const write = () => commits.commit(transitions.start(this.#paths, this.lease))
+  }
+
+  #writeStartMarker(): void {
+    const write = () => this.#plan.commits.commit(transitions.start(this.#paths, this.lease))
     this.#startZxid = untilAnswered(this.#context.client, write).then(
       ([result]) => (result?.op === 'setData' ? result.stat.mzxid : ZXID_NONE),
       // The dispatcher has stopped the lease or taken it back, which the watch reports.
@@ -361,7 +432,12 @@ export class TaskRun {
         throw aborted === null ? runEnded('Cancelled') : this.#ending.signal.reason
       }
       try {
-        await client.multi(transitions.report(this.#paths, this.lease, task.stat.version, journal.into(record)))
+        await client.multi(
+          transitions.report(this.#paths, this.lease, task.stat.version, {
+            ...journal.into(record),
+            ...this.#extended,
+          }),
+        )
         return
       } catch (error) {
         const refused = failedOp(error)
@@ -376,33 +452,20 @@ export class TaskRun {
    * Calls the handler and waits until it ends or the run is interrupted. Returns the outcome to
    * write, or null if the lease is lost.
    */
-  async #handle(
-    record: TaskRecord,
-    lease: Pick<Stat, 'czxid' | 'version'>,
-    journal: RunJournal,
-  ): Promise<Outcome | null> {
+  async #handle(attempt: Attempt, record: TaskRecord, context: RunContext): Promise<Outcome | null> {
     const ending = this.#ending
-    if (ending.ended === 'LeaseLost') return this.#outcomeOf(ending.ended)
+    if (ending.ended === 'LeaseLost') return null
     // The run was aborted before it started, or was refused a slot.
-    if (ending.aborted !== null || this.#releaseSlot === null) return UNSTARTED
-    const also: Op[] = []
-    const names = { id: this.lease.id, attempt: attemptOf(record), worker: this.#plan.wid }
-    const context = handlerContext(names, this.#path, lease, ending, journal, also)
-    const handling = this.#call(record, context, also)
+    if (ending.aborted !== null || !this.#hasSlot) return UNSTARTED
+    const handling = this.#call(attempt, record, context)
     const ended = await Promise.race([handling, ending.interrupted])
     ending.stopTimer()
     // A string is the code of an interruption. Anything else is the handler's outcome.
     if (typeof ended !== 'string') return ended
     if (ending.isHandling) await this.#leaveHandler(ended, handling)
-    return this.#outcomeOf(ended)
-  }
-
-  #outcomeOf(ended: RunEnd): Outcome | null {
-    if (ended === 'LeaseLost') {
-      this.wasLeaseTaken = true
-      return null
-    }
-    return ended === 'Closing' ? GIVEN_BACK : this.#failure(runEnded(ended))
+    if (ended === 'LeaseLost') return null
+    if (ended === 'Closing') return GIVEN_BACK
+    return ended === 'Timeout' ? attempt.timedOut(ending.signal.reason) : attempt.failed(runEnded(ended))
   }
 
   /**
@@ -430,124 +493,54 @@ export class TaskRun {
   /**
    * Prepares and calls the handler, and converts its result or error to an outcome. Never rejects.
    */
-  async #call(record: TaskRecord, context: RunContext, also: readonly Op[]): Promise<Outcome> {
-    const { handlerOf, pool, right, offer } = this.#plan
-    let release = (): void => {}
+  async #call(attempt: Attempt, record: TaskRecord, context: RunContext): Promise<Outcome> {
+    const { executor, schemas, right, offer } = this.#plan
+    let runner: Runner | undefined
     try {
-      const handler = handlerOf(record.name)
-      if (handler === null) throw new UnfitError(`it has no handler for ${record.name}`)
+      if (!executor.names.includes(record.name)) throw new UnfitError(`it has no handler for ${record.name}`)
       const { input, checkpoint } = readParts(record)
-      const attempt = new Attempt(this.#context, this.#paths, this.#plan, context, record, this.#by)
       // Some attempts end without calling the handler. The task may still have to wait for a job
       // (`queue.map`), or it is a failed batch of a job's items, which is split up instead of being
       // run again.
       const check = attempt.withoutHandler()
       const early = check && (await check)
       if (early !== null) return early
-      // Reserve a Web Worker. A task that has crashed a page before runs alone.
-      if (pool) release = await pool.take(context, record.timeout > 0, record.crashes > 0)
+      const taking = executor.take(context, record)
+      runner = taking instanceof Promise ? await taking : taking
       // Renew the permission to start. Then wait one turn of the event loop, so that the worker
       // first handles the watch events, such as a pause, that arrived with the reply.
       if (this.#needsRight && !right.isThere) await right.obtain().then(() => new Promise<void>(this.#plan.nextTurn))
       while (this.#checkingStop !== null) await this.#checkingStop
       // Nothing may be awaited between this check and the handler.
       if (this.#ending.aborted !== null || offer.isPaused || (this.#needsRight && !right.isThere)) return UNSTARTED
-      if (record.timeout > 0) this.#ending.limit(record.timeout)
       this.#ending.isHandling = true
-      // The callback frees the Web Worker and the slot early, while the result's files are stored.
-      return await attempt.call(handler, { input: this.#fetched?.input ?? input, checkpoint }, also, () => {
-        release()
-        release = () => {}
-        this.#releaseSlot?.()
+      return await attempt.call(withSchemas(schemas, record.name, runner), {
+        input: this.#fetched?.input ?? input,
+        checkpoint,
       })
     } catch (error) {
-      return await this.#outcomeOfError(error, record)
+      this.#ending.isHandling = false
+      this.#ending.stopTimer()
+      this.#timer?.close()
+      return await attempt.failed(error)
     } finally {
       this.#ending.isHandling = false
-      release()
+      runner?.release?.()
     }
-  }
-
-  /**
-   * Converts an error to an outcome. If the worker is at fault, the task is given back instead of
-   * failing.
-   */
-  async #outcomeOfError(error: unknown, record: TaskRecord): Promise<Outcome> {
-    this.#ending.isHandling = false
-    this.#ending.stopTimer()
-    const { offer, isOffered, wid } = this.#plan
-    const unfit = unfitOf(error, record.value)
-    if (unfit === null && !isInstance(error, GivenBackError)) {
-      await this.#untilPageStays()
-      return this.#failure(error)
-    }
-    // The task's record lists the workers that are unfit for it. For a temporary problem, the entry
-    // also names the worker's current *edition*, a counter. The worker increments it after a
-    // backoff, so the entry no longer matches, and the worker can get the task again.
-    const worker = unfit?.isForNow ? thisEdition(wid, offer) : wid
-    if (unfit?.isForNow) offer.unfitForNow()
-    // The worker may have fewer slots now. Publish that first, or the dispatcher would fill them.
-    await isOffered()
-    if (unfit === null) return GIVEN_BACK
-    const { message: why } = unfit
-    return { ...GIVEN_BACK, record: (before) => transitions.unfitRecord(before, { worker, why }) }
-  }
-
-  /**
-   * Delays a failure during a navigation. Browsers cancel a page's requests as soon as it begins to
-   * navigate, which makes handlers fail. If the page then unloads or freezes, this does not
-   * resolve, and the task is given back instead.
-   */
-  async #untilPageStays(): Promise<void> {
-    const staying = this.#plan.leaving()
-    if (staying === null) return
-    // Wait only until the timeout. After that, the dispatcher would end the attempt and blame the
-    // worker.
-    const { left } = this.#ending
-    await (left < Number.POSITIVE_INFINITY ? Promise.race([staying, sleep(this.#context.clock, left)]) : staying)
-  }
-
-  /** Identifies this run in the task's record. */
-  get #by(): string {
-    return `${this.#plan.wid}/${leaseName(this.lease.id, this.lease.attempt)}`
-  }
-
-  /** Returns the outcome of a failed attempt: the task waits for a retry or fails permanently. */
-  #failure(error: unknown): Outcome {
-    const failure = failureOf(error)
-    const { guest, wid: worker } = this.#plan
-    // A guest is an untrusted page that runs the handlers for this worker. It must not be able to
-    // fail a task, for example by stalling or by a result that cannot be stored. So the task is
-    // given back, and this worker is recorded as unfit for it.
-    if (guest !== undefined)
-      return { ...GIVEN_BACK, record: (before) => transitions.unfitRecord(before, { worker, why: failure.message }) }
-    const final = isFinal(error)
-    const random = randomFraction(this.#context.random)
-    return {
-      record: (before) => transitions.failedRecord(before, this.#by, failure, final, random),
-      also: [],
-      isResult: false,
-    }
-  }
-
-  #loseLease(): false {
-    this.wasLeaseTaken = true
-    this.end('LeaseLost')
-    return false
   }
 
   /** Deletes the lease of a task that has already ended or no longer exists. */
-  async #dropLease(): Promise<false> {
+  async #dropLease(): Promise<Exit> {
     const { client } = this.#context
     this.end('Cancelled')
-    if (this.isSpeculative) return false
+    if (this.isSpeculative) return 'nothing to write'
     try {
       await untilAnswered(client, () => client.multi(transitions.dropLease(this.#paths, this.lease)))
     } catch (error) {
       if (!hasCode(error, 'NoNode')) throw error
       // The transaction that has ended the task has also deleted the lease.
-      this.wasLeaseTaken = true
+      return 'lease lost'
     }
-    return false
+    return 'nothing to write'
   }
 }

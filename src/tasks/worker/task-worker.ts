@@ -4,9 +4,8 @@
  * Start here. A TaskWorker lives until it is closed, and has one SessionWorker for each session
  * (session-worker.ts). The SessionWorker watches its *mailbox*, the znode under which the
  * dispatcher creates a *lease* for each assigned task, and starts a TaskRun for each (task-run.ts).
- * attempt.ts calls the handler. *Prefetched* leases, which arrive before a slot is free, wait in
- * slots.ts. Handlers run in the page or in Web Workers: worker-pool.ts starts those, and
- * serve-tasks.ts is the code inside them.
+ * attempt.ts calls the handler through an Executor (executor.ts), and batch-run.ts does so for
+ * several items of a job. *Prefetched* leases, which arrive before a slot is free, wait in slots.ts.
  */
 
 import { swallow } from '../../base/debug.ts'
@@ -18,6 +17,7 @@ import { sessionIsOver } from '../../recipes/retry.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import type { WorkerRecord } from '../records/worker-record.ts'
+import { JobCache } from './job-cache.ts'
 import { Offer } from './offer.ts'
 import { closeTimeout, SessionWorker, type WorkerPlan } from './session-worker.ts'
 
@@ -90,18 +90,21 @@ export class TaskWorker extends Opaque implements AsyncDisposable {
     context: QueueContext,
     paths: QueuePaths,
     record: WorkerRecord,
-    plan: Omit<WorkerPlan, 'offer'>,
+    plan: Omit<WorkerPlan, 'offer' | 'jobs'>,
   ): Promise<TaskWorker> {
     // A worker with `slots: 'cores'` shares the machine's cores with other workers. It starts with
     // one slot, until it learns its share.
-    const offer = new Offer(context.clock, plan.sharesCores ? 1 : record.slots, plan.pool)
-    // If a guest (an untrusted remote page) runs the handlers, its connection sets the slots.
-    if (plan.guest !== undefined) plan.guest.onresize = (slots) => offer.resize(slots)
+    const offer = new Offer(context.clock, plan.sharesCores ? 1 : record.slots, plan.executor)
+    const jobs = new JobCache(context, paths, plan.executor)
     const open = (session: QueueContext): Promise<SessionWorker> =>
-      SessionWorker.open(session, paths, record, { ...plan, offer })
+      SessionWorker.open(session, paths, record, { ...plan, offer, jobs })
     const session = pinSession(context)
     const worker = new TaskWorker(context, session, await open(session), offer, open)
-    const close = (): void => offer.close()
+    const close = (): void => {
+      offer.close()
+      jobs.close()
+      plan.executor.close()
+    }
     worker.ended.then(close, close)
     return worker
   }

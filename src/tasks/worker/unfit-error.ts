@@ -27,6 +27,9 @@ export class UnfitError extends Error {
  */
 export class GivenBackError extends Error {}
 
+/** Returns a task whose Web Worker or guest was lost while running it, perhaps because of it. */
+export class RunnerLostError extends GivenBackError {}
+
 /**
  * Matches the messages of browsers and bundlers for a failed dynamic import. Usually a deployment
  * has replaced the module, or there is no network.

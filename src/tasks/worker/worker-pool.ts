@@ -4,9 +4,10 @@ import type { Clock } from '../../client/clock.ts'
 import { sleep } from '../../recipes/deadline.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
 import { errorOf, failureOf } from '../records/failure.ts'
-import type { Handler, TaskContext } from '../task-types.ts'
+import type { TaskRecord } from '../records/task-record.ts'
+import type { TaskContext } from '../task-types.ts'
+import type { Executor, Runner } from './executor.ts'
 import { decode, failed, type HandlerModule, PoolWorker } from './pool-worker.ts'
-import type { Items, ItemsOutcome } from './run-items.ts'
 import { GivenBackError, UnfitError } from './unfit-error.ts'
 
 /**
@@ -38,7 +39,9 @@ const NO_LIMITS: PoolLimits = { renewAfter: Number.POSITIVE_INFINITY, loadTimeou
  * the pool do not count as failures of a task: GivenBackError returns the task to the queue, and
  * UnfitError also keeps it away from this task worker.
  */
-export class WorkerPool {
+export class WorkerPool implements Executor {
+  readonly isTrusted = true
+  readonly isInPage = false
   /** The task names that the module has handlers for. */
   readonly names: readonly string[]
   readonly #module: HandlerModule
@@ -51,11 +54,6 @@ export class WorkerPool {
   /** The idle Web Workers, the most recently used last. */
   readonly #idle: PoolWorker[]
   readonly #all: Set<PoolWorker>
-  /**
-   * The Web Workers that are reserved for an attempt. The key is `token.path`, the path of the
-   * attempt's *lease*: the znode that assigns the task to this task worker.
-   */
-  readonly #taken = new Map<string, PoolWorker>()
   /** Web Workers that are still loading although their attempt has stopped waiting. */
   readonly #loading = new Set<PoolWorker>()
   /**
@@ -122,29 +120,36 @@ export class WorkerPool {
     return loaded + more
   }
 
+  slots(configured: number): number {
+    return Math.min(configured, this.capacity)
+  }
+
+  forget(job: string): void {
+    for (const poolWorker of this.#all) poolWorker.forget(job)
+  }
+
   /** Allows one more load after a failure. The task worker calls this after a backoff. */
   tryAgain(): void {
     this.#loadsMax = Math.max(this.#loadsMax, 1)
   }
 
   /**
-   * Reserves a loaded Web Worker for an attempt, until the returned function is called. Rejects
-   * with UnfitError if none can be loaded.
+   * Reserves a loaded Web Worker for an attempt. Rejects with UnfitError if none can be loaded.
    *
    * Rejects with GivenBackError if loading is slow, because the wait should not count as part of
    * the attempt. The task then returns to the queue, and the task worker offers fewer slots until
    * loading is done.
    *
-   * `hasCrashed` means that a page died during an earlier attempt of this task. The task then runs
-   * alone, and other tasks are given back meanwhile.
+   * If a page died during an earlier attempt of this task, the task runs alone, and other tasks are
+   * given back meanwhile.
    */
   async take(
-    run: Pick<TaskContext, 'id' | 'token' | 'signal'>,
-    hasTimeout: boolean,
-    hasCrashed = false,
-  ): Promise<() => void> {
+    run: Pick<TaskContext, 'id' | 'signal'>,
+    record: Pick<TaskRecord, 'timeout' | 'crashes'>,
+  ): Promise<Runner> {
     if (this.#alone !== null) throw new GivenBackError()
-    const lease = run.token.path
+    const hasTimeout = record.timeout > 0
+    const hasCrashed = record.crashes > 0
     const leave = (): void => {
       this.#running--
       this.#alone?.wake()
@@ -157,12 +162,7 @@ export class WorkerPool {
       if (hasCrashed) await this.#untilAlone(run.signal, hasTimeout)
       const poolWorker = this.#free(this.#suspects.has(run.id)) ?? this.#start()
       if (!poolWorker.isLoaded) await this.#untilLoaded(poolWorker, hasTimeout)
-      this.#taken.set(lease, poolWorker)
-      return () => {
-        this.#taken.delete(lease)
-        this.#release(poolWorker)
-        leave()
-      }
+      return this.#runnerOf(poolWorker, leave)
     } catch (error) {
       leave()
       throw error
@@ -189,28 +189,36 @@ export class WorkerPool {
     if (this.#running > 1) throw new GivenBackError()
   }
 
-  /** Returns a handler that runs the task in the Web Worker that `take` reserved. */
-  handler(name: string): Handler<unknown, unknown> {
-    return async (input, context) => (await this.#run(name, input, context)).value
+  #runnerOf(poolWorker: PoolWorker, leave: () => void): Runner {
+    let isReleased = false
+    const runItems: Runner['runItems'] = async (call, items, context, sink) => {
+      const { failed } = await this.#run(poolWorker, call, undefined, context, items, sink)
+      return (
+        failed && { error: errorOf(failed.failure, failed.isFinal), checkpoint: failed.checkpoint, log: failed.log }
+      )
+    }
+    return {
+      itemsMax: this.#limits.renewAfter - poolWorker.runs,
+      run: async (call, input, context) => (await this.#run(poolWorker, call, input, context)).value,
+      // COMPAT(0.4): Such a Web Worker gets one item at a time. Remove when 0.4 is refused.
+      runItems: poolWorker.knowsItems ? runItems : undefined,
+      release: () => {
+        if (isReleased) return
+        isReleased = true
+        this.#release(poolWorker)
+        leave()
+      },
+    }
   }
 
-  /** Runs a batch of inputs of one job (`queue.map`) in the Web Worker that `take` reserved. */
-  async runItems(name: string, items: Items, context: TaskContext): Promise<ItemsOutcome> {
-    const { value, failed } = await this.#run(name, undefined, context, items)
-    const values = value as readonly unknown[]
-    return failed
-      ? { values, failed: { error: errorOf(failed.failure, failed.isFinal), checkpoint: failed.checkpoint } }
-      : { values }
-  }
-
-  async #run(name: string, input: unknown, context: TaskContext, items?: Items) {
-    const { id, token } = context
-    const poolWorker = this.#taken.get(token.path) as PoolWorker
+  async #run(poolWorker: PoolWorker, ...request: Parameters<PoolWorker['run']>) {
+    const [{ name }, , context] = request
+    const { id } = context
     // A module that is loaded after a deployment may have other handlers.
     if (!(await poolWorker.names).includes(name)) throw new UnfitError(`its Web Worker has no handler for ${name}`)
     this.#suspects.delete(id)
     try {
-      const { output, isText, files, also, failed } = await poolWorker.run(name, input, context, items)
+      const { output, isText, files, also, failed } = await poolWorker.run(...request)
       // The handler's extra operations are committed with the result.
       context.alsoCommit(also)
       return { value: decode(output, isText, files), failed }

@@ -53,11 +53,11 @@ interface EndedRun {
   /** The handler's latest progress, checkpoint and log, which are written with the outcome. */
   readonly journal: RunJournal
   /**
-   * Returns the outcome to write if the result is refused. Returns null for a speculative
-   * (duplicate) run, which must not fail the task: `writeOutcome` then writes nothing, and returns
-   * `lease lost`.
+   * Returns the outcome to write if the result is refused, because of `op` if that is known. It is
+   * null for a speculative (duplicate) run, which must not fail the task: `writeOutcome` then
+   * writes nothing, and returns `lease lost`.
    */
-  readonly failure: (error: unknown) => Outcome | null
+  readonly refused: ((error: unknown, op: Op | undefined) => Promise<Outcome>) | null
   readonly commit: (ops: readonly Op[]) => Promise<void>
   /** True if the run was interrupted because the worker closes, or its page is hidden or frozen. */
   readonly mustGiveBack: () => boolean
@@ -100,16 +100,14 @@ export async function writeOutcome(
       if (refused === null || !hasChanged(refused)) {
         if (sessionIsOver(error)) throw error
         // The result or one of the handler's operations was refused, which normally fails the
-        // attempt. The first case is the exception: NoNode below FILES means that a result file's
+        // attempt. There is one exception: NoNode below FILES means that a result file's
         // *reservation* (the ephemeral znode that protects it from cleanup) has expired. The task
         // is not at fault then, and is given back. `also` starts at operation 2 of the transaction.
-        if (outcome.also[(refused?.index ?? 0) - 2]?.path.startsWith(`${FILES}/`) && refused?.code === 'NoNode') {
-          if (run.failure(error) === null) return 'lease lost'
-          outcome = GIVEN_BACK
-        } else if (outcome.isResult) {
-          const failure = run.failure(error)
-          if (failure === null) return 'lease lost'
-          outcome = failure
+        const op = outcome.also[(refused?.index ?? 0) - 2]
+        if (outcome.isResult) {
+          if (run.refused === null) return 'lease lost'
+          const hasExpired = op?.path.startsWith(`${FILES}/`) && refused?.code === 'NoNode'
+          outcome = hasExpired ? GIVEN_BACK : await run.refused(error, op)
         } else if (!hasCode(error, 'QuotaExceeded', 'NoAuth')) throw error
         // The record may fit the quota without the latest progress, checkpoint and log.
         else if (!isWithoutJournal) isWithoutJournal = true

@@ -121,7 +121,7 @@ export const FILES_MUTANTS: readonly Mutant[] = [
     'commits-twice',
     '../tasks/shared-files',
     'a task that is done can run again although it has committed operations',
-    '../tasks/worker/attempt',
+    '../tasks/worker/completion',
     'mayBecomeUnreachable && own.length === 0',
     'mayBecomeUnreachable',
   ),

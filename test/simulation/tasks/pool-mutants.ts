@@ -47,7 +47,7 @@ export const POOL_MUTANTS: readonly Mutant[] = [
       'this.#ending.aborted !== null || offer.isPaused || (this.#needsRight && !right.isThere)',
       'offer.isPaused',
     ),
-    edit('worker/task-run', 'ending.aborted !== null || this.#releaseSlot === null', 'this.#releaseSlot === null'),
+    edit('worker/task-run', 'ending.aborted !== null || !this.#hasSlot', '!this.#hasSlot'),
   ),
   pool(
     'prefetch-unannounced',
@@ -175,7 +175,7 @@ export const POOL_MUTANTS: readonly Mutant[] = [
   tail(
     'speculation-fails-the-task',
     'the failure of a speculative run ends the attempt',
-    edit('worker/task-run', '|| (isSpeculative && !outcome.isResult)', ''),
+    edit('worker/task-run', 'isSpeculative && !outcome.isResult', 'false'),
   ),
   tail(
     'speculation-without-end',
@@ -190,7 +190,7 @@ export const POOL_MUTANTS: readonly Mutant[] = [
   tail(
     'speculation-keeps-its-slot',
     'a speculative run does not leave its slot to a new task',
-    edit('worker/task-run', 'return void slots.preemptible.add(preempt)', 'return'),
+    edit('worker/task-run', 'slots.preemptible.add(preempt)', 'void preempt'),
   ),
   tail(
     'speculation-saves-checkpoints',

@@ -10,7 +10,7 @@ import { packResults } from '../../../src/tasks/guests/guest-values.ts'
 import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
 import { NonRetryable } from '../../../src/tasks/task-error.ts'
 import type { AnyTasks, Handler } from '../../../src/tasks/task-types.ts'
-import { handlersOf } from '../../../src/tasks/worker/handlers.ts'
+import { PageExecutor } from '../../../src/tasks/worker/page-executor.ts'
 import { FileQueueTabs, photo } from './file-queue-tabs.ts'
 
 let tabs: FileQueueTabs
@@ -40,7 +40,7 @@ async function serve(terms: Partial<GuestTerms> = {}, options: Parameters<TaskQu
   }
   const guest = (handlers: Handlers, slots = 1): GuestRunner =>
     new GuestRunner(connect(), {
-      ...{ clock: tab.clock, handlers: handlersOf(handlers), pool: null, slots, nextTurn: queueMicrotask },
+      ...{ clock: tab.clock, executor: new PageExecutor(handlers, tab.clock), slots, nextTurn: queueMicrotask },
       ...{ welcomed: () => undefined, ran: () => undefined },
     })
   /** A guest that offers a slot, and does anything with its first task. Resolves with the goodbye. */

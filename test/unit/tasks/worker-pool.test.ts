@@ -20,6 +20,7 @@ async function openPool(loadsFor: number, loadTimeout = Number.POSITIVE_INFINITY
   return { tabs, pool: await tabs.until(opening, 120_000) }
 }
 
+const USUAL = { timeout: 0, crashes: 0 }
 const run = (id: string) => ({ id, token: { path: id }, signal: new AbortController().signal }) as TaskContext
 
 test('a module may take its time to load, unless loadTimeout limits it', async () => {
@@ -35,16 +36,16 @@ test('a module may take its time to load, unless loadTimeout limits it', async (
 
 test('a task that has crashed a page waits for the others, and runs alone', async () => {
   const { tabs, pool } = await openPool(0)
-  const releaseOther = await tabs.until(pool.take(run('other'), false))
+  const other = await tabs.until(pool.take(run('other'), USUAL))
   const started = vi.fn()
-  const alone = pool.take(run('crashed'), false, true)
+  const alone = pool.take(run('crashed'), { timeout: 0, crashes: 1 })
   void alone.then(started)
   await tabs.pass(20_000)
   expect([started.mock.calls.length, pool.capacity]).toEqual([0, 1])
-  releaseOther()
-  const release = await tabs.until(alone)
-  await expect(pool.take(run('next'), false)).rejects.toBeInstanceOf(GivenBackError)
-  release()
+  other.release?.()
+  const runner = await tabs.until(alone)
+  await expect(pool.take(run('next'), USUAL)).rejects.toBeInstanceOf(GivenBackError)
+  runner.release?.()
   expect(pool.capacity).toBe(Number.POSITIVE_INFINITY)
-  await tabs.until(pool.take(run('next'), false))
+  await tabs.until(pool.take(run('next'), USUAL))
 })

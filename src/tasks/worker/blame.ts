@@ -1,0 +1,98 @@
+import { randomFraction } from '../../recipes/context.ts'
+import { sleep } from '../../recipes/deadline.ts'
+import type { QueueContext } from '../queue-context.ts'
+import { failureOf, isFinal, isInstance } from '../records/failure.ts'
+import { thisEdition } from '../records/unfit.ts'
+import { failedBatchRecord, failedRecord, unfitRecord } from '../transitions.ts'
+import type { Value } from '../values/value.ts'
+import type { Executor } from './executor.ts'
+import type { Offer } from './offer.ts'
+import type { RunTimer } from './run-timer.ts'
+import { GivenBackError, unfitOf } from './unfit-error.ts'
+import { GIVEN_BACK, type Outcome } from './write-outcome.ts'
+
+export interface BlamePlan {
+  /** The worker's id. */
+  readonly wid: string
+  readonly executor: Executor
+  readonly offer: Offer
+  /**
+   * Resolves when the current `offer`, the capacity that the worker advertises, has been written to
+   * the worker's znode.
+   */
+  readonly isOffered: () => Promise<void>
+  /**
+   * Returns null unless the page is navigating away. Then it returns a promise that resolves if the
+   * page stays after all.
+   */
+  readonly leaving: () => Promise<void> | null
+}
+
+/**
+ * Decides whether an error is the fault of the task or of the worker, and converts it to an
+ * outcome. The same rules serve a task and an item of a batch. `isBatch` is true only for an error
+ * of a batch as a whole.
+ */
+export class Blame {
+  readonly #context: QueueContext
+  readonly #plan: BlamePlan
+  readonly #by: string
+  readonly #timer: RunTimer
+
+  constructor(context: QueueContext, plan: BlamePlan, by: string, timer: RunTimer) {
+    this.#context = context
+    this.#plan = plan
+    this.#by = by
+    this.#timer = timer
+  }
+
+  /** Gives the task back if the worker is at fault, and fails the attempt otherwise. */
+  async outcomeOf(error: unknown, input: Value, isBatch = false): Promise<Outcome> {
+    const { offer, isOffered, wid } = this.#plan
+    const unfit = unfitOf(error, input)
+    if (unfit === null && !isInstance(error, GivenBackError)) {
+      await this.#untilPageStays()
+      return this.failure(error, isBatch)
+    }
+    // The task's record lists the workers that are unfit for it. For a temporary problem, the entry
+    // also names the worker's current *edition*, a counter. The worker increments it after a
+    // backoff, so the entry no longer matches, and the worker can get the task again.
+    const worker = unfit?.isForNow ? thisEdition(wid, offer) : wid
+    if (unfit?.isForNow) offer.unfitForNow()
+    // The worker may have fewer slots now. Publish that first, or the dispatcher would fill them.
+    await isOffered()
+    if (unfit === null) return GIVEN_BACK
+    const { message: why } = unfit
+    return { ...GIVEN_BACK, record: (before) => unfitRecord(before, { worker, why }) }
+  }
+
+  /**
+   * Delays a failure during a navigation. Browsers cancel a page's requests as soon as it begins to
+   * navigate, which makes handlers fail. If the page then unloads or freezes, this does not
+   * resolve, and the task is given back instead.
+   */
+  async #untilPageStays(): Promise<void> {
+    const staying = this.#plan.leaving()
+    if (staying === null) return
+    // Wait only until the timeout. After that, the dispatcher would end the attempt and blame the
+    // worker.
+    const { left } = this.#timer
+    await (left < Number.POSITIVE_INFINITY ? Promise.race([staying, sleep(this.#context.clock, left)]) : staying)
+  }
+
+  /** Returns the outcome of a failed attempt: the task waits for a retry or fails permanently. */
+  failure(error: unknown, isBatch = false): Outcome {
+    const failure = failureOf(error)
+    const { executor, wid: worker } = this.#plan
+    const final = isFinal(error)
+    const random = randomFraction(this.#context.random)
+    const record: Outcome['record'] = (before) => {
+      if (isBatch && before.fails === 0) return failedBatchRecord(before, failure)
+      // A guest must not be able to fail a task, for example by stalling or by a result that cannot
+      // be stored. So the task is given back, and this worker is recorded as unfit for it.
+      if (!executor.isTrusted) return unfitRecord(before, { worker, why: failure.message })
+      return failedRecord(before, this.#by, failure, final, random)
+    }
+    return { record, also: [], isResult: false, isGivenBack: !executor.isTrusted }
+  }
+}

@@ -1,0 +1,84 @@
+// What a task and a batch have in common: the description of their run, and its successful end.
+import type { Zxid } from '../../base/zxid.ts'
+import type { Op } from '../../client/api.ts'
+import { rangeOf } from '../jobs/job-records.ts'
+import type { TaskRecord } from '../records/task-record.ts'
+import { doneRecord } from '../transitions.ts'
+import type { OutgoingValue, ValueLimit } from '../values/outgoing.ts'
+import type { Blame, BlamePlan } from './blame.ts'
+import { type FileRun, storeResult } from './file-handler.ts'
+import type { RunContext } from './handler-context.ts'
+import type { JobCache } from './job-cache.ts'
+import type { RunEnding } from './run-ending.ts'
+import type { RunTimer } from './run-timer.ts'
+import type { Outcome } from './write-outcome.ts'
+
+/** What all attempts of a worker share. */
+export interface AttemptPlan extends BlamePlan {
+  readonly valueLimit: ValueLimit
+  readonly jobs: JobCache
+  /**
+   * Called after a successful run with its handler's duration and the time of its file transfers,
+   * in milliseconds.
+   */
+  readonly onResult: (duration: number, transfers: number) => void
+}
+
+/** A run that has its slot. */
+export interface ActiveRun extends FileRun {
+  readonly task: RunContext
+  readonly plan: AttemptPlan
+  readonly record: TaskRecord
+  /** The czxid of the task's record. */
+  readonly czxid: Zxid
+  /** Identifies the run in the task's record, as `<worker id>/<lease name>`. */
+  readonly by: string
+  readonly isSpeculative: boolean
+  /** The operations that the handler has passed to `alsoCommit`. */
+  readonly also: Op[]
+  readonly ending: RunEnding
+  readonly timer: RunTimer
+  readonly blame: Blame
+  readonly releaseSlot: () => void
+}
+
+/** When a run began to fetch its input, and when it had it, in milliseconds. */
+export interface RunTimes {
+  readonly since: number
+  readonly fetchedAt: number
+}
+
+/**
+ * Stores the files of a result, and returns the outcome that completes the task together with the
+ * operations `own`. With `times`, the run counts towards the worker's pace.
+ */
+export async function completion(
+  run: ActiveRun,
+  sent: OutgoingValue,
+  own: readonly Op[],
+  times?: RunTimes,
+): Promise<Outcome> {
+  const { queue, plan, record, by } = run
+  const handledAt = queue.clock.now()
+  const hasFiles = sent.files.length > 0
+  // The next task can start while the files are stored.
+  if (hasFiles) run.releaseSlot()
+  // `near` lists the browsers that had the input's files. The last one added the task, so it is
+  // the preferred place for a second copy of the result's files.
+  const { value, ops, mayBecomeUnreachable } = hasFiles
+    ? await storeResult(run, sent, record.near?.at(-1))
+    : { value: sent.value(), ops: [], mayBecomeUnreachable: false }
+  if (times) plan.onResult(handledAt - times.since, times.fetchedAt - times.since + queue.clock.now() - handledAt)
+  // If the result's files may become unreachable, keep the input so that the task can run again.
+  // Do not keep it if there are extra operations, because a rerun would commit them twice.
+  const keepsInput = mayBecomeUnreachable && own.length === 0
+  const doneBy = rangeOf(run.task.id, record) === null ? undefined : identityOf(run)
+  return {
+    record: (before) => doneRecord(doneBy ? { ...before, doneBy } : before, by, value, keepsInput),
+    also: [...own, ...ops],
+    isResult: true,
+  }
+}
+
+const identityOf = ({ queue, plan }: ActiveRun): TaskRecord['doneBy'] =>
+  plan.executor.identity ?? { id: queue.files?.browser ?? plan.wid, device: queue.device ?? null, isGuest: false }
