@@ -42,6 +42,7 @@ export interface Channels {
 export class FramedPeerLink implements IntroducingLink {
   readonly id: LinkId
   readonly peer: ReplicaId
+  readonly build: string
   /** What the peer reported about itself in the handshake. */
   readonly about: PeerAbout
   readonly further: Further<ByteChannel>
@@ -71,6 +72,7 @@ export class FramedPeerLink implements IntroducingLink {
     first: readonly Uint8Array[],
   ) {
     this.peer = peer.replica
+    this.build = peer.build
     this.id = linkId
     this.about = aboutOf(peer)
     this.further = further

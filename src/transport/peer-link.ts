@@ -56,6 +56,8 @@ export interface PeerLink {
   readonly peer: ReplicaId
   /** What the peer reported about itself in its hello. */
   readonly about: PeerAbout
+  /** The name of the peer's build. It is missing for a link within one process. */
+  readonly build?: string
   /** The bytes that are queued, or sent but not yet known to have arrived. */
   readonly bufferedBytes: number
   /** How many messages were sent, and how many received. */
