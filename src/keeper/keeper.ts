@@ -36,7 +36,7 @@ import { PlainQueue } from '../recipes/plain-queue.ts'
 import { keepPresent, type Presence } from '../recipes/presence.ts'
 import { Semaphore } from '../recipes/semaphore.ts'
 import { Services } from '../recipes/services.ts'
-import type { GuestTerms } from '../tasks/guests/guest-types.ts'
+import type { GuestLinkInfo, GuestTerms } from '../tasks/guests/guest-types.ts'
 import { lazyQueue } from '../tasks/queue/lazy-queue.ts'
 import type { TaskQueue, TaskQueueOptions } from '../tasks/queue/task-queue.ts'
 import type { TaskMap } from '../tasks/task-types.ts'
@@ -877,6 +877,14 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
   }
 
   /**
+   * Lists the guests' links of all queues that have not ended, the oldest first. The links of
+   * members and clients are not stored, so they cannot be listed.
+   */
+  async guestLinks(): Promise<readonly GuestLinkInfo[]> {
+    return (await backgroundChunk()).guestLinks(this.#parts)
+  }
+
+  /**
    * Revokes a guest's link, also for guests that are already connected. They get no input that is
    * added after the call has resolved. Idempotent.
    *
@@ -906,6 +914,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    */
   async changeSecret(options: ChangeSecretOptions): Promise<Keeper> {
     const close = (): Promise<void> => {
+      this.#parts.retired.abort(new KeeperError('WrongSecret', 'This page has changed the secret.'))
       return this.close()
     }
     return (await backgroundChunk()).changeSecret(this, this.#parts.options, options, Keeper.#open, close)
@@ -916,7 +925,7 @@ export class Keeper extends KeeperEventSource implements KeeperBase {
    * leadership if this page's replica leads, and stops the Web Worker. Idempotent.
    */
   close(): Promise<void> {
-    this.#closing ??= this.#close()
+    this.#closing ??= this.#close(this.#parts.retired.signal.reason?.message)
     return this.#closing
   }
 

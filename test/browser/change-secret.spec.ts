@@ -1,4 +1,4 @@
-import type { KeeperOpenOptions } from '../../src/index.ts'
+import type { InvitationOptions, KeeperOpenOptions } from '../../src/index.ts'
 import { Gateway } from '../../src/node/index.ts'
 import { HOSTS, type ServerHost } from '../integration/servers/hosts.ts'
 import { expect, type Page } from './fixtures.ts'
@@ -44,10 +44,10 @@ const change = (page: Page, secret: Uint8Array): Promise<string> =>
   }, secret)
 
 const children = (page: Page) => page.evaluate(async () => (await window.keeper.getChildren('/')).children)
-const isTold = (page: Page) =>
+const isTold = (page: Page, remedy = 'new secret or a new link') =>
   expect
     .poll(() => page.evaluate(() => [window.keeper.state, ...window.notices].join()))
-    .toMatch(/^closed.*SecretChanged: .*new secret or a new link/)
+    .toMatch(new RegExp(`^closed.*SecretChanged: .*${remedy}`))
 
 for (const store of ['leveldb', 'postgres', 'cloudflare'] as const)
   test(`a tab of 0.3 is removed on ${store}, and no acknowledged write is lost`, async ({ browsers, host }) => {
@@ -122,7 +122,8 @@ test('other pages are told, and a device keeps its files and tokens through two 
   expect(await change(owner, OLD)).toBe('BadArguments')
   expect(await change(client, NEW)).toBe('Unsupported')
   expect(await change(owner, NEW)).toBe('changed')
-  for (const page of [sibling, phone, client]) await isTold(page)
+  for (const page of [phone, client]) await isTold(page)
+  await isTold(sibling, 'in this browser. Open it with the new secret')
   expect(await gateway.ended).toMatchObject({ code: 'WrongSecret' })
   expect(await change(owner, OLD)).toBe('BadArguments')
   expect(await change(owner, THIRD)).toBe('changed')
@@ -191,27 +192,121 @@ test('of two concurrent changes the first counts, and a server without a disk re
   await eve.evaluate(() => window.keeper.create('/continues'))
 })
 
-test('a remembered group follows the change, and another device follows the new link', async ({ browsers, host }) => {
+test('without space the old secret stays valid; with space the old log goes, and its files stay', async ({
+  profile,
+  host,
+}) => {
   test.setTimeout(120_000)
   const signaling = [(await host('leveldb')).url]
-  const [ann, bob] = (await browsers(2)) as [Page, Page]
-  const openGroup = (page: Page, hash = ''): Promise<string> =>
+  const [page] = (await profile.tabs(1)) as [Page]
+  const session = await page.context().newCDPSession(page)
+  const leaveFree = async (bytes: number): Promise<void> => {
+    const { usage = 0 } = await page.evaluate(() => navigator.storage.estimate())
+    await session.send('Storage.overrideQuotaForOrigin', {
+      origin: new URL(page.url()).origin,
+      quotaSize: usage + bytes,
+    })
+  }
+  const databases = async (pattern: RegExp): Promise<unknown[]> =>
+    (await page.evaluate(() => indexedDB.databases())).filter(({ name = '' }) => pattern.test(name))
+  await leaveFree(8_000_000)
+  await open(page, 'notes', { signaling, secret: OLD })
+  await page.evaluate(async () => {
+    await window.keeper.queue('q').add('size', new Blob([new Uint8Array(100_000)]), { id: 'file' })
+    const noise = () => crypto.getRandomValues(new Uint8Array(60_000))
+    await Promise.all(Array.from({ length: 30 }, (_, n) => window.keeper.create(`/n${n}`, noise())))
+  })
+  await leaveFree(1_000_000)
+  expect(await change(page, NEW)).toBe('QuotaExceeded')
+  await expect(open(page, 'notes', { signaling, secret: NEW })).rejects.toThrow(/4 MB.*old secret is still valid/)
+  await page.evaluate(() => window.keeper.create('/later').then(() => window.keeper.close()))
+
+  // The amount that the message names is enough.
+  await leaveFree(4_000_000)
+  await open(page, 'notes', { signaling, secret: NEW })
+  expect(await children(page)).toEqual(expect.arrayContaining(['n29', 'later']))
+  await leaveFree(100_000_000)
+  expect(await change(page, THIRD)).toBe('changed')
+  expect(await databases(/^tabkeeper\/notes\/\w+\/\d+$/)).toHaveLength(1)
+  const size = await page.evaluate(async () => {
+    const queue = window.keeper.queue('q')
+    await queue.worker({ size: async (file) => (await (file as Blob).arrayBuffer()).byteLength })
+    return queue.handle('size', 'file').result()
+  })
+  expect(size).toBe(100_000)
+
+  const folders = await page.evaluate(async () => {
+    await window.tabkeeper.Keeper.forget({ ensemble: 'notes', force: true })
+    const names: string[] = []
+    for await (const name of (
+      await (await navigator.storage.getDirectory()).getDirectoryHandle('tabkeeper-files')
+    ).keys())
+      names.push(name)
+    return names
+  })
+  expect([...folders, ...(await databases(/notes/))]).toEqual([])
+})
+
+test("after a group's secret has changed, each of its pages has a way to continue", async ({
+  tabs,
+  browsers,
+  host,
+}) => {
+  test.setTimeout(120_000)
+  const signaling = [(await host('leveldb')).url]
+  const [bob, sibling] = (await tabs(2)) as [Page, Page]
+  const [ann, client] = (await browsers(2)) as [Page, Page]
+  /** Resolves with the name of the group's ensemble, after the error's code if there is one. */
+  const openGroup = (page: Page, link = '#'): Promise<string> =>
     page.evaluate(
-      async ([urls, fragment]) => {
-        history.replaceState(null, '', fragment || '#')
-        const options = { name: 'notes', signaling: urls, onInvitation: () => true, onNotice: () => undefined }
-        window.keeper = await window.tabkeeper.Keeper.openGroup(options)
-        return new URL(await window.keeper.invitation({ page: location.href })).hash
+      async ([urls, address]) => {
+        history.replaceState(null, '', address)
+        window.notices = []
+        return window.tabkeeper.Keeper.openGroup({
+          name: 'notes',
+          signaling: urls,
+          onInvitation: () => true,
+          onNotice: ({ code, message }) => window.notices.push(`${code}: ${message}`),
+        }).then(
+          (keeper) => Object.assign(window, { keeper }).keeper.ensemble,
+          ({ code, ensemble }) => `${code} ${ensemble}`,
+        )
       },
-      [signaling, hash] as const,
+      [signaling, link] as const,
     )
-  await openGroup(bob, await openGroup(ann))
-  await ann.evaluate(() => window.keeper.create('/note'))
+  const invite = (page: Page, options: InvitationOptions = {}): Promise<string> =>
+    page.evaluate((more) => window.keeper.invitation({ ...more, page: location.href }), options)
+  const group = await openGroup(ann)
+  const oldLink = await invite(ann)
+  const guestLink = await invite(ann, { role: 'guest', queue: 'q', tasks: ['a'] })
+  await openGroup(bob, oldLink)
+  await openGroup(client, await invite(ann, { role: 'client' }))
+  await openGroup(sibling, guestLink)
+  expect(await sibling.evaluate(() => window.notices[0])).toMatch(/^GuestLink: .*workFor/)
+  await ann.evaluate(async () => {
+    await window.keeper.create('/note')
+    await window.keeper.queue('q').serveGuests()
+  })
+  await client.evaluate(async (link) => {
+    window.kept = (await window.tabkeeper.workFor(link, { a: () => 1 }, { slots: 'cores' })).ended
+  }, guestLink)
   await bob.evaluate(() => window.keeper.sync())
-  expect(await change(bob, NEW)).toBe('changed')
-  await bob.evaluate(() => window.keeper.close())
-  const link = await openGroup(bob)
-  await expect(openGroup(ann)).rejects.toThrow(/was changed/)
-  await openGroup(ann, link)
+
+  // The other tab follows its notice immediately, while the change is still in progress.
+  const changed = change(bob, NEW)
+  await isTold(sibling, 'openGroup again')
+  expect(await openGroup(sibling)).toBe(group)
+  expect(await changed).toBe('changed')
+  expect(await client.evaluate(() => window.kept)).toBe('revoked')
+  expect(await bob.evaluate(() => window.keeper.guestLinks())).toEqual([])
+  // An old link must not make the owner look like a removed device.
+  await sibling.evaluate(() => window.keeper.close())
+  expect(await openGroup(sibling, oldLink)).toBe(group)
+  expect(await children(sibling)).toContain('note')
+
+  for (const page of [ann, ann, client]) expect(await openGroup(page)).toBe(`WrongSecret ${group}`)
+  await openGroup(ann, await invite(bob))
   expect(await children(ann)).toContain('note')
+  await client.evaluate((ensemble) => window.tabkeeper.Keeper.forget({ ensemble, force: true }), group)
+  expect(await openGroup(client)).toMatch(/^notes-/)
 })

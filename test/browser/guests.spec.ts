@@ -2,7 +2,7 @@ import type { Guest } from '../../src/index.ts'
 import { blocksOf } from '../fixtures/documents.ts'
 import { run } from './examples.ts'
 import { expect, type Page } from './fixtures.ts'
-import { LONG_SESSION, open } from './in-page.ts'
+import { LONG_SESSION, loadRelease, open } from './in-page.ts'
 import { test } from './servers.ts'
 
 const [serves = '', works = ''] = blocksOf('test/browser/guests.spec.ts', 'docs/guides/guests.md', 2)
@@ -105,4 +105,30 @@ test('a link expires for a connected guest and for a new one, and a guest withou
   expect(await work(link)).toBe('NoAuth')
   await guest.evaluate(() => Reflect.deleteProperty(window, 'RTCPeerConnection'))
   expect(await work(await invite(member))).toBe('Unsupported')
+})
+
+test('a link and a guest of 0.4 work, and the link is listed and revoked by its id', async ({ browsers, servers }) => {
+  const [member, guest] = (await browsers(2)) as [Page, Page]
+  const options = { signaling: [await servers.signal()], secret: new Uint8Array(32).fill(1) }
+  const today = member.url()
+  await open(await loadRelease(member, '0.4'), 'pool', options)
+  const link = await invite(member)
+  await member.goto(today)
+  await member.waitForFunction(() => window.tabkeeper)
+  await open(member, 'pool', options)
+  await serve(member)
+  await (await loadRelease(guest, '0.4')).evaluate(async (text) => {
+    window.kept = await window.tabkeeper.workFor(text, { scale: (n) => 3 * Number(n) })
+  }, link)
+  const seen = await member.evaluate(async () => {
+    const { keeper } = window
+    const result = await (await keeper.queue('q').add('scale', 2)).result()
+    await keeper.invitation({ role: 'guest', queue: 'other', tasks: ['scale'], name: 'Ann' })
+    const before = await keeper.guestLinks()
+    await keeper.revoke(before[0]?.id ?? '')
+    return { result, before, after: await keeper.guestLinks() }
+  })
+  const old = { name: null, queue: 'q', tasks: ['scale', 'twice'], expiresAt: null }
+  expect(seen).toMatchObject({ result: 6, before: [old, { name: 'Ann' }], after: [{ name: 'Ann' }] })
+  expect(await ended(guest)).toBe('revoked')
 })

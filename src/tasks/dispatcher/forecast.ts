@@ -35,7 +35,7 @@ export interface ForecastRun {
 /** What is known of one worker's timing. */
 export interface Timeline {
   readonly wid: string
-  record: Pick<WorkerRecord, 'slots' | 'pace' | 'speculative'>
+  record: Pick<WorkerRecord, 'slots' | 'pace' | 'speculative' | 'silent'>
   /** The worker's leases by task id, in the order of assignment. */
   readonly runs: Map<string, ForecastRun>
   /**
@@ -59,6 +59,8 @@ export class Forecast {
   readonly due = new Set<Timeline>()
   /** The workers that have opted in to speculative execution (duplicating late runs). */
   readonly speculative = new Set<Timeline>()
+  /** The workers whose guests miss their heartbeats. */
+  readonly silent = new Set<Timeline>()
   readonly #lines = new Map<string, Timeline>()
   /** The workers that become due in the future. An entry is stale if `at` is no longer `dueAt`. */
   readonly #later = new Heap<{ readonly line: Timeline; readonly at: number }>((a, b) => a.at < b.at)
@@ -106,6 +108,8 @@ export class Forecast {
     line.record = record
     if (record.speculative === true) this.speculative.add(line)
     else this.speculative.delete(line)
+    if (record.silent === true) this.silent.add(line)
+    else this.silent.delete(line)
     this.#plan(line)
   }
 

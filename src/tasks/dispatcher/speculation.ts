@@ -1,5 +1,8 @@
 import { type Speculation, sameLease, type TaskLease } from '../queue-paths.ts'
+import { hasRevisionLabel } from '../records/capabilities.ts'
+import { guestLosses, isGuest } from '../records/unfit.ts'
 import type { WorkerPace } from '../records/worker-record.ts'
+import type { TaskFacts } from '../task-facts.ts'
 import { canDo } from './choose-worker.ts'
 import type { Forecast, ForecastRun, Timeline } from './forecast.ts'
 import type { TaskIndex } from './task-index.ts'
@@ -18,10 +21,13 @@ const SEARCH_EVERY = 50
  * or lose its slot.
  */
 const TRIES_MAX = 3
+/** The least time between two extra runs of a silent guest's task, in milliseconds. It doubles. */
+const COVER_AGAIN_AFTER = 1000
 
 /**
  * Speculative execution, as in MapReduce: picks late tasks for an idle worker (the *helper*) to run
- * a second time. The first result wins. Both workers must have opted in.
+ * a second time. The first result wins. Both workers must have opted in, unless the task is at a
+ * silent guest: that may be gone, or only blocked by its handler, so it keeps its lease.
  *
  * The *owner* is the worker that has the task's *lease*, the znode that assigns the attempt. A
  * Speculation is a znode that asks the helper `wid` to run that lease's task too. A lease has at
@@ -40,6 +46,8 @@ export class Speculations {
   readonly #active = new Map<string, Speculation>()
   /** How many speculative runs each original run has had. */
   readonly #tries = new WeakMap<ForecastRun, number>()
+  /** For each run of a silent guest: its extra runs so far, and when the next one may start. */
+  readonly #covers = new WeakMap<ForecastRun, { readonly count: number; readonly dueAt: number }>()
   #obsolete: Speculation[] = []
   #searchAt = 0
 
@@ -54,7 +62,7 @@ export class Speculations {
   }
 
   /** How many speculative runs each worker has. */
-  byWorker(): ReadonlyMap<string, number> {
+  byWorker(): Map<string, number> {
     const runs = new Map<string, number>()
     for (const { wid } of this.#active.values()) runs.set(wid, (runs.get(wid) ?? 0) + 1)
     return runs
@@ -95,9 +103,11 @@ export class Speculations {
   search(now: number): { readonly found: readonly Speculation[]; readonly nextAt: number } {
     const found: Speculation[] = []
     let nextAt = Number.POSITIVE_INFINITY
-    if (this.#forecast.speculative.size < 2 || this.#workers.free === 0) return { found, nextAt }
+    const { speculative, silent } = this.#forecast
+    if ((speculative.size < 2 && silent.size === 0) || this.#workers.free === 0) return { found, nextAt }
     if (now < this.#searchAt) return { found, nextAt: this.#searchAt }
     this.#searchAt = now + SEARCH_EVERY
+    if (silent.size > 0) nextAt = this.#coverSilent(now, found)
     const idle = this.#idleWorkers()
     for (const owner of this.#forecast.speculative) {
       for (const run of owner.runs.values()) {
@@ -119,6 +129,39 @@ export class Speculations {
     return { found, nextAt }
   }
 
+  /** Adds extra runs of the silent guests' tasks to `found`, and returns when to search again. */
+  #coverSilent(now: number, found: Speculation[]): number {
+    let nextAt = Number.POSITIVE_INFINITY
+    const extra = this.byWorker()
+    // COMPAT(0.3): Its workers lack the label, and ignore speculations. Remove when 0.3 is refused.
+    const open = [...this.#workers.open()].filter(({ labels }) => hasRevisionLabel(labels))
+    open.sort((a, b) => Number(isGuest(a)) - Number(isGuest(b)))
+    for (const run of [...this.#forecast.silent].flatMap(({ runs }) => [...runs.values()])) {
+      const { lease } = run
+      const task = this.#repeatable(lease)
+      if (task === undefined || this.has(lease.id)) continue
+      const { count, dueAt } = this.#covers.get(run) ?? { count: 0, dueAt: now }
+      if (dueAt > now) {
+        nextAt = Math.min(nextAt, dueAt)
+        continue
+      }
+      // An extra run cannot record that it has crashed its guest, so guests get only a few.
+      const allowsGuests = count < TRIES_MAX && guestLosses(task.unfit) === 0
+      const helpers = open.filter(
+        (one) =>
+          one.used + (extra.get(one.wid) ?? 0) < one.slots && canDo(one, task) && (allowsGuests || !isGuest(one)),
+      )
+      // The helpers take turns, because the previous one may have failed.
+      const wid = helpers[count % helpers.length]?.wid
+      if (wid === undefined) continue
+      extra.set(wid, (extra.get(wid) ?? 0) + 1)
+      this.#covers.set(run, { count: count + 1, dueAt: now + COVER_AGAIN_AFTER * 2 ** count })
+      this.#active.set(lease.id, { wid, lease })
+      found.push({ wid, lease })
+    }
+    return nextAt
+  }
+
   /**
    * Returns one entry for each free slot: the fastest workers first, and those with an unknown pace
    * last. Stalled workers are left out. A worker is stalled if it failed to start a task that was
@@ -136,11 +179,18 @@ export class Speculations {
       })
   }
 
-  #helperFor(lease: TaskLease, idle: readonly Timeline[]): Timeline | undefined {
+  /** Returns the lease's task if it may have a second run. */
+  #repeatable(lease: TaskLease): TaskFacts | undefined {
     const task = this.#tasks.get(lease.id)
     // Tasks with a deduplication key are excluded: no run may start after a newer task with that
     // key was added.
     if (task?.state !== 'wait' || task.dedup !== '') return undefined
+    return task
+  }
+
+  #helperFor(lease: TaskLease, idle: readonly Timeline[]): Timeline | undefined {
+    const task = this.#repeatable(lease)
+    if (task === undefined) return undefined
     return idle.find(({ wid }) => {
       const worker = this.#workers.get(wid)
       return wid !== lease.wid && worker !== undefined && canDo(worker, task)

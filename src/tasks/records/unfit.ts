@@ -7,14 +7,18 @@
  * If the problem is temporary, the entry also has the worker's *edition*, a counter in the worker's
  * znode. The worker increments the counter when it wants to try again, and the entry then no longer
  * applies.
+ *
+ * The list also counts the guests that were lost while they had the task, because its input may be
+ * what crashes them. After GUEST_LOSSES_MAX losses, all guests are unfit.
  */
 import { backoff } from '../../base/backoff.ts'
+import type { Labels } from '../names.ts'
 import type { TaskRecord } from './task-record.ts'
 
 export interface UnfitWorker {
   /**
-   * The worker's id if it is permanently unfit, or `thisEdition(…)` if it is unfit only in that
-   * edition.
+   * The worker's id if it is permanently unfit, `thisEdition(…)` if it is unfit only in that
+   * edition, or `lostGuest(…)`.
    */
   readonly worker: string
   /** A human-readable reason; '' if the reasons together would exceed TEXT_MAX. */
@@ -37,6 +41,21 @@ const DELAY_MAX = 30_000
 export const thisEdition = (wid: string, { edition = 0 }: { readonly edition?: number | undefined }): string =>
   `${wid}~${edition}`
 
+export const GUEST_LOSSES_MAX = 3
+const LOST = '~lost'
+export const KEPT_FROM_GUESTS =
+  "kept from guests, because three were lost while they ran it: it needs a member's worker"
+
+/** Returns the value of `UnfitWorker.worker` for the worker `wid`, whose guest was lost. */
+export const lostGuest = (wid: string): string => wid + LOST
+
+export const guestLosses = (unfit: readonly UnfitWorker[] = []): number =>
+  unfit.filter(({ worker }) => worker.endsWith(LOST)).length
+
+export const isKeptFromGuests = (unfit?: readonly UnfitWorker[]): boolean => guestLosses(unfit) >= GUEST_LOSSES_MAX
+
+export const isGuest = ({ labels }: { readonly labels?: Labels }): boolean => labels?.['guest'] === true
+
 /**
  * True if the dispatcher must not assign the task to the worker `wid`. `offer` is the data of that
  * worker's znode.
@@ -44,8 +63,10 @@ export const thisEdition = (wid: string, { edition = 0 }: { readonly edition?: n
 export const isUnfit = (
   unfit: readonly UnfitWorker[],
   wid: string,
-  offer: { readonly edition?: number | undefined },
-): boolean => unfit.some(({ worker }) => worker === wid || worker === thisEdition(wid, offer))
+  offer: { readonly edition?: number | undefined; readonly labels?: Labels },
+): boolean =>
+  unfit.some(({ worker }) => worker === wid || worker === thisEdition(wid, offer) || worker === lostGuest(wid)) ||
+  (isGuest(offer) && isKeptFromGuests(unfit))
 
 const widOf = (worker: string): string => worker.split('~', 1)[0] as string
 

@@ -25,6 +25,11 @@ export interface WorkerRecord {
    * attempt of a slow task concurrently.
    */
   readonly speculative?: boolean
+  /**
+   * True while the guest that runs its tasks misses its heartbeats. The dispatcher then has other
+   * workers run those tasks too.
+   */
+  readonly silent?: boolean | undefined
   /** The browser whose files it can read without a transfer. */
   readonly browser?: string | undefined
 }
@@ -86,7 +91,7 @@ export function readWorker(bytes: Uint8Array | null): WorkerRecord {
 export function decodeWorker(bytes: Uint8Array | null): WorkerRecord {
   try {
     const read = JSON.parse(fromUtf8(bytes ?? new Uint8Array(0))) as Partial<WorkerRecord>
-    const { slots, labels, names, edition, pace, speculative, browser } = read
+    const { slots, labels, names, edition, pace, speculative, silent, browser } = read
     const areSlotsValid = Number.isSafeInteger(slots) && (slots as number) >= 0 && (slots as number) <= SLOTS_MAX
     const areNamesValid = Array.isArray(names) && names.every((name) => typeof name === 'string')
     if (areSlotsValid && areNamesValid && isLabels(labels)) {
@@ -96,6 +101,7 @@ export function decodeWorker(bytes: Uint8Array | null): WorkerRecord {
         names,
         ...(Number.isSafeInteger(edition) ? { edition } : {}),
         ...(speculative === true ? { speculative } : {}),
+        ...(silent === true ? { silent } : {}),
         ...(typeof browser === 'string' ? { browser } : {}),
         ...readPace(pace),
       }

@@ -3,7 +3,7 @@ import type { EnsembleId } from '../../../src/base/ids.ts'
 import type { KeeperOpenOptions } from '../../../src/keeper/api.ts'
 import { type WorkForOptions, workFor } from '../../../src/keeper/guests/guest-api.ts'
 import type { GroupOptions } from '../../../src/keeper/joining/groups.ts'
-import { type InvitationOptions, invite } from '../../../src/keeper/joining/invitation.ts'
+import { type InvitationOptions, invite, revoke } from '../../../src/keeper/joining/invitation.ts'
 import { writeInvitation } from '../../../src/keeper/joining/invitation-text.ts'
 import { Keeper } from '../../../src/keeper/keeper.ts'
 import type { KeeperParts } from '../../../src/keeper/open-keeper.ts'
@@ -120,4 +120,28 @@ test('options that released programs may pass where they have no effect are name
   } finally {
     warn.mockRestore()
   }
+})
+
+test('an invitation refuses each limit that its link would not have', async () => {
+  vi.spyOn(console, 'warn').mockImplementation(() => undefined)
+  const keeper = { invitation: (options = {}) => invite(PARTS, options) } as Keeper
+  const refuses = (call: Promise<unknown>, path: string) =>
+    expect(call).rejects.toMatchObject({ code: 'BadArguments', path })
+  const terms = { queue: 'q', tasks: ['a'], expires: 1, slots: 1, timeout: 1, labels: {} }
+  for (const role of [{}, { role: 'member' }, { role: 'client' }] as const)
+    for (const [key, value] of Object.entries({ ...terms, ttl: 1, expiresIn: 1, task: 'a' }))
+      await refuses(invite(PARTS, { ...role, [key]: value }), key)
+  await refuses(invite(PARTS, { kind: 'client' } as object), 'kind')
+  await refuses(invite(PARTS, { role: 'guest', queue: 'q', tasks: ['a'], ttl: 1 } as object), 'ttl')
+  // @ts-expect-error The role is missing.
+  await refuses(keeper.invitation({ queue: 'q', tasks: ['a'] }), 'queue')
+  // @ts-expect-error The role is missing.
+  await refuses(keeper.invitation(terms), 'queue')
+  // @ts-expect-error A member's link cannot expire.
+  await refuses(keeper.invitation({ role: 'member', expires: 1000 }), 'expires')
+  expect(await keeper.invitation({ expires: undefined })).toBe(await keeper.invitation())
+  const aliased: InvitationOptions = { ...terms, role: 'worker' }
+  expect(await keeper.invitation({ ...terms, role: 'guest' })).toBe(await keeper.invitation(aliased))
+  // The id of a guest's connection is not the id of its link.
+  await refuses(revoke(PARTS, id.slice(0, 24)), 'link')
 })
