@@ -81,6 +81,7 @@ export type {
   GuestInfo,
   GuestLinkInfo,
   GuestResult,
+  GuestResultOf,
   GuestTerms,
   ServeGuestsOptions,
 } from './tasks/guests/guest-types.ts'

@@ -1,5 +1,6 @@
 import type { FramePipe } from '../../base/frame-pipe.ts'
 import type { Labels } from '../names.ts'
+import type { SharedOf, TaskType } from '../task-types.ts'
 
 /**
  * The settings of an invitation link for guests, as passed to `keeper.invitation`. A guest is an
@@ -56,9 +57,9 @@ export interface GuestLinkInfo extends Required<Omit<GuestTerms, 'name' | 'expir
 }
 
 /** A guest's result, as passed to {@link ServeGuestsOptions.check} before it is stored. */
-export interface GuestResult {
+export interface GuestResult<Name extends string = string, Shared = SharedOf<TaskType>> {
   /** The task's name. */
-  readonly name: string
+  readonly name: Name
   /** The input of the task, or of the job's item. */
   // biome-ignore lint/suspicious/noExplicitAny: a check may take it for what the author knows it to be
   readonly input: any
@@ -67,16 +68,22 @@ export interface GuestResult {
    */
   readonly result: unknown
   /** The `shared` value of the task's job, if there is one. */
-  // biome-ignore lint/suspicious/noExplicitAny: as above
-  readonly shared: any
+  readonly shared: Shared
   /** The id of the link through which the guest joined. */
   readonly link: string
   /** The labels of that link. */
   readonly labels: Labels
 }
 
+/** What `check` receives in a typed queue. If a task declares `shared`, `name` narrows its type. */
+export type GuestResultOf<M> = 'shared' extends { [K in keyof M]: keyof M[K] }[keyof M]
+  ? 0 extends 1 & { [K in keyof M]: 'shared' extends keyof M[K] ? SharedOf<M[K]> : never }[keyof M]
+    ? GuestResult
+    : { [K in keyof M & string]: GuestResult<K, SharedOf<M[K]>> }[keyof M & string]
+  : GuestResult
+
 /** Options of `queue.serveGuests`. */
-export interface ServeGuestsOptions {
+export interface ServeGuestsOptions<Result = GuestResult> {
   /**
    * Decides whether a result is stored. If it returns a falsy value or throws, the guest is
    * dropped, and the task goes to another worker without using up a retry. The text of an error
@@ -84,7 +91,7 @@ export interface ServeGuestsOptions {
    *
    * @defaultValue every result is accepted
    */
-  readonly check?: (result: GuestResult) => boolean | PromiseLike<boolean>
+  readonly check?: (result: Result) => boolean | PromiseLike<boolean>
   /**
    * The maximum size of a result including its files, in bytes. Its JSON part is limited to 1 MiB.
    * A guest that sends more is dropped.
