@@ -2,20 +2,62 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { loadavg, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Page } from '@playwright/test'
+import type { BrowserContext, Page } from '@playwright/test'
+import { SignalServer } from '../src/node/signal/server.ts'
 import { launchChromium } from '../test/browser/chromium.ts'
 import { serve } from '../test/browser/serve.ts'
-import { withPeakMemory } from './browser-memory.ts'
+import { LATEST_RELEASE, pageOf } from '../test/fixtures/releases/releases.ts'
+import { HANDLERS, type Kind, measure, offer } from './map-page.ts'
 import { machine } from './report.ts'
 import { SETTLED_AFTER } from './workload.ts'
 
 const ITEMS = 100_000
 const ROUNDS = 3
-const FILE_COUNTS = [1000, 3000, 10_000]
+const KINDS: readonly Kind[] = ['read', 'copy', 'negate']
+const WARM_UP = 40
 
-async function offer(): Promise<void> {
-  window.keeper = await window.tabkeeper.Keeper.open({ ensemble: 'map' })
-  await window.keeper.queue('q').worker({ double: (n: number) => 2 * n, size: (file: Blob) => file.size }, { slots: 4 })
+/** The path of a page with the library, and of the module that its Web Workers import. */
+const BUILDS = {
+  today: ['/test/browser/pages/blank.html', '/src/index.ts'],
+  released: [pageOf(LATEST_RELEASE), `${pageOf(LATEST_RELEASE)}tabkeeper.js`],
+} as const
+
+/** New browsers with one build of the library. */
+class Stage implements AsyncDisposable {
+  /** The source of a Web Worker with the handlers. */
+  readonly source: string
+  readonly #url: string
+  readonly #folder = mkdtempSync(join(tmpdir(), 'tabkeeper-bench-'))
+  readonly #browsers: BrowserContext[] = []
+
+  constructor(origin: string, build: keyof typeof BUILDS = 'today') {
+    const [page, library] = BUILDS[build]
+    this.#url = origin + page
+    this.source = `import { serveTasks } from '${origin}${library}'; serveTasks(${HANDLERS})`
+  }
+
+  async page(browser = 0): Promise<Page> {
+    this.#browsers[browser] ??= await launchChromium(join(this.#folder, String(browser)))
+    const page = await this.#browsers[browser].newPage()
+    // tsx inserts calls of this function into code that is sent to a page.
+    await page.addInitScript('globalThis.__name = (one) => one')
+    await page.goto(this.#url)
+    await page.waitForFunction(() => 'tabkeeper' in window)
+    return page
+  }
+
+  async member(browser = 0, options = {}): Promise<Page> {
+    const page = await this.page(browser)
+    await page.evaluate(async (more) => {
+      window.keeper = await window.tabkeeper.Keeper.open({ ensemble: 'map', ...more })
+    }, options)
+    return page
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const browser of this.#browsers) await browser.close()
+    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 })
+  }
 }
 
 /** Resolves with the milliseconds from `map` until all results are there. */
@@ -33,60 +75,76 @@ async function mapNumbers(count: number): Promise<number> {
   return took
 }
 
-async function mapFiles(count: number): Promise<{ readonly took: number }> {
-  function* files(): Generator<Blob> {
-    for (let at = 0; at < count; at++) yield new Blob([crypto.getRandomValues(new Uint8Array(10_000))])
+async function items(origin: string): Promise<void> {
+  await using stage = new Stage(origin)
+  const pages = [await stage.member(), await stage.member(), await stage.member()] as const
+  for (const page of pages) {
+    await page.evaluate(
+      async () => void (await window.keeper.queue('q').worker({ double: (n: number) => 2 * n }, { slots: 4 })),
+    )
   }
-  const began = performance.now()
-  const results = await (await window.keeper.queue('q').map('size', files())).result({ timeout: 60 * count })
-  if (results.length !== count || results.some((size) => size !== 10_000)) throw new Error('The results are wrong.')
-  return { took: performance.now() - began }
+  await sleep(SETTLED_AFTER)
+  const times: string[] = []
+  while (times.length < ROUNDS) times.push(((await pages[2].evaluate(mapNumbers, ITEMS)) / 1000).toFixed(1))
+  console.log(`${ITEMS} trivial items in three tabs (target: 5 s): ${times.join(', ')} s`)
+}
+
+/** The peer runs before and after `map`, so that a change of the machine's speed cancels out. */
+async function files(origin: string, counts = [2000, 10_000]): Promise<void> {
+  for (const count of counts) {
+    for (const kind of KINDS) {
+      await using stage = new Stage(origin)
+      const page = await stage.member()
+      await page.evaluate(offer, { source: stage.source })
+      await page.evaluate(measure, { kind, count: WARM_UP })
+      const before = await page.evaluate(measure, { kind, count, byHand: HANDLERS })
+      const map = await page.evaluate(measure, { kind, count })
+      const after = await page.evaluate(measure, { kind, count, byHand: HANDLERS })
+      const ratio = ((2 * map) / (before + after)).toFixed(2)
+      console.log(
+        `${kind}, ${count} items: ${map.toFixed(2)} ms each; by hand ${before.toFixed(2)} and ${after.toFixed(2)}; ${ratio} times (target: 1.5)`,
+      )
+    }
+  }
+}
+
+/** One browser adds and works. A second one works too, as a member or as a guest. */
+async function devices(origin: string, [count = 2000]: readonly number[] = []): Promise<void> {
+  for (const second of ['member', 'guest'] as const) {
+    for (const build of ['released', 'today'] as const) {
+      const signal = await SignalServer.start({ listen: { host: '127.0.0.1', port: 0 }, founding: { youth: 0 } })
+      await using _ = { [Symbol.asyncDispose]: () => signal.close() }
+      await using stage = new Stage(origin, build)
+      const { source } = stage
+      const options = { signaling: [`ws://127.0.0.1:${signal.address.port}/`], secret: crypto.randomUUID() }
+      const page = await stage.member(0, options)
+      await page.evaluate(offer, { source })
+      if (second === 'member') await (await stage.member(1, options)).evaluate(offer, { source })
+      else {
+        const link = await page.evaluate(async (tasks) => {
+          await window.keeper.queue('q').serveGuests()
+          return window.keeper.invitation({ role: 'worker', queue: 'q', tasks })
+        }, KINDS)
+        await (await stage.page(1)).evaluate(offer, { source, link })
+      }
+      await page.evaluate(measure, { kind: 'copy' as const, count: WARM_UP })
+      const took = await page.evaluate(measure, { kind: 'copy' as const, count })
+      console.log(`copy, ${count} items, second browser as a ${second}, ${build} build: ${took.toFixed(2)} ms each`)
+    }
+  }
 }
 
 /**
- * Measures `queue.map`: trivial items in three tabs, and small files in one. `items` or `files`
- * chooses one.
+ * Measures `queue.map`: trivial `items` in three tabs, small `files` in one, and those on two
+ * `devices`. One of these words chooses a part, and numbers after it set the counts of items.
  */
 export async function benchMap(): Promise<void> {
-  const part = process.argv[3]
+  const [chosen, ...counts] = process.argv.slice(3)
   const load = loadavg()
   const server = await serve()
-  const withTabs = async (count: number, use: (page: Page, profile: string) => Promise<void>): Promise<void> => {
-    const profile = mkdtempSync(join(tmpdir(), 'tabkeeper-bench-'))
-    const browser = await launchChromium(profile)
-    try {
-      // tsx inserts calls of this function into code that is sent to a page.
-      await browser.addInitScript('globalThis.__name = (one) => one')
-      const pages: Page[] = []
-      while (pages.length < count) {
-        const page = await browser.newPage()
-        await page.goto(`${server.origin}/test/browser/pages/blank.html`)
-        await page.waitForFunction(() => 'tabkeeper' in window)
-        await page.evaluate(offer)
-        pages.push(page)
-      }
-      if (count > 1) await sleep(SETTLED_AFTER)
-      await use(pages.at(-1) as Page, profile)
-    } finally {
-      await browser.close()
-      rmSync(profile, { recursive: true, force: true, maxRetries: 5 })
-    }
-  }
   try {
-    if (part !== 'files') {
-      await withTabs(3, async (page) => {
-        const times: string[] = []
-        while (times.length < ROUNDS) times.push(((await page.evaluate(mapNumbers, ITEMS)) / 1000).toFixed(1))
-        console.log(`${ITEMS} trivial items in three tabs (target: 5 s): ${times.join(', ')} s`)
-      })
-    }
-    for (const count of part === 'items' ? [] : FILE_COUNTS) {
-      await withTabs(1, async (page, profile) => {
-        const { took, peak } = await withPeakMemory(profile, () => page.evaluate(mapFiles, count))
-        console.log(
-          `${count} files of 10 kB in one tab: ${(took / 1000).toFixed(1)} s, ${(took / count).toFixed(1)} ms each, ${Math.round(peak / 1e6)} MB at the peak`,
-        )
-      })
+    for (const [name, part] of Object.entries({ items, files, devices })) {
+      if ((chosen ?? name) === name) await part(server.origin, counts.length > 0 ? counts.map(Number) : undefined)
     }
     console.log(machine(load, []))
   } finally {

@@ -38,6 +38,8 @@ export interface StoreOptions extends KeepOptions {
    * has a file, so the first copy must wait briefly for their offers.
    */
   readonly isFirst?: boolean
+  /** True for a file of an input. The files of results are stored before inputs that still wait. */
+  readonly isInput?: boolean
 }
 
 export interface CopyOptions extends KeepOptions {

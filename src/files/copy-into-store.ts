@@ -26,6 +26,8 @@ export async function copyIntoStore(
   pause: () => Promise<void>,
 ): Promise<Bytes> {
   const { size } = content
+  // A folder, or a file that was removed, may report the size 0. Only a read shows that.
+  if (size === 0) await readSlice(content, 0, 0)
   // A draft is a file that is being written. The store finds it only after `finish`.
   const draft = await store.draft(id, size)
   try {
@@ -67,13 +69,16 @@ async function readSlice(content: Blob, from: number, to: number): Promise<Bytes
   const unreadable = (why: string, cause?: unknown): KeeperError => {
     const name = nameOf(content)
     const what = name === null ? 'The content' : `The file ${JSON.stringify(name)}`
-    return new KeeperError('BadArguments', `${what} cannot be read any more: ${why}`, { path: 'content', cause })
+    return new KeeperError('BadArguments', `${what} cannot be read: ${why}`, { path: 'content', cause })
   }
   let bytes: ArrayBuffer
   try {
     bytes = await (to - from < content.size ? content.slice(from, to) : content).arrayBuffer()
   } catch (error) {
-    throw unreadable('it was changed, moved or removed since it was chosen.', error)
+    // Browsers report a folder like a missing file, but give it no media type.
+    const missing = `it ${content.type === '' ? 'is a folder, or ' : ''}was moved or removed`
+    const why = (error as Error).name === 'NotReadableError' ? 'it was changed or locked' : missing
+    throw unreadable(`${why} since it was chosen.`, error)
   }
   if (bytes.byteLength !== to - from) throw unreadable('it is shorter than it was.')
   return new Uint8Array(bytes)

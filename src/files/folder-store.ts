@@ -97,7 +97,7 @@ export class FolderStore implements FileStore {
     // estimate. If the estimate is too high, the write itself fails, which is just as safe.
     const room = size < this.#room / 100 ? this.#room : await this.#folder.room()
     this.#room = room - size
-    const file = await this.#folder.open(id)
+    const file = await stored(() => this.#folder.open(id), size - room)
     const length = lengthOf(size)
     // An unfinished draft of this file from an earlier attempt has exactly `length` bytes.
     const had = await file.getSize()

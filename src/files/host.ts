@@ -54,6 +54,8 @@ export interface HostParts extends Pick<FileLinksParts, 'blame' | 'need'> {
   readonly applied: () => number
   /** Returns true if the replica has never had a link, so no other browser is expected. */
   readonly isAlone?: () => boolean
+  /** See `FileKeeper.hasOlderTab`. */
+  readonly hasOlderTab?: () => boolean
   readonly exclusive: Exclusive
   readonly hash: Hash
   readonly clock: Clock
@@ -167,7 +169,7 @@ export class FileHost implements FileKeeper {
         throw error
       }
     }
-    return this.#limited(write, weightOf(size))
+    return this.#limited(write, weightOf(size), options.isInput)
   }
 
   /** Copies a stored file to one other browser. Resolves with null if none answers. */
@@ -208,6 +210,10 @@ export class FileHost implements FileKeeper {
     }
     options.onProgress?.({ done: content.size, total: content.size })
     return { ref: upload.ref, ops: upload.ownedBy(owner) }
+  }
+
+  async hasOlderTab(): Promise<boolean> {
+    return this.#parts.hasOlderTab?.() === true
   }
 
   async has(file: FileKey): Promise<boolean> {

@@ -9,25 +9,28 @@ export const weightOf = (bytes: number): number => Math.min(LARGE_FILE, Math.flo
 
 /**
  * A weighted semaphore. The returned function starts `act` once the weights of the running calls
- * add up to less than `most`. Waiting calls start in FIFO order.
+ * add up to less than `most`. Waiting calls start in FIFO order, those with `mayWait` last.
  */
-export function limitConcurrency(most: number): <T>(act: () => Promise<T>, weight?: number) => Promise<T> {
+export function limitConcurrency(
+  most: number,
+): <T>(act: () => Promise<T>, weight?: number, mayWait?: boolean) => Promise<T> {
   let used = 0
   const waiting: (() => void)[] = []
-  return async (act, weight = 1) => {
+  const patient: (() => void)[] = []
+  return async (act, weight = 1, mayWait = false) => {
     await new Promise<void>((resolve) => {
       const start = (): void => {
         used += weight
         resolve()
       }
       if (used < most) start()
-      else waiting.push(start)
+      else (mayWait ? patient : waiting).push(start)
     })
     try {
       return await act()
     } finally {
       used -= weight
-      while (used < most && waiting.length > 0) waiting.shift()?.()
+      while (used < most && waiting.length + patient.length > 0) (waiting.shift() ?? patient.shift())?.()
     }
   }
 }

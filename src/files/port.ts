@@ -1,5 +1,6 @@
 import { swallow } from '../base/debug.ts'
 import { type ErrorCode, KeeperError } from '../base/errors.ts'
+import { PendingCalls } from '../base/pending-calls.ts'
 import { abortError } from '../client/abort.ts'
 import type { FileKeeper, FileProgress, FileRef, OpenOptions, StoredRef } from './api.ts'
 import type { FileHost, KeptFile } from './host.ts'
@@ -32,10 +33,12 @@ type Call =
       readonly owner: string
       readonly id?: string
       readonly isFirst?: boolean
+      readonly isInput?: boolean
     }
   | { readonly kind: 'copy'; readonly ref: FileRef; readonly prefer: readonly string[] }
   | { readonly kind: 'open' | 'has'; readonly ref: FileRef }
   | { readonly kind: 'drop'; readonly id: string }
+  | { readonly kind: 'hasOlderTab' }
 
 /** From the page to the worker. */
 interface CallMessage {
@@ -60,59 +63,50 @@ type ReplyMessage =
       readonly path: string | undefined
     }
 
-interface PendingCall {
-  readonly options: OpenOptions
-  readonly settle: (value: unknown, error?: KeeperError) => void
-}
-
 /**
  * Returns a proxy for the FileHost at the other end of `port`. Call `end` when its worker is gone.
  */
 export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperError): void } {
-  const waiting = new Map<number, PendingCall>()
+  const waiting = new PendingCalls<unknown, { readonly options: OpenOptions }>()
   /**
    * The tags of aborted `keep` calls. If the worker stores the file anyway, it is dropped again.
    */
   const abandoned = new Set<number>()
-  let tags = 0
   let over: KeeperError | null = null
-  const ask = <T>(call: Call, options: OpenOptions = {}): Promise<T> =>
-    new Promise((resolve, reject) => {
-      const { signal } = options
-      if (over !== null) return reject(over)
-      if (signal?.aborted) return reject(abortError(signal))
-      const tag = ++tags
-      const leave = (): void => {
+  const ask = <T>(call: Call, options: OpenOptions = {}): Promise<T> => {
+    const { signal } = options
+    if (over !== null) return Promise.reject(over)
+    if (signal?.aborted) return Promise.reject(abortError(signal))
+    let leave = (): void => undefined
+    const reply = waiting.start({ options }, (tag) => {
+      leave = () => {
+        if (!waiting.all.has(tag)) return
         port.postMessage({ tag, call: null } satisfies CallMessage)
         if (call.kind === 'keep') abandoned.add(tag)
-        settle(null, abortError(signal as AbortSignal))
+        waiting.take(tag)?.reject(abortError(signal as AbortSignal))
       }
-      const settle = (value: unknown, error?: KeeperError): void => {
-        waiting.delete(tag)
-        signal?.removeEventListener('abort', leave)
-        if (error === undefined) resolve(value as T)
-        else reject(error)
-      }
-      signal?.addEventListener('abort', leave)
-      waiting.set(tag, { options, settle })
       port.postMessage({ tag, call } satisfies CallMessage)
     })
+    signal?.addEventListener('abort', leave)
+    return reply.finally(() => signal?.removeEventListener('abort', leave)) as Promise<T>
+  }
   port.onmessage = ({ data }: MessageEvent<ReplyMessage>) => {
-    const call = waiting.get(data.tag)
+    const call = waiting.all.get(data.tag)
     if (data.kind === 'progress') call?.options.onProgress?.(data.progress)
     else if (data.kind === 'waits') call?.options.onWaiting?.()
     else {
+      waiting.take(data.tag)
       const isAbandoned = abandoned.delete(data.tag)
-      if (data.kind === 'failed') call?.settle(null, new KeeperError(data.code, data.message, { path: data.path }))
+      if (data.kind === 'failed') call?.reject(new KeeperError(data.code, data.message, { path: data.path }))
       else if (isAbandoned) drop((data.value as StoredRef).ref.id).catch(swallow())
-      else call?.settle(data.value)
+      else call?.resolve(data.value)
     }
   }
   const drop = (id: string): Promise<void> => ask({ kind: 'drop', id })
   return {
     async store(content, id, options = {}): Promise<StoredRef> {
-      const { isFirst = false } = options
-      const kept = await ask<StoredRef | KeptFile>({ kind: 'keep', content, owner: '/', id, isFirst }, options)
+      const { isFirst = false, isInput = false } = options
+      const kept = await ask<StoredRef | KeptFile>({ kind: 'keep', content, owner: '/', id, isFirst, isInput }, options)
       if ('holders' in kept) return kept
       // COMPAT(0.3): The worker runs release 0.3. It has ignored `id`, and returned znode
       // operations that would attach the file to `owner`. They are never committed. Only the last
@@ -123,12 +117,14 @@ export function filesBehind(port: MessagePort): FileKeeper & { end(why: KeeperEr
     },
     copy: (ref, options = {}) => ask({ kind: 'copy', ref, prefer: options.prefer ?? [] }, options),
     drop,
+    // A worker of 0.4 rejects this call as unknown.
+    hasOlderTab: () => ask<boolean>({ kind: 'hasOlderTab' }).catch(swallow(true)),
     has: (ref) => ask({ kind: 'has', ref }),
     open: (ref, options) => ask({ kind: 'open', ref }, options),
     end(why) {
       over = why
       port.close()
-      for (const { settle } of [...waiting.values()]) settle(null, why)
+      waiting.rejectAll(why)
     },
   }
 }
@@ -165,11 +161,17 @@ async function carryOut(host: FileHost, call: Call, options: OpenOptions): Promi
       if (call.id === undefined) return host.keep(call.content, call.owner, options)
       // Validate the id, because it becomes the name of a file on the disk.
       if (!isFileId(call.id)) throw new KeeperError('BadArguments', 'Invalid file id.')
-      return host.store(call.content, call.id, { ...options, isFirst: call.isFirst === true })
+      return host.store(call.content, call.id, {
+        ...options,
+        isFirst: call.isFirst === true,
+        isInput: call.isInput === true,
+      })
     case 'copy':
       return host.copy(call.ref, { ...options, prefer: call.prefer })
     case 'drop':
       return host.drop(call.id)
+    case 'hasOlderTab':
+      return host.hasOlderTab()
     case 'has':
       return host.has(call.ref)
     default:

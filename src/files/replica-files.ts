@@ -16,6 +16,7 @@ import { FILES } from './records.ts'
 
 /** The replica in the same worker. */
 interface Replica {
+  readonly tabBuilds: readonly string[]
   /** Opens a client connection over an in-memory pipe. */
   clientConnected(pipe: FramePipe, info: { readonly from: 'worker'; readonly address: '' }): boolean
   /** Answers a read request from the local tree, without a session. Null if it cannot. */
@@ -81,6 +82,8 @@ export class ReplicaFiles {
         post({ kind: 'notice', code: 'BadPeer', message: `no files from replica ${peer}: ${reason}`, peer }),
       need: (peers) => post({ kind: 'linksNeeded', peers }),
       isAlone: () => this.#isAlone,
+      // COMPAT(0.4): All releases up to it call themselves 0.1.0. Remove when 0.4 is refused.
+      hasOlderTab: () => replica.tabBuilds.some((build) => build.startsWith('tabkeeper 0.1.')),
       applied: () => {
         applied = answerTo(replica)?.zxid ?? applied
         return applied

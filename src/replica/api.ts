@@ -150,6 +150,8 @@ export interface RunningReplica {
    * to the same peer.
    */
   linkOpened(link: PeerLink): void
+  /** The library builds of the linked members, without gateways. */
+  readonly tabBuilds: readonly string[]
   /** Reports that the process of this peer is definitely gone. */
   peerGone(peer: ReplicaId, how: HowGone): void
   /**

@@ -105,6 +105,10 @@ export class Replica implements RunningReplica {
     this.#ticker.start()
   }
 
+  get tabBuilds(): readonly string[] {
+    return this.#links.all().flatMap(({ about, build }) => (about.lasting ? [] : (build ?? [])))
+  }
+
   linkOpened(link: PeerLink): void {
     if (this.#ended) return link.close('this replica has ended')
     debug?.('link', `${link.id} to ${link.peer} opened`)

@@ -11,13 +11,16 @@ export abstract class TaskError extends Error {
   /** The id of the task. */
   readonly taskId: string
   /** @hidden */
-  constructor(taskId: string, message: string) {
-    super(message)
+  constructor(taskId: string, message: string, options?: ErrorOptions) {
+    super(message, options)
     this.taskId = taskId
   }
 }
 
-/** The error with which `result()` rejects if the task has failed permanently. */
+/**
+ * The error with which `result()` rejects if the task has failed permanently. Its `cause` is
+ * `failure` as an Error, so that consoles show the handler's stack.
+ */
 export class TaskFailedError extends TaskError {
   /** The name of the error class. */
   override readonly name = 'TaskFailedError'
@@ -25,9 +28,19 @@ export class TaskFailedError extends TaskError {
   override readonly code = 'TaskFailed'
   /** The error that the last attempt threw, or another cause of the failure, such as `Expired`. */
   readonly failure: TaskFailure
+  /** For an item of a job, the position of its input. */
+  readonly index: number | undefined
+  /** The lines that the handler has passed to `context.log`. */
+  readonly log: readonly string[]
   /** @hidden */
-  constructor(taskId: string, failure: TaskFailure) {
-    super(taskId, `task ${taskId} failed: ${failure.name}: ${failure.message}`)
+  constructor(
+    taskId: string,
+    failure: TaskFailure,
+    about: ErrorOptions & Partial<Pick<TaskFailedError, 'index' | 'log'>> = {},
+  ) {
+    super(taskId, `task ${taskId} failed: ${failure.name}: ${failure.message}`, about)
+    this.index = about.index
+    this.log = about.log ?? []
     this.failure = failure
   }
 }

@@ -55,6 +55,10 @@ export class ThinClientFiles implements FileKeeper {
     return this.#ask((files) => files.drop(id), undefined)
   }
 
+  hasOlderTab(): Promise<boolean> {
+    return this.#ask(async (files) => files.hasOlderTab?.() ?? false, undefined)
+  }
+
   has(ref: FileRef): Promise<boolean> {
     // COMPAT(0.3): A member of release 0.3 rejects this call as unknown. Any error counts as false.
     // Remove when 0.3 is refused.

@@ -134,6 +134,7 @@ export class ReopeningTab implements Backend {
       store: (...given) => call((files) => files.store(...given)),
       copy: (...given) => call((files) => files.copy(...given)),
       drop: (id) => call((files) => files.drop(id)),
+      hasOlderTab: () => call(async (files) => files.hasOlderTab?.() ?? false),
       has: (ref) => call((files) => files.has(ref)),
       open: (...given) => call((files) => files.open(...given)),
     }

@@ -9,9 +9,8 @@ import type { QueuePaths } from '../queue-paths.ts'
 import { readRecord, type TaskFailure, type TaskRecord } from '../records/task-record.ts'
 import { JobIncompleteError, TaskError } from '../task-error.ts'
 import { StoredJob } from './job.ts'
-import { taskIds } from './job-nodes.ts'
+import { type JobKey, taskIds } from './job-nodes.ts'
 import { idOfRange, JOB_OPEN, parseRange } from './job-records.ts'
-import type { JobKey } from './job-tracker.ts'
 import type { JobProgress } from './job-types.ts'
 
 /**

@@ -1,20 +1,18 @@
 // Completes the cancellation or deletion of a job. One write of the job's head sets `ending`. From
 // then on no task is added and no item starts, and any process may cancel or delete the tasks.
 import { swallow } from '../../base/debug.ts'
-import { hasCode } from '../../base/errors.ts'
 import type { Op, ZnodeClient } from '../../client/api.ts'
 import { sleep } from '../../recipes/deadline.ts'
-import { readNodes } from '../../recipes/nodes.ts'
-import { untilAnswered } from '../../recipes/retry.ts'
+import { childrenOf, readNodes } from '../../recipes/nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { encodeRecord, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { cancelledByHand } from '../transitions.ts'
-import { readHead, type StoredHead, taskIds, writeHead } from './job-nodes.ts'
+import { commit, readHead, type StoredHead, taskIds, writeHead } from './job-nodes.ts'
 import { headOf } from './job-records.ts'
 
-/** How many tasks are cancelled or deleted concurrently. */
-const CHANGED_TOGETHER = 256
+/** How many tasks are cancelled, deleted or retried concurrently. */
+export const CHANGED_TOGETHER = 256
 /** How long the dispatcher leaves an ending to the page that began it, in milliseconds. */
 const FINISH_AFTER = 3000
 
@@ -44,9 +42,13 @@ export async function finishEnding(client: ZnodeClient, paths: QueuePaths, job: 
     before = stored
     // The ids are listed until none is new, because a running batch may still split.
     const ids = (await taskIds(client, paths, stored.prefix)).filter((id) => !ended.has(id))
-    for (let from = 0; from < ids.length; from += CHANGED_TOGETHER) {
-      await endTasks(client, paths, stored, ids.slice(from, from + CHANGED_TOGETHER), ended)
-    }
+    await endTasks(
+      client,
+      paths,
+      ids,
+      stored.head.ending === 'delete' ? await deletion(client, paths) : cancellation(stored),
+      ended,
+    )
     // The id may belong to a newer job by now, whose head must stay.
     if (ids.length > 0 || (await readHead(client, paths, job))?.prefix !== stored.prefix) continue
     const { ending, ...head } = stored.head
@@ -56,43 +58,61 @@ export async function finishEnding(client: ZnodeClient, paths: QueuePaths, job: 
 }
 
 /**
- * Cancels or deletes tasks, and adds those that need nothing more to `ended`. Unlike other tasks,
- * those of a job may be deleted while they have a lease, because their ids are never reused.
+ * Deletes the tasks of a job whose head is gone. The head's `keepFor` ends before that of its
+ * tasks, and a tab of 0.4 may add tasks until the head is deleted.
  */
+export async function deleteOrphans(client: ZnodeClient, paths: QueuePaths, prefix: string): Promise<void> {
+  for (let ids = await taskIds(client, paths, prefix); ids.length > 0; ids = await taskIds(client, paths, prefix)) {
+    await endTasks(client, paths, ids, await deletion(client, paths), new Set())
+  }
+}
+
+/** Returns the transaction that ends a task, which is empty if the task needs none. */
+type Change = (id: string, node: { readonly path: string; readonly version: number }, record: TaskRecord | null) => Op[]
+
+/** Unlike other tasks, those of a job may be deleted during a run, since their ids are never reused. */
+async function deletion(client: ZnodeClient, paths: QueuePaths): Promise<Change> {
+  const letters = new Set(await childrenOf(client, paths.dead))
+  return (id, node, record) => {
+    const letter = { path: paths.deadLetter(id) }
+    const ops: Op[] = [{ op: 'delete', ...node }]
+    if (record?.state !== 'failed') return ops
+    // If the dead letter was not listed, `create` refuses the transaction in case it exists by now.
+    if (!letters.has(id)) ops.push({ op: 'create', ...letter })
+    return [...ops, { op: 'delete', ...letter }]
+  }
+}
+
+/** The check protects an item that is retried after another process has completed the ending. */
+const cancellation =
+  ({ path, version, head }: StoredHead): Change =>
+  (_, node, record) =>
+    record?.state === 'wait'
+      ? [
+          { op: 'check', path, version },
+          { op: 'setData', ...node, data: encodeRecord(cancelledByHand(record, head.cancelled ?? '')) },
+        ]
+      : []
+
+/** Tries the change once for each task, and adds the tasks that need nothing more to `ended`. */
 async function endTasks(
   client: ZnodeClient,
   paths: QueuePaths,
-  stored: StoredHead,
   ids: readonly string[],
+  change: Change,
   ended: Set<string>,
 ): Promise<void> {
-  const { ending, cancelled = '' } = stored.head
-  const changes = new Map<string, Op[]>()
-  const nodes = ids.map((id) => paths.record(id))
-  await readNodes(client, nodes, (at, node) => {
-    if (node === null) return
-    const id = ids[at] as string
-    const task = { path: paths.record(id), version: node.stat.version }
-    const record = readRecord(node.data)
-    if (ending === 'delete') {
-      const letter: Op[] = record?.state === 'failed' ? [{ op: 'delete', path: paths.deadLetter(id) }] : []
-      changes.set(id, [{ op: 'delete', ...task }, ...letter])
-    } else if (record?.state === 'wait') {
-      // The check protects an item that is retried after another process has completed the ending.
-      const check: Op = { op: 'check', path: stored.path, version: stored.version }
-      changes.set(id, [check, { op: 'setData', ...task, data: encodeRecord(cancelledByHand(record, cancelled)) }])
-    } else ended.add(id)
-  })
-  await Promise.all([...changes].map(async ([id, ops]) => (await commit(client, ops)) && ended.add(id)))
-}
-
-/** Resolves with false if one of the nodes has changed since it was read. */
-export async function commit(client: ZnodeClient, ops: readonly Op[]): Promise<boolean> {
-  try {
-    await untilAnswered(client, () => client.multi(ops))
-    return true
-  } catch (error) {
-    if (hasCode(error, 'BadVersion', 'NoNode')) return false
-    throw error
+  for (let from = 0; from < ids.length; from += CHANGED_TOGETHER) {
+    const changes = new Map<string, Op[]>()
+    const nodes = ids.slice(from, from + CHANGED_TOGETHER).map((id) => paths.record(id))
+    await readNodes(client, nodes, (at, node) => {
+      const id = ids[from + at] as string
+      if (node !== null)
+        changes.set(id, change(id, { path: paths.record(id), version: node.stat.version }, readRecord(node.data)))
+    })
+    const commits = [...changes].map(async ([id, ops]) => {
+      if (ops.length === 0 || (await commit(client, ops))) ended.add(id)
+    })
+    await Promise.all(commits)
   }
 }

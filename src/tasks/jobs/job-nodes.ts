@@ -1,11 +1,15 @@
-// Finds the znodes of a job: its head and its tasks.
-import { KeeperError } from '../../base/errors.ts'
+// Lists the tasks of a job, and reads and writes its head.
+import { hasCode, KeeperError } from '../../base/errors.ts'
 import type { Op, ZnodeClient } from '../../client/api.ts'
 import { childrenOf } from '../../recipes/nodes.ts'
+import { untilAnswered } from '../../recipes/retry.ts'
 import { readNode } from '../nodes.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { encodeRecord, readRecord, type TaskRecord } from '../records/task-record.ts'
-import { headOf, type JobHead, prefixOf } from './job-records.ts'
+import { headOf, type ItemRange, type JobHead, prefixOf } from './job-records.ts'
+
+/** Identifies a job: its id, and the prefix of its tasks' ids. */
+export type JobKey = Pick<ItemRange, 'job' | 'prefix'>
 
 export const noJob = (id: string): KeeperError =>
   new KeeperError('NoNode', `there is no job ${id}: it was never added, was deleted, or its keepFor has passed`, {
@@ -47,3 +51,36 @@ export const writeHead = ({ path, version, record }: StoredHead, head: JobHead):
   data: encodeRecord({ ...record, progress: head }),
   version,
 })
+
+/** Like `readHead`, but rejects with NoNode if the job was deleted, even if its id has been reused. */
+export async function liveHead(client: ZnodeClient, paths: QueuePaths, { job, prefix }: JobKey): Promise<StoredHead> {
+  const stored = await readHead(client, paths, job)
+  if (stored?.prefix !== prefix || stored.head.ending === 'delete') throw noJob(job)
+  return stored
+}
+
+/** Updates the job's metadata with a compare-and-set loop. Rejects like `liveHead`. */
+export async function rewriteHead(
+  client: ZnodeClient,
+  paths: QueuePaths,
+  key: JobKey,
+  change: (head: JobHead) => JobHead,
+): Promise<void> {
+  for (;;) {
+    const stored = await liveHead(client, paths, key)
+    const head = change(stored.head)
+    if (JSON.stringify(head) === JSON.stringify(stored.head) || (await commit(client, [writeHead(stored, head)])))
+      return
+  }
+}
+
+/** Resolves with false if one of the nodes has changed since it was read. */
+export async function commit(client: ZnodeClient, ops: readonly Op[]): Promise<boolean> {
+  try {
+    await untilAnswered(client, () => client.multi(ops))
+    return true
+  } catch (error) {
+    if (hasCode(error, 'BadVersion', 'NoNode', 'NodeExists')) return false
+    throw error
+  }
+}

@@ -17,7 +17,7 @@
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { nonceOfCall } from '../records/call-order.ts'
 import { hasRevisionLabel, markNonce } from '../records/capabilities.ts'
-import type { TaskRecord } from '../records/task-record.ts'
+import type { DoneBy, TaskRecord } from '../records/task-record.ts'
 import { NO_VALUE, type Value } from '../values/value.ts'
 
 export const HEAD_NAME = 'tabkeeper:job'
@@ -32,11 +32,16 @@ export interface JobHead {
   readonly name: string
   /** The number of items. Null until all of them are stored. */
   readonly total: number | null
+  /** True if the tasks have digests of their inputs. Release 0.4 wrote none. */
+  readonly hasDigests?: boolean
   /** The reason for the cancellation, if the job was cancelled. */
   readonly cancelled?: string
   /** Set while the job's tasks are being cancelled or deleted: see job-ending.ts. */
   readonly ending?: 'cancel' | 'delete'
 }
+
+/** The reason with which a job is cancelled when it is deleted. */
+export const DELETED = 'the job was deleted'
 
 /** Returns the JobHead in a record, or null if the record is not a job's head. */
 export const headOf = (record: TaskRecord | null): JobHead | null =>
@@ -51,6 +56,8 @@ export const prefixOf = (job: string, head: TaskRecord): string => `${job}:${hea
 /** The parent of the writer nodes. A page holds an ephemeral one while it adds a job's inputs. */
 export const WRITERS = '/tk/job-writers'
 export const writerPath = (queue: string, job: string): string => `${WRITERS}/${queue}~${job}`
+/** The data of a writer node ends with this if its inputs are a collection, not an iterator. */
+export const SIZED = ' sized'
 
 /** The items of one task. */
 export interface ItemRange {
@@ -87,6 +94,10 @@ export function rangeOf(id: string, record: TaskRecord): ItemRange | null {
 export const ownItems = ({ count }: ItemRange, { state, progress }: TaskRecord): number =>
   count > 1 && state === 'done' ? Number(progress) : count
 
+/** Returns who has completed a task. Release 0.4 stored only the worker's id. */
+export const doneByOf = ({ doneBy, by }: TaskRecord): DoneBy =>
+  doneBy ?? { id: by?.split('/', 1)[0] ?? '', device: null, isGuest: false }
+
 /** The serialized input of one item in a batch. Null stands for undefined. */
 export type ItemText = string | null
 
@@ -111,6 +122,17 @@ export const recordOfItems = (single: TaskRecord, first: number, texts: readonly
   ...recordOfRange(single, first, texts.length),
   value: itemValue(texts.length === 1 ? (texts[0] as ItemText) : JSON.stringify(texts)),
 })
+
+/**
+ * Stores the digest of a task's inputs in the middle of its nonce, which every release preserves.
+ * The tasks into which a batch splits have none, because the batch's record stays.
+ */
+export const withDigest = (record: TaskRecord, digest: string): TaskRecord => ({
+  ...record,
+  nonce: record.nonce.replace('-', `-${digest}-`),
+})
+
+export const digestIn = ({ nonce }: TaskRecord): string | null => /-(\w+)-/.exec(nonce)?.[1] ?? null
 
 /** Recovers the template for a single item from a batch's record, with all attempts reset. */
 export const singleOf = (batch: TaskRecord): TaskRecord => ({

@@ -1,29 +1,23 @@
 import { abortError } from '../../client/abort.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import { acrossSessions } from '../../recipes/across-sessions.ts'
-import { untilGone } from '../../recipes/node-change.ts'
 import { type NodeData, readNodes } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
-import { readNode } from '../nodes.ts'
+import { hasWriter, untilNoWriter } from '../queue/adding-jobs.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
 import { isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { NO_VALUE } from '../values/value.ts'
-import { noJob, taskIds } from './job-nodes.ts'
-import { headOf, type ItemRange, type JobHead, ownItems, parseRange, prefixOf, writerPath } from './job-records.ts'
-import type { JobProgress } from './job-types.ts'
-
-export { noJob, taskIds }
+import { type JobKey, liveHead, taskIds } from './job-nodes.ts'
+import { doneByOf, type ItemRange, type JobHead, ownItems, parseRange } from './job-records.ts'
+import type { DeviceProgress, JobProgress } from './job-types.ts'
 
 export interface JobTask {
   readonly id: string
   readonly range: ItemRange
   readonly record: TaskRecord
 }
-
-/** Identifies a job: its id, and the prefix of its tasks' ids. */
-export type JobKey = Pick<ItemRange, 'job' | 'prefix'>
 
 /**
  * Reads the state of one job, once (`read`) or continuously (`follow`).
@@ -38,18 +32,23 @@ export class JobTracker {
   readonly tasks = new Map<string, JobTask>()
   /** The job's metadata. `total` is null until all inputs are stored. */
   head: JobHead = { name: '', total: null }
+  headVersion = 0
+  readonly #context: QueueContext
   readonly #paths: QueuePaths
   readonly #key: JobKey
   readonly #onEnd: (task: JobTask) => void
   /** The number of items by the state of their task. `wait` includes running tasks. */
   readonly #items = { wait: 0, done: 0, failed: 0, cancelled: 0 }
+  /** The items that are done, by the id and the name of the device that has done them. */
+  readonly #devices = new Map<string, DeviceProgress>()
   #isAdding = true
 
   /**
    * `onEnd` is called for each task that is found to have ended. Unlike the records in `tasks`, the
    * one that it receives includes the task's result.
    */
-  constructor(paths: QueuePaths, key: JobKey, onEnd: (task: JobTask) => void = () => undefined) {
+  constructor(context: QueueContext, paths: QueuePaths, key: JobKey, onEnd: (task: JobTask) => void = () => undefined) {
+    this.#context = context
     this.#paths = paths
     this.#key = key
     this.#onEnd = onEnd
@@ -63,7 +62,17 @@ export class JobTracker {
     // `collected` counts the items whose tasks the queue has deleted. While tasks are unfinished,
     // missing items may belong to a batch that is splitting, so they do not count as deleted.
     const collected = open === 0 ? total - found : 0
-    return { total, open: total - done - failed - cancelled - collected, done, failed, cancelled, collected, inputs }
+    const by = [...this.#devices.values()].sort((a, b) => b.done - a.done || (a.id < b.id ? -1 : 1))
+    return {
+      total,
+      open: total - done - failed - cancelled - collected,
+      done,
+      failed,
+      cancelled,
+      collected,
+      inputs,
+      by,
+    }
   }
 
   /** True if all items have ended, and no page is adding more. */
@@ -74,12 +83,14 @@ export class JobTracker {
   /**
    * Rereads every part of the job that may have changed. Rejects with NoNode if the job is gone.
    */
-  async read(client: ZnodeClient): Promise<void> {
+  async read(client: ZnodeClient = this.#context.client): Promise<this> {
     // The page that adds the inputs deletes the writer node after its last write. So if that node
     // is already gone here, the reads below see all inputs.
-    const hasWriter = (await readNode(client, writerPath(this.#paths.name, this.#key.job))) !== null
-    await this.#readHead(client)
-    this.#isAdding = hasWriter && this.head.total === null
+    const isWritten = await hasWriter(this.#context, client, this.#paths, this.#key.job)
+    const { head, version } = await liveHead(client, this.#paths, this.#key)
+    this.head = head
+    this.headVersion = version
+    this.#isAdding = isWritten && head.total === null
     const open = [...this.tasks.values()].flatMap(({ id, record }) => (isTerminal(record) ? [] : [id]))
     const unknown = async (): Promise<string[]> =>
       (await taskIds(client, this.#paths, this.#key.prefix)).filter((id) => !this.tasks.has(id))
@@ -87,11 +98,12 @@ export class JobTracker {
     // list the ids again.
     let hasSplit = await this.#readTasks(client, [...open, ...(await unknown())])
     while (hasSplit) hasSplit = await this.#readTasks(client, await unknown())
+    return this
   }
 
   /** Calls `onChange` now and after changes. Resolves when the job has ended. */
-  follow(context: QueueContext, signal: AbortSignal, onChange: () => void = () => undefined): Promise<void> {
-    return acrossSessions(context, ({ client }) => this.#follow(client, signal, onChange), signal)
+  follow(signal: AbortSignal, onChange: () => void = () => undefined): Promise<void> {
+    return acrossSessions(this.#context, ({ client }) => this.#follow(client, signal, onChange), signal)
   }
 
   /**
@@ -130,7 +142,11 @@ export class JobTracker {
         }
       }
       listen().catch(fail)
-      untilGone(client, writerPath(this.#paths.name, job), signal).then(readAll, fail)
+      let writerWatch: Promise<void> | null = null
+      const onNoWriter = (): void => {
+        writerWatch = null
+        readAll()
+      }
       for (; ; await news.wait()) {
         if (outer.aborted) throw abortError(outer)
         if (failure !== null) throw (failure as { readonly error: unknown }).error
@@ -142,6 +158,8 @@ export class JobTracker {
           mustReadAll = false
           await this.read(client)
         }
+        if (this.#isAdding && writerWatch === null)
+          writerWatch = untilNoWriter(this.#context, client, this.#paths, job, signal).then(onNoWriter, fail)
         onChange()
         if (this.hasEnded) return
       }
@@ -150,12 +168,14 @@ export class JobTracker {
     }
   }
 
-  async #readHead(client: ZnodeClient): Promise<void> {
-    const { job, prefix } = this.#key
-    const record = readRecord((await readNode(client, this.#paths.record(job)))?.data ?? null)
-    const head = headOf(record)
-    if (record === null || head === null || prefixOf(job, record) !== prefix) throw noJob(job)
-    this.head = head
+  #count(record: TaskRecord, items: number): void {
+    this.#items[record.state] += items
+    if (record.state !== 'done') return
+    const by = doneByOf(record)
+    const key = `${by.id} ${by.device}`
+    const done = (this.#devices.get(key)?.done ?? 0) + items
+    if (done === 0) this.#devices.delete(key)
+    else this.#devices.set(key, { ...by, done })
   }
 
   /**
@@ -168,11 +188,11 @@ export class JobTracker {
       const [known, range, record] = [this.tasks.get(id), parseRange(id), readRecord(node?.data ?? null)]
       // Replace the task's contribution to the counts. `ownItems` leaves out the items that a split
       // batch has moved into new tasks.
-      if (known !== undefined) this.#items[known.record.state] -= ownItems(known.range, known.record)
+      if (known !== undefined) this.#count(known.record, -ownItems(known.range, known.record))
       this.tasks.delete(id)
       if (range === null || record === null) return
       this.tasks.set(id, { id, range, record: { ...record, value: NO_VALUE, input: undefined } })
-      this.#items[record.state] += ownItems(range, record)
+      this.#count(record, ownItems(range, record))
       hasSplit ||= ownItems(range, record) < range.count
       if (isTerminal(record) && record.state !== known?.record.state) this.#onEnd({ id, range, record })
     }

@@ -1,21 +1,23 @@
 import type { CallOptions } from '../../client/api.ts'
 import type { WaitOptions } from '../../recipes/deadline.ts'
 import type { BatchProgress } from '../queue/batch.ts'
-import type { TaskFailure } from '../records/task-record.ts'
+import type { DoneBy, TaskFailure } from '../records/task-record.ts'
 import type { AddOptions } from '../task-types.ts'
 
 /** The options of {@link TaskQueue.map}. `retry`, `timeout` and `maxCrashes` apply to each item. */
-export interface MapOptions
+export interface MapOptions<Shared = unknown>
   extends Pick<AddOptions, 'priority' | 'retry' | 'maxCrashes' | 'timeout' | 'requires' | 'group'> {
   /**
    * The job's id, with which any page can find it. If a job with this id exists, only its missing
-   * inputs are added. The syntax is that of a task id, with at most 96 characters.
+   * inputs are added, and inputs that differ from its stored ones are refused with `NodeExists`.
+   * Files are compared by name and size. The syntax is that of a task id, with at most 96
+   * characters.
    *
    * @defaultValue a random id
    */
   readonly id?: string
   /** A value for all items, which handlers find in `context.shared`. It may contain files. */
-  readonly shared?: unknown
+  readonly shared?: Shared
   /**
    * How long the job and its results are retained at least, in milliseconds after it was added,
    * unless {@link Job.delete} is called.
@@ -30,6 +32,13 @@ export interface MapOptions
    * @defaultValue true
    */
   readonly batches?: boolean
+  /**
+   * The most inputs that are read before their items have ended, 1 or more. Set it for an endless
+   * iterator. `job.added` then waits for the workers, so start them first.
+   *
+   * @defaultValue no limit; an iterator that is 100,000 inputs ahead causes a warning
+   */
+  readonly readAhead?: number
   /** Stops reading inputs. `job.added` then rejects with `Aborted`, and the job is incomplete. */
   readonly signal?: AbortSignal
 }
@@ -42,14 +51,38 @@ export interface ItemResult<Out> {
   readonly value: Out
 }
 
+/** The result of one item of a job. */
+export interface JobResult<Out> extends ItemResult<Out> {
+  /** The device or guest that has done the item. */
+  readonly by: DoneBy
+}
+
+/** The options of {@link Job.results}. */
+export interface ResultsOptions extends CallOptions {
+  /**
+   * Whether results are yielded in the order of the inputs. Items without a result are skipped.
+   *
+   * @defaultValue false
+   */
+  readonly ordered?: boolean
+}
+
+/** One device's or guest's share of a job. */
+export interface DeviceProgress extends DoneBy {
+  /** The number of items that it has done. */
+  readonly done: number
+}
+
 /** An item that has failed permanently. */
 export interface ItemFailure {
   /** The position of the item's input, from 0. */
   readonly index: number
   /** The id of the item's task. Pass it to {@link TaskQueue.handle}, for example to retry it. */
   readonly task: string
-  /** Why the item has failed. */
+  /** Why the item has failed. Its `name` is `UnreadableInput` if a file could not be stored. */
   readonly failure: TaskFailure
+  /** The lines that the item's handler has passed to `context.log`. */
+  readonly log: readonly string[]
 }
 
 /** The number of a job's items in each state. `total` grows until all inputs are stored. */
@@ -59,6 +92,14 @@ export interface JobProgress extends BatchProgress {
    * missing because the page that was adding them has stopped (`incomplete`).
    */
   readonly inputs: 'adding' | 'stored' | 'incomplete'
+  /** The devices and guests that have done items, the one with the most first. */
+  readonly by: readonly DeviceProgress[]
+}
+
+/** The result of {@link Job.report}. */
+export interface JobReport extends JobProgress {
+  /** What the job is doing or waiting for, for people to read. The wording may change. */
+  readonly reason: string
 }
 
 /**
@@ -71,13 +112,14 @@ export interface JobProgress extends BatchProgress {
  * If the session is lost, waits continue in the next session. Once the job is deleted, all methods
  * except `delete` reject with a {@link KeeperError} `NoNode`.
  */
-export interface Job<Out> extends AsyncIterable<ItemResult<Out>> {
+export interface Job<Out> extends AsyncIterable<JobResult<Out>> {
   /** The job's id. */
   readonly id: string
   /** The name of the job's tasks, which selects their handler. */
   readonly name: string
   /**
-   * Resolves when all inputs are stored as durably as `add` stores a task.
+   * Resolves when all inputs are stored as durably as `add` stores a task. Adding continues after
+   * a lost session, and takes over from another page that stops adding the same job.
    *
    * On the page that adds the inputs, it rejects like `add`, or with the error that the iterator of
    * the inputs threw. On other pages it rejects with {@link JobIncompleteError}. If the job is
@@ -91,18 +133,21 @@ export interface Job<Out> extends AsyncIterable<ItemResult<Out>> {
    * result, after all other results have been yielded.
    * @throws `JobIncompleteError` at the end, if inputs are missing.
    */
-  results(options?: CallOptions): AsyncGenerator<ItemResult<Out>, void, undefined>
+  results(options?: ResultsOptions): AsyncGenerator<JobResult<Out>, void, undefined>
   /**
    * Resolves with all results, in the order of the inputs.
    *
    * @throws `TaskFailedError` or {@link TaskCancelledError} as soon as an item ends without a
    * result. The other items continue.
    * @throws `JobIncompleteError` if inputs are missing.
-   * @throws `KeeperError` with `Timeout` or `Aborted` as the options demand.
+   * @throws `KeeperError` with `Timeout` or `Aborted` as the options demand. A timeout's message
+   * has the reason of {@link Job.report}, which may delay it by up to a second.
    */
   result(options?: WaitOptions): Promise<Out[]>
   /** Resolves with the current number of items in each state. */
   progress(): Promise<JobProgress>
+  /** Resolves with the progress, and with the reason why the job is not done. */
+  report(): Promise<JobReport>
   /**
    * Yields the progress now and after each change, until all items have ended and no more are being
    * added.
@@ -110,8 +155,16 @@ export interface Job<Out> extends AsyncIterable<ItemResult<Out>> {
   events(options?: CallOptions): AsyncGenerator<JobProgress, void, undefined>
   /** Lists the items that have failed permanently so far, sorted by index. */
   failures(): Promise<ItemFailure[]>
-  /** Cancels all unfinished items, and stops adding inputs. Existing results remain. Idempotent. */
+  /**
+   * Runs the failed items again, with all their retries, and resolves with their number. An item
+   * that has failed with `UnreadableInput` stays failed, because its input was never stored.
+   */
+  retry(): Promise<number>
+  /**
+   * Cancels all unfinished items, and stops adding inputs. Existing results remain. It takes effect
+   * with its first write, and is completed even if this page then closes. Idempotent.
+   */
   cancel(reason?: string): Promise<void>
-  /** Cancels the job, and deletes it with its results. Its id can then be reused. Idempotent. */
+  /** Like `cancel`, but deletes the job with its results. Its id can then be reused. Idempotent. */
   delete(): Promise<void>
 }

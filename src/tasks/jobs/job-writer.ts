@@ -1,39 +1,39 @@
-// Adds the inputs of a job (`queue.map`), which applies one handler to many inputs, its *items*. A
-// task's *record* is the data of its znode. An OutgoingValue is a serialized input whose files are
-// not stored yet.
+// Adds the missing inputs of a job as tasks, within one session and under the job's WriterLock.
 
 import { fromUtf8 } from '../../base/bytes.ts'
-import { swallow } from '../../base/debug.ts'
+import { hasCode } from '../../base/errors.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
+import { warn } from '../../client/known-options.ts'
 import { sleep } from '../../recipes/deadline.ts'
-import { untilTrue } from '../../recipes/node-change.ts'
+import { untilTrue, type Watch } from '../../recipes/node-change.ts'
 import { dataOrNull } from '../../recipes/nodes.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
 import type { QueueCapacity } from '../queue/capacity.ts'
 import type { FileSubmitter } from '../queue/file-submitter.ts'
-import { submitGuarded } from '../queue/guarded-submit.ts'
+import { type GuardedTask, submitGuarded } from '../queue/guarded-submit.ts'
 import type { Schemas } from '../queue/queue-options.ts'
 import { checkInput } from '../queue/schemas.ts'
 import { QueueFacts } from '../queue/task-report.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
-import { requireFilesLabel } from '../records/capabilities.ts'
+import { NO_INPUT_LABEL, requireFilesLabel, requirePacksLabel } from '../records/capabilities.ts'
 import { limitsOf, limitsStarts } from '../records/queue-config.ts'
-import { readRecord, type TaskRecord } from '../records/task-record.ts'
+import type { TaskRecord } from '../records/task-record.ts'
 import { QueueFullError, TaskCancelledError } from '../task-error.ts'
-import { type OutgoingValue, toOutgoing, type ValueLimit } from '../values/outgoing.ts'
-import type { StoredJob } from './job.ts'
-import { headOf, type ItemText, idOfRange, parseRange, recordOfItems } from './job-records.ts'
-import { noJob, taskIds } from './job-tracker.ts'
+import { endedRecord } from '../transitions.ts'
+import { storeFor } from '../values/files.ts'
+import { decodeItem, type EncodedItem, itemOf } from '../values/item.ts'
+import { checkItem, type OutgoingValue, packToOutgoing, toOutgoing, type ValueLimit } from '../values/outgoing.ts'
+import { mayPack } from './batch-values.ts'
+import { Batcher, fitsPack, type InputBatch, needsPack } from './batcher.ts'
+import type { JobInputs } from './job-inputs.ts'
+import { type JobKey, noJob, readHead, rewriteHead } from './job-nodes.ts'
+import { DELETED, idOfRange, ownItems, recordOfItems, recordOfRange, withDigest } from './job-records.ts'
+import { JobTracker } from './job-tracker.ts'
 
 /** The parts of a TaskQueue that its jobs use. */
 export interface WriterParts {
-  /**
-   * `context` is bound to the session that adds the inputs, so its calls fail when that session
-   * ends. `lasting` continues in later sessions.
-   */
   readonly context: QueueContext
-  readonly lasting: QueueContext
   readonly paths: QueuePaths
   /** Enforces the queue's `maxPending`, and caches its configuration. */
   readonly capacity: QueueCapacity
@@ -42,247 +42,277 @@ export interface WriterParts {
   readonly valueLimit: ValueLimit
 }
 
-export type Inputs = Iterable<unknown> | AsyncIterable<unknown>
+/** The checked arguments of `map`. */
+export interface JobPlan {
+  readonly id: string
+  readonly inputs: JobInputs
+  /** The template record for a task with one item. */
+  readonly single: TaskRecord
+  readonly batches: boolean
+  readonly readAhead: number | undefined
+  readonly signal: AbortSignal | undefined
+}
 
-/** The most items in a batch, and the most bytes of their serialized inputs. */
-const BATCH_ITEMS = 500
-const BATCH_BYTES: number = 24 * 1024
 /**
- * Each of a job's first items gets a task of its own. That holds for SINGLES_MIN items, or for two
- * per worker slot if that is more. After those, the size of a batch is BATCH_SHARE of the number of
- * items before it. So a job with few long items is spread over all workers immediately.
+ * Each of a job's first items gets a task of its own, so that few long items are spread over all
+ * workers immediately. That holds for this many items, or for two per slot if that is more.
  */
 const SINGLES_MIN = 16
-const BATCH_SHARE = 1 / 8
-/** How long an item waits for further inputs to fill its batch, in milliseconds. */
-const LINGER = 20
-/**
- * Backpressure: no further input is read while this many writes, or bytes of files, are in flight.
- */
+/** Backpressure: no further input is read while this many writes, or bytes, are in flight. */
 const WRITES_MAX = 32
-const FILE_BYTES_MAX: number = 128 * 1024 * 1024
+const BYTES_MAX: number = 128 * 1024 * 1024
 /** The pause before a full queue is tried again, in milliseconds. */
 const FULL_PAUSE = 500
+/** Without `readAhead`, an iterator causes a warning when it is this many inputs ahead. */
+const WARN_AHEAD = 100_000
 
 /**
  * Adds one task, unless it exists. Waits while the queue is full. `value` is the task's input, or
- * null if `record` already has it. `isItem` is false for the job's head, the task with its
- * metadata.
+ * null if its record already has it.
  */
 export async function write(
   { context, paths, capacity, fileSubmitter }: WriterParts,
-  id: string,
-  record: TaskRecord,
+  given: Omit<GuardedTask, 'dedup' | 'joinsSameId'>,
   value: OutgoingValue | null,
-  { signal, isItem = false }: { readonly signal: AbortSignal | undefined; readonly isItem?: boolean },
+  signal: AbortSignal | undefined,
 ): Promise<void> {
   for (;;) {
     try {
-      await unlessAborted(capacity.admitTask(id), signal)
+      await unlessAborted(capacity.admitTask(given.id), signal)
       break
     } catch (error) {
       if (!(error instanceof QueueFullError)) throw error
       await sleep(context.clock, FULL_PAUSE, signal)
     }
   }
-  const task = { id, record, dedup: null, joinsSameId: true }
+  const task = { ...given, dedup: null, joinsSameId: true }
+  const { record } = task
   if (value === null || value.files.length === 0) {
-    await submitGuarded(
-      context,
-      paths,
-      value === null ? task : { ...task, record: { ...record, value: value.value() } },
-    )
+    await submitGuarded(context, paths, { ...task, record: { ...record, value: value?.value() ?? record.value } })
     return
   }
-  // Only workers that can fetch files may run the task. `mayStartEarly` lets an item start before
-  // its files are copied to a second browser. `hasConditions` checks whether the head already
-  // exists before its files are uploaded.
+  // An item may start before its files are copied to a second browser. The head's files are not
+  // uploaded if the head exists.
+  const isItem = record.after.length > 0
   const withLabel = { ...task, record: { ...record, requires: requireFilesLabel(record.requires) } }
-  await fileSubmitter.submit(withLabel, value, { signal, hasConditions: !isItem, mayStartEarly: isItem })
+  await fileSubmitter.submit(withLabel, value, {
+    context,
+    signal,
+    hasConditions: !isItem,
+    mayStartEarly: isItem,
+    isItem,
+  })
 }
 
-/**
- * Reads the inputs of a job, and adds them as tasks, each with one item or a batch of items. At the
- * end it stores the number of items in the job's *head*, the task that holds its metadata. `single`
- * is the template record for a task with one item.
- */
+/** `parts.context` must be pinned to the session that holds the lock. */
 export class JobWriter {
   readonly #parts: WriterParts
-  readonly #job: StoredJob<unknown>
-  readonly #single: TaskRecord
+  readonly #key: JobKey
+  readonly #plan: JobPlan
   readonly #stop = new AbortController()
   readonly #signal: AbortSignal
-  /** Wakes the waiting loop when a write ends or the job fails. */
-  readonly #written = new WakeSignal()
-  #batches: boolean
-  #writesMax = WRITES_MAX
-  /** The items that wait for their batch to fill. */
-  #pending: {
-    readonly first: number
-    readonly texts: ItemText[]
-    bytes: number
-    readonly stopTimer: () => void
-  } | null = null
-  /** The writes in flight, and the bytes of their files. */
+  /** Wakes the waiting loop when a write or an item ends, or adding fails. */
+  readonly #news = new WakeSignal()
+  readonly #batcher: Batcher
+  readonly #tracker: JobTracker
+  /** The head's version at the start. A cancellation changes it, and so refuses later writes. */
+  #headVersion = 0
+  /** The writes in flight, and the bytes of their inputs. */
   #writes = 0
-  #fileBytes = 0
+  #bytes = 0
+  /** The number of items that have ended. It is only kept up to date after `#followWorkers`. */
+  #ended = 0
   #failure: { readonly error: unknown } | null = null
 
-  constructor(parts: WriterParts, job: StoredJob<unknown>, single: TaskRecord, batches: boolean, signal?: AbortSignal) {
+  constructor(parts: WriterParts, key: JobKey, plan: JobPlan) {
     this.#parts = parts
-    this.#job = job
-    this.#single = single
-    // The combined results of a batch may exceed the size limit of a record. So batches are used
-    // only if large values can be stored as files (`spills`).
-    this.#batches = batches && parts.valueLimit.spills
-    this.#signal = signal === undefined ? this.#stop.signal : AbortSignal.any([signal, this.#stop.signal])
+    this.#key = key
+    this.#plan = plan
+    this.#signal = plan.signal === undefined ? this.#stop.signal : AbortSignal.any([plan.signal, this.#stop.signal])
+    this.#batcher = new Batcher(parts.context.clock, (batch) => this.#start(batch))
+    this.#tracker = new JobTracker(parts.context, parts.paths, key, ({ range, record }) => {
+      this.#ended += ownItems(range, record)
+    })
   }
 
   /** Resolves when all inputs are stored, and their number is recorded in the head. */
-  async run(inputs: Inputs): Promise<void> {
-    const job = this.#job
-    // This only reads the head. If it has a `total`, an earlier call has stored all inputs.
-    const before = await job.rewriteHead((head) => head)
-    if (before.total !== null) return
-    if (before.cancelled !== undefined) throw new TaskCancelledError(job.id, before.cancelled)
-    this.#untilCancelled().catch((error: unknown) => this.#fail(error))
-    let total = 0
+  async run(): Promise<void> {
+    const { context, paths } = this.#parts
+    const { id, inputs } = this.#plan
     try {
-      total = await this.#addAll(inputs)
+      await this.#addMissing()
+      await rewriteHead(context.client, paths, this.#key, (head) => ({ ...head, total: head.total ?? inputs.count }))
+    } catch (error) {
+      const stored = await readHead(context.client, paths, id)
+      const cancelled = stored?.prefix === this.#key.prefix ? stored.head.cancelled : DELETED
+      throw cancelled === undefined ? error : new TaskCancelledError(id, cancelled)
+    } finally {
+      this.#stop.abort()
+    }
+  }
+
+  async #addMissing(): Promise<void> {
+    const { inputs } = this.#plan
+    const tracker = this.#tracker
+    await tracker.read()
+    if (tracker.head.total !== null) return inputs.compare(tracker, this.#signal)
+    if (tracker.head.cancelled !== undefined) throw noJob(this.#key.job)
+    this.#headVersion = tracker.headVersion
+    this.#untilHeadChanges().catch((error: unknown) => this.#fail(error))
+    try {
+      await inputs.compare(tracker, this.#signal)
+      // This also counts the items whose results the queue has already deleted.
+      this.#ended = inputs.count - inputs.unstored.size - tracker.progress.open
+      await this.#readAll()
     } catch (error) {
       // The inputs before a bad one are still added.
       this.#failure ??= { error }
     }
-    this.#flush()
-    while (this.#writes > 0) await this.#written.wait()
-    const failure = this.#failure
-    this.#stop.abort()
-    const { cancelled } = await job.rewriteHead((head) => (failure === null ? { ...head, total } : head))
-    // If another page has cancelled the job, it has missed the tasks that were still being written.
-    // So cancel again.
-    if (cancelled !== undefined) await job.cancel(cancelled)
-    if (failure !== null) throw cancelled === undefined ? failure.error : new TaskCancelledError(job.id, cancelled)
+    this.#batcher.flush()
+    while (this.#writes > 0) await this.#news.wait()
+    if (this.#failure !== null) throw this.#failure.error
   }
 
-  /** Watches the head, and rejects when the job is cancelled or deleted. */
-  async #untilCancelled(): Promise<never> {
+  /** Rejects when the job is cancelled or deleted, or the session ends. */
+  async #untilHeadChanges(): Promise<never> {
     const { context, paths } = this.#parts
-    const { id } = this.#job
-    const isCancelled: Parameters<typeof untilTrue>[1] = async (watch) => {
-      const head = headOf(readRecord((await dataOrNull(context.client, paths.record(id), { watch }))?.data ?? null))
-      return head === null || head.cancelled !== undefined
-    }
-    await untilTrue(context.client, isCancelled, this.#signal)
-    throw noJob(id)
+    const { job } = this.#key
+    const hasChanged = async (watch: Watch): Promise<boolean> =>
+      (await dataOrNull(context.client, paths.record(job), { watch }))?.stat.version !== this.#headVersion
+    await untilTrue(context.client, hasChanged, this.#signal)
+    throw noJob(job)
   }
 
   #fail(error: unknown): void {
     this.#failure ??= { error }
     this.#stop.abort()
-    this.#written.wake()
+    this.#news.wake()
   }
 
-  /** Reads all inputs and starts their writes. Resolves with the number of inputs. */
-  async #addAll(inputs: Inputs): Promise<number> {
-    const { context, paths, capacity, schemas, valueLimit } = this.#parts
-    const { name, group } = this.#single
-    const [workers, stored] = await Promise.all([new QueueFacts(context, paths).workers(), this.#storedItems()])
+  /** Reads all remaining inputs, and starts their writes. */
+  async #readAll(): Promise<void> {
+    const { context, paths, schemas, valueLimit } = this.#parts
+    const { inputs, single, batches, readAhead = Number.POSITIVE_INFINITY } = this.#plan
+    const facts = new QueueFacts(context, paths)
+    const [workers, config] = await Promise.all([facts.workers(), facts.config()])
     const singles = Math.max(SINGLES_MIN, 2 * workers.reduce((sum, { slots }) => sum + slots, 0))
-    // Concurrency and rate limits count tasks, but the application means them to count items.
-    // Batches would bypass them, so use none if the queue has such limits.
-    if (limitsStarts({ ...capacity.config, paused: false })) this.#batches = false
-    if (limitsOf(capacity.config, group).ordered === true) this.#writesMax = 1
-    const isAsync = Symbol.asyncIterator in inputs
-    const iterator = isAsync ? inputs[Symbol.asyncIterator]() : inputs[Symbol.iterator]()
-    try {
-      for (let index = 0; ; index++) {
-        while (!this.#signal.aborted && (this.#writes >= this.#writesMax || this.#fileBytes > FILE_BYTES_MAX)) {
-          await this.#written.wait()
-        }
-        if (this.#signal.aborted) throw abortError(this.#signal)
-        const step = iterator.next()
-        const next = isAsync
-          ? await unlessAborted(Promise.resolve(step), this.#signal)
-          : (step as IteratorResult<unknown>)
-        if (next.done === true) return index
-        // Skip an item that exists already. A batch must be consecutive, so the current one ends
-        // here.
-        if (stored.has(index)) {
-          this.#flush()
-          continue
-        }
-        const value = toOutgoing(`inputs[${index}]`, next.value, valueLimit)
-        if (schemas.has(name)) await checkInput(schemas, name, next.value, value)
-        this.#add(index, value, this.#batches && index >= singles)
+    // A queue's limits count tasks, so batches would bypass them. And the combined results of a
+    // batch may only fit into a file (`spills`).
+    const hasLimits = limitsStarts({ ...config, paused: false }) || config.maxPending !== undefined
+    const itemsMax = batches && valueLimit.spills && !hasLimits ? Math.floor(readAhead / singles) : 1
+    const writesMax = limitsOf(config, single.group).ordered === true ? 1 : WRITES_MAX
+    let warnsAt = this.#plan.readAhead === undefined && inputs.size === null ? WARN_AHEAD : Number.POSITIVE_INFINITY
+    if (Number.isFinite(readAhead)) this.#followWorkers()
+    for (let [index = inputs.count] = inputs.unstored.keys(); ; index++) {
+      const isAhead = (): boolean => index === inputs.count && index !== inputs.size && index - this.#ended >= readAhead
+      while (!this.#signal.aborted && (this.#writes >= writesMax || this.#bytes > BYTES_MAX || isAhead())) {
+        await this.#news.wait()
       }
-    } catch (error) {
-      // Close the iterator, which may hold resources. An error from that is ignored, because it
-      // would hide the error that stopped the job.
-      Promise.resolve()
-        .then(() => iterator.return?.())
-        .catch(swallow())
-      throw error
+      if (this.#signal.aborted) throw abortError(this.#signal)
+      if (index >= warnsAt) warnsAt = await this.#warnIfAhead(index)
+      if (!(await inputs.reach(index, this.#signal))) return
+      const input = inputs.unstored.get(index)
+      // A batch must be consecutive, so it ends before an input that is already stored.
+      if (input === undefined) {
+        this.#batcher.flush()
+        continue
+      }
+      const { value, item } = input
+      if (schemas.has(single.name)) await checkInput(schemas, single.name, value, this.#outgoing(index, item))
+      const most = index < singles ? 1 : itemsMax
+      const batched = most > 1 && needsPack(item) ? await this.#forBatch(index, item) : item
+      this.#batcher.add(index, batched ?? item, batched === null ? 1 : most)
     }
   }
 
-  /** Returns the indexes of the items that an earlier `map` call with this id has added. */
-  async #storedItems(): Promise<ReadonlySet<number>> {
-    const { context, paths } = this.#parts
-    const ranges = (await taskIds(context.client, paths, this.#job.key.prefix)).flatMap((id) => parseRange(id) ?? [])
-    return new Set(ranges.flatMap(({ first, count }) => Array.from({ length: count }, (_, at) => first + at)))
+  #followWorkers(): void {
+    this.#tracker.follow(this.#signal, () => this.#news.wake()).catch((error: unknown) => this.#fail(error))
   }
 
-  /**
-   * Appends an item to the pending batch. Files and raw bytes cannot be batched, and get a task of
-   * their own.
-   */
-  #add(index: number, value: OutgoingValue, mayBatch: boolean): void {
-    const plain = value.files.length === 0 ? value.value() : null
-    if (!mayBatch || plain === null || plain.kind === 'bytes') {
-      this.#flush()
-      return this.#start(index, [null], value)
-    }
-    const { length } = plain.bytes
-    if ((this.#pending?.bytes ?? 0) + length > BATCH_BYTES) this.#flush()
-    this.#pending ??= {
-      first: index,
-      texts: [],
-      bytes: 0,
-      stopTimer: this.#parts.context.clock.after(LINGER, () => this.#flush()),
-    }
-    const { first, texts } = this.#pending
-    this.#pending.bytes += length
-    if (texts.push(plain.kind === 'none' ? null : fromUtf8(plain.bytes)) >= Math.min(BATCH_ITEMS, first * BATCH_SHARE))
-      this.#flush()
+  /** Warns if the workers are far behind. Resolves with the index at which to check again. */
+  async #warnIfAhead(index: number): Promise<number> {
+    await this.#tracker.read()
+    if (index - this.#ended < WARN_AHEAD) return Math.max(this.#ended + WARN_AHEAD, index + WARN_AHEAD / 10)
+    warn(
+      `the job ${this.#key.job} has read ${index - this.#ended} inputs ahead of its workers, and every tab stores them: limit that with the option readAhead of map`,
+    )
+    return Number.POSITIVE_INFINITY
   }
 
-  /** Starts the write of the pending batch, if there is one. */
-  #flush(): void {
-    const pending = this.#pending
-    this.#pending = null
-    pending?.stopTimer()
-    if (pending !== null && !this.#signal.aborted) this.#start(pending.first, pending.texts, null)
+  #outgoing(index: number, item: EncodedItem): OutgoingValue {
+    return toOutgoing(`inputs[${index}]`, decodeItem(item), this.#parts.valueLimit)
   }
 
-  /**
-   * Starts the write of one task, for the items from the index `first` on. `texts` are their
-   * serialized inputs. For an item that is not batched, `value` is its input, and `texts` has only
-   * a placeholder.
-   */
-  #start(first: number, texts: readonly ItemText[], value: OutgoingValue | null): void {
-    const id = idOfRange({ prefix: this.#job.key.prefix, first, count: texts.length })
-    const bytes = value?.files.reduce((sum, { content }) => sum + content.size, 0) ?? 0
+  /** Returns an input with binary content as a batch can hold it, or null if no batch can. */
+  async #forBatch(index: number, item: EncodedItem): Promise<EncodedItem | null> {
+    const { context, paths, valueLimit } = this.#parts
+    if (!fitsPack(item)) return null
+    checkItem(`inputs[${index}]`, item, valueLimit)
+    if (requirePacksLabel(this.#plan.single.requires) !== null && (await mayPack(context, paths))) return item
+    // Without a pack, small binary data can still be in the text.
+    const outgoing = this.#outgoing(index, item)
+    const plain = outgoing.files.length === 0 ? outgoing.value() : null
+    const text = plain?.kind === 'json' ? itemOf(fromUtf8(plain.bytes)) : null
+    return text === null || needsPack(text) ? null : text
+  }
+
+  /** Starts the write of one task. Throws if a single input cannot be sent. */
+  #start(batch: InputBatch): void {
+    if (this.#signal.aborted) return this.#fail(abortError(this.#signal))
+    const value = this.#valueOf(batch)
+    const bytes = batch.items.reduce((sum, item) => sum + item.bytes, 0)
     this.#writes++
-    this.#fileBytes += bytes
-    void write(this.#parts, id, recordOfItems(this.#single, first, texts), value, {
-      signal: this.#signal,
-      isItem: true,
-    })
+    this.#bytes += bytes
+    void this.#store(batch, value)
       .catch((error: unknown) => this.#fail(error))
       .then(() => {
         this.#writes--
-        this.#fileBytes -= bytes
-        this.#written.wake()
+        this.#bytes -= bytes
+        this.#news.wake()
       })
+  }
+
+  /** Returns null for a batch whose inputs are in its record. */
+  #valueOf({ first, items, isPack }: InputBatch): OutgoingValue | null {
+    if (items.length > 1) return isPack ? packToOutgoing(`inputs[${first}]`, first, items) : null
+    const value = this.#outgoing(first, items[0] as EncodedItem)
+    // A page without a file store must refuse the job, and not fail each item.
+    if (value.files.length > 0) storeFor(this.#parts.context, value.files)
+    return value
+  }
+
+  async #store(batch: InputBatch, value: OutgoingValue | null): Promise<void> {
+    const { single, inputs } = this.#plan
+    const { first, items, isPack } = batch
+    const count = items.length
+    const task = { id: idOfRange({ prefix: this.#key.prefix, first, count }), afterVersion: this.#headVersion }
+    const texts = items.map(({ text }) => text)
+    const plain = value === null ? recordOfItems(single, first, texts) : recordOfRange(single, first, count)
+    const requires = (isPack && count > 1 && requirePacksLabel(plain.requires)) || plain.requires
+    // Each write has a signal of its own, because Node warns about many listeners on one.
+    const signal = AbortSignal.any([this.#signal])
+    try {
+      const record = withDigest({ ...plain, requires }, inputs.digest(first, count))
+      await write(this.#parts, { ...task, record }, value, signal)
+    } catch (error) {
+      // The file store reports so that a file cannot be read, or is too large.
+      if (!hasCode(error, 'BadArguments', 'TooLarge') || error.path !== 'inputs') throw error
+      if (count > 1) return this.#storeHalves(batch)
+      const failure = { name: 'UnreadableInput', message: error.message, code: error.code }
+      const record = endedRecord({ ...plain, requires: { ...requires, [NO_INPUT_LABEL]: true } }, failure)
+      const also = [{ op: 'create', path: this.#parts.paths.deadLetter(task.id) } as const]
+      await write(this.#parts, { ...task, record, also }, null, signal)
+    }
+    inputs.markStored(first, count)
+  }
+
+  /** Isolates the unreadable files of a pack by bisection. */
+  async #storeHalves({ first, items, isPack }: InputBatch): Promise<void> {
+    const middle = items.length >> 1
+    const halves = [
+      { first, items: items.slice(0, middle), isPack },
+      { first: first + middle, items: items.slice(middle), isPack },
+    ]
+    for (const half of halves) await this.#store(half, this.#valueOf(half))
   }
 }

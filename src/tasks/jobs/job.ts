@@ -1,27 +1,35 @@
 import { swallow } from '../../base/debug.ts'
 import { hasCode, KeeperError } from '../../base/errors.ts'
 import { Opaque } from '../../base/opaque.ts'
-import type { CallOptions, Op } from '../../client/api.ts'
+import { unlessAborted } from '../../client/abort.ts'
+import type { CallOptions } from '../../client/api.ts'
+import { refuse } from '../../client/arguments.ts'
+import type { WrongNames } from '../../client/known-options.ts'
 import { acrossSessions } from '../../recipes/across-sessions.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
-import { untilGone } from '../../recipes/node-change.ts'
-import { deleteNode, type NodeData } from '../../recipes/nodes.ts'
-import { untilAnswered } from '../../recipes/retry.ts'
+import type { NodeData } from '../../recipes/nodes.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
 import { readNode } from '../nodes.ts'
+import { untilNoWriter } from '../queue/adding-jobs.ts'
 import { type FollowTasks, resultStream } from '../queue/result-stream.ts'
 import { StoredTask } from '../queue/task-handle.ts'
+import { markAwaited } from '../queue/wait-for-end.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
-import { encodeRecord, isTerminal, readRecord } from '../records/task-record.ts'
+import { readRecord } from '../records/task-record.ts'
 import { JobIncompleteError, TaskCancelledError } from '../task-error.ts'
-import { headOf, type JobHead, parseRange, prefixOf, writerPath } from './job-records.ts'
-import { type JobKey, JobTracker, noJob, taskIds } from './job-tracker.ts'
-import type { ItemFailure, ItemResult, Job, JobProgress } from './job-types.ts'
+import { CHANGED_TOGETHER, deleteOrphans, finishEnding } from './job-ending.ts'
+import { type JobKey, liveHead, rewriteHead, taskIds } from './job-nodes.ts'
+import { reasonOf } from './job-reason.ts'
+import { DELETED, doneByOf, headOf, type JobHead, ownItems, parseRange, prefixOf } from './job-records.ts'
+import { JobTracker } from './job-tracker.ts'
+import type { ItemFailure, Job, JobProgress, JobReport, JobResult, ResultsOptions } from './job-types.ts'
 
-/** How many tasks are cancelled or deleted concurrently. */
-const CHANGED_TOGETHER = 256
+const RESULTS: WrongNames<ResultsOptions> = { ...SIGNAL, ordered: 'inOrder sorted preserveOrder' }
+
+/** How long the error of a timeout waits for the job's report, in milliseconds. */
+const REPORT_WITHIN = 1000
 
 /**
  * Implements the public Job, which applies one handler to many inputs, its *items*. It holds no
@@ -39,17 +47,17 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   readonly key: JobKey
   readonly #context: QueueContext
   readonly #paths: QueuePaths
-  #added: Promise<void> | null = null
-  /** The error that stopped this page from adding the inputs. */
-  #cause: unknown
+  #added: Promise<void> | null
 
-  private constructor(context: QueueContext, paths: QueuePaths, key: JobKey, name: string) {
+  /** `added` is passed by the `map` call that has the inputs. */
+  constructor(context: QueueContext, paths: QueuePaths, key: JobKey, name: string, added: Promise<void> | null = null) {
     super()
     this.#context = context
     this.#paths = paths
     this.key = key
     this.id = key.job
     this.name = name
+    this.#added = added
   }
 
   /** Resolves with the job that has this id, or with null. */
@@ -61,6 +69,7 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
   static of<Out>(context: QueueContext, paths: QueuePaths, id: string, node: NodeData | null): StoredJob<Out> | null {
     const record = readRecord(node?.data ?? null)
     const head = headOf(record)
+    if (head?.ending === 'delete') return null
     return record && head && new StoredJob(context, paths, { job: id, prefix: prefixOf(id, record) }, head.name)
   }
 
@@ -71,40 +80,52 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
     return jobs.filter((job) => job !== null)
   }
 
-  /** Sets the promise behind `added`, and remembers its error as the cause of an incomplete job. */
-  addsBy(adding: Promise<void>): void {
-    this.#added = adding
-    adding.catch((error: unknown) => {
-      this.#cause = error
-    })
-  }
-
   get added(): Promise<void> {
-    // If another page adds the inputs, wait until its writer node is gone, and check that it
-    // finished.
     const wait = async ({ client }: QueueContext): Promise<void> => {
-      await untilGone(client, writerPath(this.#paths.name, this.id))
-      const { head } = await this.#readHead()
+      await untilNoWriter(this.#context, client, this.#paths, this.id)
+      const { head } = await liveHead(client, this.#paths, this.key)
       if (head.total === null) throw this.#stopped(head)
     }
-    if (this.#added === null) this.addsBy(acrossSessions(this.#context, wait))
-    return this.#added as Promise<void>
+    this.#added ??= acrossSessions(this.#context, wait)
+    this.#added.catch(swallow())
+    return this.#added
   }
 
-  [Symbol.asyncIterator](): AsyncGenerator<ItemResult<Out>, void, undefined> {
+  [Symbol.asyncIterator](): AsyncGenerator<JobResult<Out>, void, undefined> {
     return this.results()
   }
 
-  results(options: CallOptions = {}): AsyncGenerator<ItemResult<Out>, void, undefined> {
-    return resultStream(this.#context, this.#paths, this.#follow, checkWait(options, SIGNAL))
+  results(options: ResultsOptions = {}): AsyncGenerator<JobResult<Out>, void, undefined> {
+    const { signal, ordered = false } = checkWait(options, RESULTS)
+    if (typeof ordered !== 'boolean') throw refuse('ordered', 'must be true or false')
+    return resultStream<JobResult<Out>>(this.#context, this.#paths, this.#follow, { signal, ordered })
   }
 
   async result(options: WaitOptions = {}): Promise<Out[]> {
     using wait = waitSignal(this.#context.clock, options)
-    const found: ItemResult<Out>[] = []
+    const found: JobResult<Out>[] = []
     const terms = { signal: wait.signal, failsFast: true }
-    for await (const item of resultStream<Out>(this.#context, this.#paths, this.#follow, terms)) found.push(item)
+    try {
+      for await (const item of resultStream<JobResult<Out>>(this.#context, this.#paths, this.#follow, terms))
+        found.push(item)
+    } catch (error) {
+      // Any other timeout already names the file of a result that cannot be fetched.
+      throw error === wait.signal.reason && hasCode(error, 'Timeout') ? await this.#withReason(error) : error
+    }
     return found.sort((a, b) => a.index - b.index).map(({ value }) => value)
+  }
+
+  async #withReason(timeout: KeeperError): Promise<KeeperError> {
+    const { client, clock } = this.#context
+    if (client.state !== 'connected')
+      return new KeeperError('Timeout', `${timeout.message}: this page is not connected`)
+    using wait = waitSignal(clock, { timeout: REPORT_WITHIN })
+    const report = await unlessAborted(this.report(), wait.signal).catch(swallow(null))
+    if (report === null) return timeout
+    return new KeeperError(
+      'Timeout',
+      `${timeout.message}, with ${report.done} of ${report.total} items done: ${report.reason}`,
+    )
   }
 
   /**
@@ -112,52 +133,60 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
    * inputs were added, or if the queue has already deleted some results (`collected`).
    */
   readonly #follow: FollowTasks = async (onEnd, signal) => {
-    const tracker = new JobTracker(this.#paths, this.key, ({ id, record, range }) =>
-      onEnd({ id, record, first: range.first, isBatch: range.count > 1 }),
+    using _ = markAwaited(this.#context.client, this.#paths.record(this.id))
+    const tracker = new JobTracker(this.#context, this.#paths, this.key, ({ id, record, range }) =>
+      onEnd({
+        id,
+        record,
+        first: range.first,
+        count: ownItems(range, record),
+        isBatch: range.count > 1,
+        by: doneByOf(record),
+      }),
     )
-    await tracker.follow(this.#context, signal)
+    await tracker.follow(signal)
     const { inputs, collected } = tracker.progress
-    if (inputs !== 'stored') {
-      // If this page was adding the inputs, wait for its error, which becomes the `cause`.
-      await this.#added?.catch(swallow())
-      throw this.#stopped(tracker.head)
-    }
+    const cause = await unlessAborted(
+      Promise.resolve(this.#added).catch((error: unknown) => error),
+      signal,
+    )
+    // The results belong to other inputs than those of this call.
+    if (hasCode(cause, 'NodeExists') && cause.path === 'inputs') throw cause
+    if (inputs !== 'stored') throw this.#stopped(tracker.head, cause)
     if (collected === 0) return
     throw new KeeperError('NoNode', `${collected} results of the job ${this.id} were deleted: see keepFor in queue.map`)
   }
 
   /** The error for a job whose inputs were not all added. */
-  #stopped({ cancelled }: JobHead): Error {
-    return cancelled === undefined
-      ? new JobIncompleteError(this.id, this.#cause)
-      : new TaskCancelledError(this.id, cancelled)
+  #stopped({ cancelled }: JobHead, cause?: unknown): Error {
+    return cancelled === undefined ? new JobIncompleteError(this.id, cause) : new TaskCancelledError(this.id, cancelled)
   }
 
-  async #read(): Promise<JobTracker> {
-    const tracker = new JobTracker(this.#paths, this.key)
-    await tracker.read(this.#context.client)
-    return tracker
+  #read(): Promise<JobTracker> {
+    return new JobTracker(this.#context, this.#paths, this.key).read()
   }
 
   async progress(): Promise<JobProgress> {
     return (await this.#read()).progress
   }
 
+  async report(): Promise<JobReport> {
+    const tracker = await this.#read()
+    return { ...tracker.progress, reason: await reasonOf(this.#context, this.#paths, tracker) }
+  }
+
   async *events(options: CallOptions = {}): AsyncGenerator<JobProgress, void, undefined> {
     const { signal } = checkWait(options, SIGNAL)
     const stop = new AbortController()
-    const tracker = new JobTracker(this.#paths, this.key)
+    using _ = markAwaited(this.#context.client, this.#paths.record(this.id))
+    const tracker = new JobTracker(this.#context, this.#paths, this.key)
     const news = new WakeSignal()
     let latest: JobProgress | undefined
     const onChange = (): void => {
       latest = tracker.progress
       news.wake()
     }
-    const following = tracker.follow(
-      this.#context,
-      AbortSignal.any([stop.signal, ...(signal ? [signal] : [])]),
-      onChange,
-    )
+    const following = tracker.follow(AbortSignal.any([stop.signal, ...(signal ? [signal] : [])]), onChange)
     let isOver = false
     const finish = (): void => {
       isOver = true
@@ -180,98 +209,46 @@ export class StoredJob<Out> extends Opaque implements Job<Out> {
 
   async failures(): Promise<ItemFailure[]> {
     const failures = [...(await this.#read()).tasks.values()].flatMap(
-      ({ id: task, range, record: { state, failure } }) =>
+      ({ id: task, range, record: { state, failure, log } }) =>
         state === 'failed' && failure !== null
-          ? Array.from({ length: range.count }, (_, at) => ({ index: range.first + at, task, failure }))
+          ? Array.from({ length: range.count }, (_, at) => ({ index: range.first + at, task, failure, log }))
           : [],
     )
     return failures.sort((a, b) => a.index - b.index)
   }
 
-  async cancel(reason = ''): Promise<void> {
-    const cancelled = String(reason).slice(0, 2000)
-    // Mark the head as cancelled, which stops any page that is still adding inputs. If it was
-    // cancelled before, the earlier reason is kept.
-    await this.rewriteHead((head) => ({ cancelled, ...head }))
-    const tracker = new JobTracker(this.#paths, this.key)
-    // Repeat until nothing is left, because a batch may move items into new tasks just before it is
-    // cancelled.
-    for (;;) {
-      await tracker.read(this.#context.client)
-      const open = [...tracker.tasks.values()].flatMap(({ id, record }) => (isTerminal(record) ? [] : [id]))
-      if (open.length === 0) return
-      await forEachTask(open, (id) => new StoredTask(this.#context, this.#paths, id).cancel(cancelled))
-    }
-  }
-
-  /**
-   * Cancels the job, and deletes its tasks. Normally a task is not deleted while it is still
-   * assigned to a worker. Here that is safe, because the ids of a job's tasks are never reused. The
-   * head is deleted last, so that if this page crashes, the job can still be found and deleted.
-   */
-  async delete(): Promise<void> {
-    const { client } = this.#context
-    const paths = this.#paths
-    const deleteTasks = async (): Promise<void> =>
-      forEachTask(await taskIds(client, paths, this.key.prefix), async (id) => {
-        const remove = (path: string): Op => ({ op: 'delete', path })
-        // A failed task also has a node in the queue's index of dead letters.
-        const isDead = (await untilAnswered(client, () => client.exists(paths.deadLetter(id)))) !== null
-        await untilAnswered(client, () =>
-          client.multi([paths.record(id), ...(isDead ? [paths.deadLetter(id)] : [])].map(remove)),
-        )
+  async retry(): Promise<number> {
+    // An unfinished cancellation would also cancel the retried items.
+    await finishEnding(this.#context.client, this.#paths, this.id)
+    const failed = [...(await this.#read()).tasks.values()].filter(({ record }) => record.state === 'failed')
+    let items = 0
+    for (let from = 0; from < failed.length; from += CHANGED_TOGETHER) {
+      const retries = failed.slice(from, from + CHANGED_TOGETHER).map(async ({ id, range }) => {
+        if (await new StoredTask(this.#context, this.#paths, id).retry()) items += range.count
       })
-    try {
-      await this.cancel('the job was deleted')
-      await deleteTasks()
-      // This throws NoNode if the head is gone, or now belongs to a newer job with the same id.
-      await this.#readHead()
-      await deleteNode(client, paths.record(this.id))
-    } catch (error) {
-      if (!hasCode(error, 'NoNode')) throw error
+      await Promise.all(retries)
     }
-    // A page that was adding inputs may have written more tasks before the head was deleted.
-    await deleteTasks()
+    return items
   }
 
-  /**
-   * Updates the job's metadata with a compare-and-set loop, and returns the new value. The metadata
-   * is stored in the `progress` field of the head's record.
-   *
-   * @internal
-   */
-  async rewriteHead(change: (head: JobHead) => JobHead): Promise<JobHead> {
-    const { client } = this.#context
-    for (;;) {
-      const { record, head, version } = await this.#readHead()
-      const progress = change(head)
-      if (JSON.stringify(progress) === JSON.stringify(head)) return head
-      const data = encodeRecord({ ...record, progress })
-      try {
-        await untilAnswered(client, () => client.setData(this.#paths.record(this.id), data, { version }))
-        return progress
-      } catch (error) {
-        if (!hasCode(error, 'BadVersion', 'NoNode')) throw error
-      }
-    }
+  cancel(reason = ''): Promise<void> {
+    return this.#end('cancel', String(reason).slice(0, 2000))
   }
 
-  async #readHead() {
-    const node = await readNode(this.#context.client, this.#paths.record(this.id))
-    const record = readRecord(node?.data ?? null)
-    const head = headOf(record)
-    if (node === null || record === null || head === null || prefixOf(this.id, record) !== this.key.prefix)
-      throw noJob(this.id)
-    return { record, head, version: node.stat.version }
+  delete(): Promise<void> {
+    return this.#end('delete', DELETED)
   }
-}
 
-/** Calls `act` for each task, in chunks. NoNode is ignored: a deleted task needs nothing more. */
-async function forEachTask(ids: readonly string[], act: (id: string) => Promise<unknown>): Promise<void> {
-  const unlessGone = (error: unknown): void => {
-    if (!hasCode(error, 'NoNode')) throw error
-  }
-  for (let from = 0; from < ids.length; from += CHANGED_TOGETHER) {
-    await Promise.all(ids.slice(from, from + CHANGED_TOGETHER).map((id) => act(id).catch(unlessGone)))
+  /** If the job was cancelled before, it keeps the earlier reason. */
+  #end(ending: 'cancel' | 'delete', cancelled: string): Promise<void> {
+    return acrossSessions(this.#context, async ({ client }) => {
+      await rewriteHead(client, this.#paths, this.key, (head) => ({ cancelled, ...head, ending })).catch(
+        (error: unknown) => {
+          if (ending === 'cancel' || !hasCode(error, 'NoNode')) throw error
+        },
+      )
+      await finishEnding(client, this.#paths, this.id)
+      if (ending === 'delete') await deleteOrphans(client, this.#paths, this.key.prefix)
+    })
   }
 }

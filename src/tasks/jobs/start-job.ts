@@ -1,25 +1,30 @@
-import { fromUtf8 } from '../../base/bytes.ts'
 import { swallow } from '../../base/debug.ts'
-import { hasCode, KeeperError } from '../../base/errors.ts'
+import { KeeperError } from '../../base/errors.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
 import { refuse } from '../../client/arguments.ts'
 import type { WrongNames } from '../../client/known-options.ts'
+import { acrossSessions } from '../../recipes/across-sessions.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { nonce } from '../../recipes/context.ts'
-import { untilTrue } from '../../recipes/node-change.ts'
-import { dataOrNull, deleteEphemeral, ensureNode } from '../../recipes/nodes.ts'
-import { untilAnswered } from '../../recipes/retry.ts'
-import { checkNumber, checkWord } from '../names.ts'
-import { readNode } from '../nodes.ts'
+import { untilTrue, type Watch } from '../../recipes/node-change.ts'
+import { dataOrNull } from '../../recipes/nodes.ts'
+import { checkInteger, checkNumber, checkWord } from '../names.ts'
+import { registerAdding } from '../queue/adding-jobs.ts'
 import { newRecord } from '../queue/new-task.ts'
+import type { QueueContext } from '../queue-context.ts'
 import { requireFilesLabel, requireRevisionLabel } from '../records/capabilities.ts'
-import { toOutgoing } from '../values/outgoing.ts'
+import type { TaskRecord } from '../records/task-record.ts'
+import { type OutgoingValue, toOutgoing } from '../values/outgoing.ts'
 import { NO_VALUE } from '../values/value.ts'
 import { StoredJob } from './job.ts'
-import { HEAD_NAME, WRITERS, writerPath } from './job-records.ts'
+import { finishEnding } from './job-ending.ts'
+import { type Inputs, JobInputs } from './job-inputs.ts'
+import { type JobKey, readHead } from './job-nodes.ts'
+import { HEAD_NAME, type JobHead, writerPath } from './job-records.ts'
+import { JobTracker } from './job-tracker.ts'
 import type { Job, MapOptions } from './job-types.ts'
-
-import { type Inputs, JobWriter, type WriterParts, write } from './job-writer.ts'
+import { type JobPlan, JobWriter, type WriterParts, write } from './job-writer.ts'
+import { WriterLock } from './writer-lock.ts'
 
 /** The options of `map`, each with wrong names that callers may try, for a warning. */
 const MAP: WrongNames<MapOptions> = {
@@ -28,6 +33,7 @@ const MAP: WrongNames<MapOptions> = {
   shared: 'common context broadcast',
   keepFor: 'keep ttl',
   batches: 'batch batchSize chunksize',
+  readAhead: 'highWaterMark prefetch buffersize backpressure',
   priority: 'prio',
   retry: 'retries attempts',
   maxCrashes: 'maxStalledCount',
@@ -40,12 +46,8 @@ const DAY = 86_400_000
 const ID_LENGTH_MAX = 96
 
 /**
- * Implements `TaskQueue.map`, which starts a *job*: the handler `name` runs once for each input.
- *
- * It takes the job's *writer* node, an ephemeral lock, so that only one call adds the inputs. It
- * then writes the *head*, a task with the job's metadata and with `shared`, the value that all
- * handlers receive. It returns the job while a JobWriter adds the inputs in the background. If
- * another call holds the lock, this one only waits for the head, and returns the same job.
+ * Implements `TaskQueue.map`. It resolves when the job's head exists. The inputs are added in the
+ * background: after any other call that is adding them has stopped, and across sessions.
  */
 export async function startJob<Out>(
   parts: WriterParts,
@@ -53,12 +55,50 @@ export async function startJob<Out>(
   inputs: Inputs,
   options: MapOptions,
 ): Promise<Job<Out>> {
-  const { context, paths, valueLimit } = parts
-  const { client } = context
+  const { context, paths } = parts
+  const plan = planOf(parts, name, inputs, options)
+  const { id, signal } = plan
+  if (signal?.aborted) throw abortError(signal)
+  const lockIn = (session: QueueContext): WriterLock =>
+    new WriterLock(session, writerPath(paths.name, id), plan.inputs.size !== null)
+  const open = async (session: QueueContext): Promise<[JobKey, WriterLock]> => {
+    const lock = lockIn(session)
+    try {
+      return [await openJob({ ...parts, context: session }, plan, lock), lock]
+    } catch (error) {
+      await unlessAborted(lock.release(), signal)
+      throw error
+    }
+  }
+  const [key, firstLock] = await acrossSessions(context, open, signal)
+  const add = async (session: QueueContext): Promise<void> => {
+    const lock = session.client === firstLock.client ? firstLock : lockIn(session)
+    try {
+      if (!(await lock.tryAcquire(signal))) plan.inputs.phase = 'standby'
+      await lock.acquire(signal)
+      plan.inputs.phase = 'adding'
+      await new JobWriter({ ...parts, context: session }, key, plan).run()
+    } finally {
+      await lock.release()
+    }
+  }
+  const added = acrossSessions(context, add, signal).finally(() => plan.inputs.close())
+  registerAdding(context, { queue: paths.name, id, inputs: plan.inputs, ended: added.catch(swallow()) })
+  return new StoredJob(context, paths, key, name, added)
+}
+
+interface NewJob extends JobPlan {
+  readonly head: TaskRecord
+  readonly shared: OutgoingValue
+}
+
+/** Checks the arguments, and copies what the caller may change afterwards. */
+function planOf({ context, valueLimit }: WriterParts, name: string, inputs: Inputs, options: MapOptions): NewJob {
   const {
     signal,
     keepFor = 7 * DAY,
     batches = true,
+    readAhead,
     priority,
     retry,
     maxCrashes,
@@ -70,6 +110,8 @@ export async function startJob<Out>(
     typeof inputs === 'object' && inputs !== null && (Symbol.iterator in inputs || Symbol.asyncIterator in inputs)
   if (!isIterable) throw refuse('inputs', 'must be a list, or another iterable or async iterable')
   if (typeof batches !== 'boolean') throw refuse('batches', 'must be true or false')
+  if (readAhead !== undefined && readAhead !== Number.POSITIVE_INFINITY)
+    checkInteger('readAhead', readAhead, 1, Number.MAX_SAFE_INTEGER)
   // A random string for this call. It is the default id of the job, and the nonce of its records.
   const series = nonce(context.random)
   const id = options.id === undefined ? series : checkWord('id', options.id)
@@ -87,91 +129,40 @@ export async function startJob<Out>(
   // fetch files. The suffix of its nonce is later replaced by the index of each task's first input.
   const item = newRecord(name, NO_VALUE, series, { ...Object.fromEntries(given), after: [id] })
   const needs = requireRevisionLabel(shared.files.length > 0 ? requireFilesLabel(item.requires) : item.requires)
-  const single = { ...item, nonce: `${series}-0`, throttle, requires: needs }
-  // Copy an array, because the caller may change it while the inputs are being added.
-  const source = Array.isArray(inputs) ? [...inputs] : inputs
-
-  const isWriter = await becomeWriter(parts, id, signal)
-  const leave = (): Promise<void> => deleteEphemeral(client, writerPath(paths.name, id))
-  try {
-    // The head is `done` from the start, so it never runs. Its `progress` field has the metadata.
-    const progress = { name, total: null }
-    const head = { ...newRecord(HEAD_NAME, NO_VALUE, series, {}), state: 'done', throttle, progress } as const
-    if (isWriter) await write(parts, id, head, shared, { signal })
-    const job = await untilFound<Out>(parts, id, signal)
-    // The writer has stopped without writing the head, or the job was deleted. Start over.
-    if (job === null) {
-      if (isWriter) await leave()
-      return startJob(parts, name, source, options)
-    }
-    if (job.name !== name)
-      throw new KeeperError('NodeExists', `the job ${id} has tasks of another name`, { path: 'id' })
-    const add = async (): Promise<void> => {
-      try {
-        await new JobWriter(parts, job, single, batches, signal).run(source)
-      } finally {
-        await leave()
-      }
-    }
-    // Start adding the inputs. `addsBy` exposes this promise as `job.added`.
-    if (isWriter) job.addsBy(add())
-    return job
-  } catch (error) {
-    // If this fails, the ephemeral writer node is deleted with the session.
-    if (isWriter) await leave().catch(swallow())
-    throw error
-  }
-}
-
-/** Creates the job's ephemeral writer node. Resolves with false if another call holds it. */
-async function becomeWriter(
-  { context, paths }: WriterParts,
-  id: string,
-  signal: AbortSignal | undefined,
-): Promise<boolean> {
-  const { client, random } = context
-  const [path, mark] = [writerPath(paths.name, id), nonce(random)]
-  if (signal?.aborted) throw abortError(signal)
-  const create = async (): Promise<boolean> => {
-    try {
-      await untilAnswered(client, () => client.create(path, mark, { mode: 'ephemeral' }))
-      return true
-    } catch (error) {
-      if (hasCode(error, 'NoNode')) return ensureNode(client, WRITERS).then(create)
-      if (!hasCode(error, 'NodeExists')) throw error
-      // The node is ours if it has our mark: the reply to an earlier try was lost.
-      return fromUtf8((await readNode(client, path))?.data ?? new Uint8Array(0)) === mark
-    }
-  }
-  const creating = create()
-  try {
-    return await unlessAborted(creating, signal)
-  } catch (error) {
-    // If this cleanup fails, the ephemeral writer node is deleted with the session.
-    creating.then((isOwn) => (isOwn ? deleteEphemeral(client, path) : undefined)).catch(swallow())
-    throw error
-  }
+  const single = { ...item, nonce: `${series}-0`, throttle, requires: needs, readsPacks: true }
+  // The head is `done` from the start, so it never runs. Its `progress` field has the metadata.
+  const progress: JobHead = { name, total: null, hasDigests: true }
+  const head = { ...newRecord(HEAD_NAME, NO_VALUE, series, {}), state: 'done', throttle, progress } as const
+  return { id, inputs: new JobInputs(id, inputs), single, head, shared, batches, readAhead, signal }
 }
 
 /**
- * Waits until the job's head exists, which takes a while if the writer must store files of
- * `shared`. Resolves with null if the writer has stopped without writing the head.
+ * Writes the job's head, or waits until the holder of the lock has written it. Rejects with
+ * NodeExists if the id belongs to a job with another name, or with another collection of inputs.
  */
-async function untilFound<Out>(
-  parts: WriterParts,
-  id: string,
-  signal: AbortSignal | undefined,
-): Promise<StoredJob<Out> | null> {
+async function openJob(parts: WriterParts, plan: NewJob, lock: WriterLock): Promise<JobKey> {
   const { context, paths } = parts
   const { client } = context
-  await untilTrue(
-    client,
-    async (watch) =>
-      (await client.exists(paths.record(id), { watch })) !== null ||
-      (await dataOrNull(client, writerPath(paths.name, id), { watch })) === null,
-    signal,
-  )
-  // The job must outlive this session, so it gets `parts.lasting`. That context switches to each
-  // new session, whereas `context` is bound to the current one.
-  return StoredJob.find(parts.lasting, paths, id)
+  const { id, inputs, head, signal } = plan
+  const isWrittenOrFree = async (watch: Watch): Promise<boolean> =>
+    (await client.exists(paths.record(id), { watch })) !== null ||
+    (await dataOrNull(client, lock.path, { watch })) === null
+  for (;;) {
+    if (await lock.tryAcquire(signal)) await write(parts, { id, record: head }, plan.shared, signal)
+    else await untilTrue(client, isWrittenOrFree, signal)
+    const stored = await readHead(client, paths, id)
+    // The holder has stopped without writing the head, or an earlier job is still being ended.
+    if (stored === null || stored.head.ending !== undefined) {
+      await unlessAborted(finishEnding(client, paths, id), signal)
+      continue
+    }
+    if (stored.head.name !== plan.single.name) {
+      throw new KeeperError('NodeExists', `the job ${id} has tasks of another name`, { path: 'id' })
+    }
+    const key = { job: id, prefix: stored.prefix }
+    if (inputs.size !== null && stored.record.nonce !== head.nonce) {
+      await inputs.compare(await new JobTracker(context, paths, key).read(), signal)
+    }
+    return key
+  }
 }

@@ -161,7 +161,7 @@ export function batchOf<Out>(context: QueueContext, paths: QueuePaths, handles: 
       const record = await waitForEnd(context, paths.record(id), { signal: signalOf(first) }, () => noTask(id)).catch(
         (error: unknown) => (hasCode(error, 'NoNode') ? null : Promise.reject(error)),
       )
-      onEnd({ id, record, first, isBatch: false, handle: tasks[first] })
+      onEnd({ id, record, first, count: 1, isBatch: false, handle: tasks[first] })
     }
     await Promise.all(tasks.map(wait))
   }

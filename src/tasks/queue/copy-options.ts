@@ -31,3 +31,13 @@ export function copyTask<T>(task: T): T {
   const copiedInput = input instanceof CopiedInput ? input : new CopiedInput(input)
   return { ...copied, input: copiedInput, options: copyOptions(options) }
 }
+
+/**
+ * Copies a collection that has a size, such as a Set or a live FileList, into an array. Any other
+ * value is returned unchanged.
+ */
+export function listInputs<T>(inputs: Iterable<T> | AsyncIterable<T>): Iterable<T> | AsyncIterable<T> {
+  if (typeof inputs !== 'object' || inputs === null || Symbol.asyncIterator in inputs) return inputs
+  const { length, size = length } = inputs as { readonly length?: unknown; readonly size?: unknown }
+  return Number.isFinite(size) && Symbol.iterator in inputs ? [...inputs] : inputs
+}

@@ -4,6 +4,8 @@ import { abortError, unlessAborted } from '../../client/abort.ts'
 import { LARGE_FILE, weightOf } from '../../files/limit-concurrency.ts'
 import { useOp } from '../../files/records.ts'
 import type { Upload } from '../../files/upload.ts'
+import { pinSession, untilNextSession } from '../../recipes/across-sessions.ts'
+import { sessionEnd } from '../../recipes/retry.ts'
 import { isSuitable } from '../dispatcher/choose-worker.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
@@ -23,6 +25,13 @@ export interface FileTaskOptions extends TransferOptions {
   readonly hasConditions: boolean
   /** True if the task may be written before its files have a second copy (a head start). */
   readonly mayStartEarly: boolean
+  /**
+   * True for a task of a job. It is not cancelled if its copy fails after a head start, because the
+   * job can be resumed. File maintenance makes the copy later.
+   */
+  readonly isItem?: boolean
+  /** Replaces the queue's context, so that a job's tasks are only written while it has its lock. */
+  readonly context?: QueueContext
   /** The task is not written before this resolves. */
   readonly after?: Promise<unknown> | undefined
 }
@@ -47,7 +56,7 @@ export class FileSubmitter {
   /** Hands out the permits (`turn`) for copies and for head starts. */
   readonly #copies = new CopyQueue()
   /** The cached reader of the queue's workers, and when it was created. */
-  #facts: { readonly of: QueueFacts; readonly at: number } | null = null
+  #facts: { readonly of: QueueFacts; readonly at: number; readonly client: unknown } | null = null
 
   constructor(context: QueueContext, paths: QueuePaths) {
     this.#context = context
@@ -60,22 +69,27 @@ export class FileSubmitter {
    * written, its files are removed.
    */
   async submit(task: GuardedTask, input: OutgoingValue, options: FileTaskOptions): Promise<string> {
-    const { client, clock, random } = this.#context
-    const parts = { client, clock, random, files: storeFor(this.#context, input.files) }
+    const { context = this.#context, signal } = options
+    const store = storeFor(context, input.files)
     if (options.hasConditions) {
-      const joined = await unlessAborted(wouldJoin(this.#context, this.#paths, task), options.signal)
+      const joined = await unlessAborted(wouldJoin(context, this.#paths, task), signal)
       if (joined !== null) return joined
     }
     const steps = new FileSteps(input.files, options.onProgress)
-    for (let attempt = 1; ; attempt++) {
+    for (let attempt = 1; ; ) {
+      const session = pinSession(context)
       // Concurrent calls with the same Blob share its upload, which is reference-counted.
-      const files = input.files.map(({ content }) => SharedFile.use(parts, content))
+      const files = input.files.map(({ content }) => SharedFile.use({ ...session, files: store }, content))
+      const adding: Adding = { session, task, input, files, steps, mayBeWritten: false }
       try {
-        return await this.#try({ task, input, files, steps }, options)
+        return await this.#try(adding, options)
       } catch (error) {
-        if (!(error instanceof FilesGone)) throw error
-        for (const file of files) file.forget()
-        if (attempt === ATTEMPTS) throw filesGone()
+        if (error instanceof FilesGone) {
+          for (const file of files) file.forget()
+          if (attempt++ === ATTEMPTS) throw filesGone()
+        } else if (adding.mayBeWritten) throw error
+        // The files' reservations end with the session, so they are stored again in the next one.
+        else await untilNextSession(context, session, error, signal)
       } finally {
         for (const file of files) file.release()
       }
@@ -83,7 +97,7 @@ export class FileSubmitter {
   }
 
   /** One attempt: store, copy and write. Throws FilesGone if a file was deleted meanwhile. */
-  async #try(adding: Adding, { signal, mayStartEarly, after }: FileTaskOptions): Promise<string> {
+  async #try(adding: Adding, { signal, mayStartEarly, isItem = false, after }: FileTaskOptions): Promise<string> {
     const { task, files, steps } = adding
     const uploads = await eachFile(adding, signal, (file) => file.store())
     const workers = await unlessAborted(this.#workersFor(task.record), signal)
@@ -103,10 +117,13 @@ export class FileSubmitter {
       using turn = await this.#copies.enter(weight, localSlots, signal)
       if (turn.isHeadStart) {
         await this.#write(adding, uploads)
-        await this.#untilSafe(task.id, async (stop) => {
+        await this.#untilSafe(task.id, isItem, signal, async (stop) => {
           using _ = await this.#copies.enter(weight, 0, stop)
           await copy(stop)
-          await Promise.all(files.map((file) => file.publish()))
+          // If the session has ended, file maintenance records the second copy.
+          await Promise.all(files.map((file) => file.publish())).catch((error: unknown) => {
+            if (!hasCode(error, 'SessionExpired')) throw error
+          })
         })
         steps.finish()
         return task.id
@@ -126,7 +143,8 @@ export class FileSubmitter {
   /**
    * Publishes the files and writes the task. Resolves with its id, or that of the task it joined.
    */
-  async #write({ task, input, files }: Adding, uploads: readonly Upload[], signal?: AbortSignal): Promise<string> {
+  async #write(adding: Adding, uploads: readonly Upload[], signal?: AbortSignal): Promise<string> {
+    const { session, task, input, files } = adding
     await unlessAborted(Promise.all(files.map((file) => file.publish())), signal)
     if (signal?.aborted) throw abortError(signal)
     const refs = uploads.map(({ ref }) => ref)
@@ -143,7 +161,10 @@ export class FileSubmitter {
     }
     // The same transaction registers the task as a user of each file, which keeps it from cleanup.
     const also = refs.map(({ id }) => useOp(id, this.#paths.record(task.id)))
-    const id = await submitGuarded(this.#context, this.#paths, { ...task, record, also })
+    const end = sessionEnd(session.client)
+    if (end !== null) throw end
+    adding.mayBeWritten = true
+    const id = await submitGuarded(session, this.#paths, { ...task, record, also })
     // Mark the files as used by a task. If the task has joined an existing one after all, nothing
     // uses them, and the periodic file maintenance deletes them.
     for (const file of files) file.named()
@@ -152,17 +173,22 @@ export class FileSubmitter {
 
   /**
    * Waits until the files of a task with a head start have their second copy, or until the task is
-   * done and needs none. If the copy fails, this cancels the task and rejects.
+   * done and needs none. If the copy fails, this rejects, and cancels a task outside a job.
    */
-  async #untilSafe(id: string, copy: (stop: AbortSignal) => Promise<void>): Promise<void> {
+  async #untilSafe(
+    id: string,
+    isItem: boolean,
+    signal: AbortSignal | undefined,
+    copy: (stop: AbortSignal) => Promise<void>,
+  ): Promise<void> {
     const stored = new StoredTask(this.#context, this.#paths, id)
     const stop = new AbortController()
-    const copying = copy(stop.signal)
+    const copying = copy(signal === undefined ? stop.signal : AbortSignal.any([signal, stop.signal]))
     try {
       await Promise.race([copying, stored.result({ signal: stop.signal }).catch(() => copying)])
     } catch (error) {
       const reason = error instanceof FilesGone ? filesGone() : error
-      await stored.cancel(String(reason))
+      if (!isItem) await stored.cancel(String(reason))
       if ((await stored.state()) !== 'done') throw reason
     } finally {
       stop.abort()
@@ -172,8 +198,9 @@ export class FileSubmitter {
   /** Returns the workers that can currently run the task. */
   async #workersFor(task: TaskRecord): ReturnType<QueueFacts['workers']> {
     const now = this.#context.clock.now()
-    if (this.#facts === null || now - this.#facts.at > READ_EVERY) {
-      this.#facts = { of: new QueueFacts(this.#context, this.#paths), at: now }
+    const { client } = this.#context
+    if (this.#facts?.client !== client || now - this.#facts.at > READ_EVERY) {
+      this.#facts = { of: new QueueFacts(this.#context, this.#paths), at: now, client }
     }
     const workers = await this.#facts.of.workers()
     return workers.filter(
@@ -187,6 +214,8 @@ const filesGone = (): KeeperError =>
 
 /** The state of one attempt to add a task. */
 interface Adding {
+  readonly session: QueueContext
+  mayBeWritten: boolean
   readonly task: GuardedTask
   readonly input: OutgoingValue
   readonly files: readonly SharedFile[]

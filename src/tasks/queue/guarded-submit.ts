@@ -25,6 +25,8 @@ export interface GuardedTask {
    * joins it. If false, `add` rejects.
    */
   readonly joinsSameId: boolean
+  /** The version that the records in `after` must have. Another one counts as a missing record. */
+  readonly afterVersion?: number
   /** The operations that register the task as a user of its files. */
   readonly also?: readonly Op[]
 }
@@ -71,8 +73,8 @@ export async function submitGuarded(
   { turn = null, signal }: { readonly turn?: Turn | null; readonly signal?: AbortSignal | undefined } = {},
 ): Promise<string> {
   const { client } = context
-  const { id, record, also = [] } = task
-  const checks = record.after.map((dependency): Op => ({ op: 'check', path: paths.record(dependency), version: -1 }))
+  const { id, record, also = [], afterVersion: version = -1 } = task
+  const checks = record.after.map((dependency): Op => ({ op: 'check', path: paths.record(dependency), version }))
   for (let repairs = 0, isAgain = false; ; isAgain = true) {
     // Read the deduplication key, if any. The resulting plan either names a task to join, or has
     // the record to write and the operations that update the key and the task that had it before.
@@ -104,7 +106,8 @@ export async function submitGuarded(
     if (failed === null) continue
     // The index of the failed operation identifies the condition, by the order of `ops` above.
     const { index, code } = failed
-    if (index < checks.length && code === 'NoNode') throw noDependency(record.after[index] ?? '')
+    if (index < checks.length && (code === 'NoNode' || code === 'BadVersion'))
+      throw noDependency(record.after[index] ?? '')
     if (index > checks.length + plan.ops.length && code === 'NoNode') throw new FilesGone()
     // Any other NoNode means that some of the queue's own znodes are missing, and they are
     // recreated. BadVersion or NodeExists in `plan.ops` means that the deduplication key or its

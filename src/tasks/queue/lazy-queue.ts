@@ -6,12 +6,21 @@ import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import type { Job, MapOptions } from '../jobs/job-types.ts'
 import { checkWord } from '../names.ts'
 import type { ScheduleTimes } from '../records/schedule.ts'
-import type { AddOptions, Handlers, TaskHandle, TaskItem, TaskMap, TaskReport, WorkerOptions } from '../task-types.ts'
+import type {
+  AddOptions,
+  Handlers,
+  SharedOf,
+  TaskHandle,
+  TaskItem,
+  TaskMap,
+  TaskReport,
+  WorkerOptions,
+} from '../task-types.ts'
 import { CopiedInput } from '../values/copier.ts'
 import type { HandlerModule } from '../worker/pool-worker.ts'
 import type { TaskWorker } from '../worker/task-worker.ts'
 import type { Batch } from './batch.ts'
-import { copyOptions, copyTask } from './copy-options.ts'
+import { copyOptions, copyTask, listInputs } from './copy-options.ts'
 import { eventTargetOf, type QueueEventTarget } from './queue-event-target.ts'
 import type { QueueEvent } from './queue-events.ts'
 import { checkQueueOptions } from './queue-options.ts'
@@ -112,10 +121,10 @@ class LazyQueue<M extends TaskMap<M>> extends Opaque implements Queue<M> {
   async map<K extends keyof M & string>(
     name: K,
     inputs: Iterable<M[K]['in']> | AsyncIterable<M[K]['in']>,
-    options?: MapOptions,
+    options?: MapOptions<SharedOf<M[K]>>,
   ): Promise<Job<M[K]['out']>> {
     if (this.#queue !== null) return this.#queue.map(name, inputs, options)
-    const [listed, copied] = [Array.isArray(inputs) ? [...inputs] : inputs, copyOptions(options)]
+    const [listed, copied] = [listInputs(inputs), copyOptions(options)]
     return (await this.#opened(copied)).map(name, listed, copied)
   }
 

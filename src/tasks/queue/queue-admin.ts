@@ -4,7 +4,7 @@
 import { hasCode } from '../../base/errors.ts'
 import { Opaque } from '../../base/opaque.ts'
 import { checkWait, SIGNAL } from '../../recipes/arguments.ts'
-import { type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
+import { sleep, type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
 import { untilChange } from '../../recipes/node-change.ts'
 import { childrenOf, readNodes } from '../../recipes/nodes.ts'
 import { untilAnswered } from '../../recipes/retry.ts'
@@ -25,6 +25,7 @@ import {
 import { replacedBy } from '../records/replaced.ts'
 import { readRecord, type TaskFailure, type TaskRecord } from '../records/task-record.ts'
 import type { TaskReport } from '../task-types.ts'
+import { inputsVersion } from './adding-jobs.ts'
 import { publishedIn, readStats } from './capacity.ts'
 import { deleteQueue } from './delete-queue.ts'
 import { eventTargetOf, type QueueEventTarget } from './queue-event-target.ts'
@@ -44,6 +45,9 @@ export interface DeadLetter {
   /** Why the task has failed. */
   readonly failure: TaskFailure
 }
+
+/** How often `drained` checks whether jobs have stored their inputs, in milliseconds. */
+const ADDING_PAUSE = 100
 
 /** The fallback for a failed record that has no `failure`. */
 const NO_FAILURE: TaskFailure = { name: 'Error', message: '' }
@@ -130,7 +134,8 @@ export abstract class QueueAdmin extends Opaque {
 
   /**
    * Resolves when the queue has no unfinished task. This covers all tasks that were added before
-   * the call, and also those that are added while it waits.
+   * the call, and also those that are added while it waits. For a job that is being added, it
+   * covers all inputs of a collection, and those that an iterator of this page has yielded.
    *
    * @throws `KeeperError` with `Timeout` or `Aborted` as the options demand, and `SessionExpired`
    * or `Closed` if the session ends.
@@ -139,10 +144,22 @@ export abstract class QueueAdmin extends Opaque {
     const { client, clock } = this.#context
     using wait = waitSignal(clock, options)
     await ensureQueue(client, this.#paths, wait.signal)
+    for (;;) {
+      const before = await inputsVersion(this.#context, this.#paths, wait.signal)
+      if (before === null) {
+        await sleep(clock, ADDING_PAUSE, wait.signal)
+        continue
+      }
+      await this.#untilEmpty(client, wait.signal)
+      if (before === (await inputsVersion(this.#context, this.#paths, wait.signal))) return
+    }
+  }
+
+  async #untilEmpty(client: QueueContext['client'], signal: AbortSignal): Promise<void> {
     // A write to the znode `poke` asks the dispatcher for new statistics. Statistics cover all
     // changes up to their zxid `upTo`. Once that reaches the zxid of this write, they include all
     // tasks that were added before this call.
-    const { mzxid } = await untilAnswered(client, (call) => client.setData(this.#paths.poke, null, call), wait.signal)
+    const { mzxid } = await untilAnswered(client, (call) => client.setData(this.#paths.poke, null, call), signal)
     for (let empty = false; !empty; ) {
       // The callback reads the statistics with a watch, and returns true to wait for their next
       // change.
@@ -153,7 +170,7 @@ export abstract class QueueAdmin extends Opaque {
           empty = upTo >= mzxid && stats.waiting + stats.delayed + stats.blocked + stats.running === 0
           return !empty
         },
-        wait.signal,
+        signal,
       )
     }
   }
@@ -280,8 +297,8 @@ export abstract class QueueAdmin extends Opaque {
   }
 
   /**
-   * Deletes the queue with its tasks, results, schedules and limits. Adding a task later creates a
-   * new, empty queue.
+   * Deletes the queue with its tasks, results, schedules, limits and guests' links. Adding a task
+   * later creates a new, empty queue.
    *
    * @returns False if the queue did not exist.
    * @throws `KeeperError` with `NotEmpty` while any page has an open worker for this queue (the

@@ -1,9 +1,10 @@
+import { hasCode } from '../../base/errors.ts'
 import { abortError } from '../../client/abort.ts'
 import { WakeSignal } from '../../recipes/wake-signal.ts'
 import type { ItemResult } from '../jobs/job-types.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
-import type { TaskRecord } from '../records/task-record.ts'
+import type { DoneBy, TaskRecord } from '../records/task-record.ts'
 import type { TaskHandle } from '../task-types.ts'
 import { hasFiles } from '../values/value.ts'
 import { QueuedTask, resultOf } from './task-handle.ts'
@@ -19,7 +20,11 @@ export interface EndedTask {
   readonly handle?: TaskHandle<unknown> | undefined
   /** The index of the task's first result among all results of the job or of `addAll`. */
   readonly first: number
+  /** The number of its items. */
+  readonly count: number
   readonly isBatch: boolean
+  /** Who has done a task of a job. */
+  readonly by?: DoneBy
 }
 
 /** Calls `onEnd` for each task as it ends, and resolves after the last one. */
@@ -29,26 +34,61 @@ export type FollowTasks = (onEnd: (task: EndedTask) => void, signal: AbortSignal
 const FETCHED_AHEAD = 8
 
 /**
+ * Delays each task until all items before it have ended. A task that ends again after its turn,
+ * because it was retried, is left out.
+ */
+const inOrder =
+  (follow: FollowTasks): FollowTasks =>
+  async (onEnd, signal) => {
+    const early = new Map<number, EndedTask>()
+    let next = 0
+    const take = (ended: EndedTask): void => {
+      if (ended.count > 0 && ended.first >= next) early.set(ended.first, ended)
+      for (let task = early.get(next); task !== undefined; task = early.get(next)) {
+        early.delete(next)
+        next += task.count
+        onEnd(task)
+      }
+    }
+    try {
+      await follow(take, signal)
+    } finally {
+      // These tasks follow items that were never added, or whose results were deleted.
+      for (const task of [...early.values()].sort((a, b) => a.first - b.first)) onEnd(task)
+    }
+  }
+
+interface StreamOptions {
+  readonly signal?: AbortSignal | undefined
+  readonly failsFast?: boolean
+  readonly ordered?: boolean
+}
+
+/**
  * Yields the results of a job or of `addAll` as they finish, each index once. If tasks end without
  * a result, the generator throws the error of the first one. With `failsFast` it throws
  * immediately, and otherwise after it has yielded all other results.
  */
-export async function* resultStream<Out>(
+export async function* resultStream<Result extends ItemResult<unknown>>(
   context: QueueContext,
   paths: QueuePaths,
   follow: FollowTasks,
-  { signal: outer, failsFast = false }: { readonly signal?: AbortSignal | undefined; readonly failsFast?: boolean },
-): AsyncGenerator<ItemResult<Out>, void, undefined> {
+  { signal: outer, failsFast = false, ordered = false }: StreamOptions,
+): AsyncGenerator<Result, void, undefined> {
   const stop = new AbortController()
   const signal = outer === undefined ? stop.signal : AbortSignal.any([outer, stop.signal])
   const news = new WakeSignal()
   /**
    * Two queues of ended tasks. A task whose result must be fetched waits in `withFiles`, and then
    * moves to `ready`. Other tasks go straight to `ready`, where `read` returns the result or
-   * throws. The queues are sets, because `shift` is slow on a long array.
+   * throws. The queues are no arrays, because `shift` is slow on a long array.
    */
   const withFiles = new Set<EndedTask>()
-  const ready = new Set<{ readonly task: EndedTask; readonly read: () => unknown }>()
+  const ready = new Map<EndedTask, () => unknown>()
+  /** With `ordered`, the tasks that have not been read, in the order in which they must be. */
+  const turns = new Set<EndedTask>()
+  /** The error of a fetch that the signal has ended, if it names an unreachable file. */
+  let unreachable: unknown
   const yielded = new Set<number>()
   /** The errors by task id. An entry is removed if the task is manually retried and succeeds. */
   const failures = new Map<string, unknown>()
@@ -57,11 +97,12 @@ export async function* resultStream<Out>(
   // Set once `follow` has settled, with its error if it failed.
   let end: { readonly error?: unknown } | null = null
   const add = (task: EndedTask, read: () => unknown): void => {
-    ready.add({ task, read })
+    ready.set(task, read)
     news.wake()
   }
   const onEnd = (task: EndedTask): void => {
     const { id, record } = task
+    if (ordered) turns.add(task)
     // Take the result or the error directly from the record, unless the result has files or the
     // task was deleted. In those two cases, `fetch` asks the task's handle.
     if (record !== null && (record.state !== 'done' || !hasFiles(record.value)))
@@ -72,6 +113,9 @@ export async function* resultStream<Out>(
   const fetch = async (task: EndedTask): Promise<void> => {
     const { id, handle = new QueuedTask(context, paths, id) } = task
     const [outcome] = await Promise.allSettled([handle.result({ signal })])
+    if (signal.aborted && outcome.status === 'rejected' && outcome.reason.message !== abortError(signal).message) {
+      unreachable = outcome.reason
+    }
     add(task, () => {
       fetching--
       if (outcome.status === 'rejected') throw outcome.reason
@@ -82,30 +126,33 @@ export async function* resultStream<Out>(
     end = how
     news.wake()
   }
-  follow(onEnd, signal).then(
+  const source = ordered ? inOrder(follow) : follow
+  source(onEnd, signal).then(
     () => finish({}),
     (error: unknown) => finish({ error }),
   )
   try {
     for (;;) {
-      if (signal.aborted) throw abortError(signal)
+      if (signal.aborted) throw hasCode(unreachable, 'Timeout', 'Aborted') ? unreachable : abortError(signal)
       for (const task of withFiles) {
         if (fetching === FETCHED_AHEAD) break
         withFiles.delete(task)
         fetching++
         void fetch(task)
       }
-      const [next] = ready
-      if (next === undefined) {
+      const [next] = ordered ? turns : ready.keys()
+      const read = next && ready.get(next)
+      if (next === undefined || read === undefined) {
         if (end !== null && fetching === 0) break
         await news.wait()
         continue
       }
       ready.delete(next)
-      const { id, first, isBatch } = next.task
+      turns.delete(next)
+      const { id, first, isBatch, by } = next
       let values: readonly unknown[] = []
       try {
-        values = isBatch ? (next.read() as readonly unknown[]) : [next.read()]
+        values = isBatch ? (read() as readonly unknown[]) : [read()]
         failures.delete(id)
       } catch (error) {
         if (failsFast) throw error
@@ -114,7 +161,8 @@ export async function* resultStream<Out>(
       for (const [at, value] of values.entries()) {
         if (yielded.has(first + at)) continue
         yielded.add(first + at)
-        yield { index: first + at, value: value as Out }
+        const index = first + at
+        yield (by === undefined ? { index, value } : { index, value, by }) as Result
       }
     }
     for (const error of failures.values()) throw error

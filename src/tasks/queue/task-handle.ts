@@ -15,9 +15,11 @@ import { WAIT, type WaitOptions, waitSignal } from '../../recipes/deadline.ts'
 import { untilChange, untilTrue, type Watch } from '../../recipes/node-change.ts'
 import { dataOrNull, readNodes } from '../../recipes/nodes.ts'
 import { untilAnswered, untilConnected } from '../../recipes/retry.ts'
+import { rangeOf } from '../jobs/job-records.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, type QueuePaths } from '../queue-paths.ts'
+import { errorOf } from '../records/failure.ts'
 import { withAllAttempts } from '../records/replaced.ts'
 import { decodeRecord, encodeRecord, isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
 import { TaskCancelledError, TaskFailedError } from '../task-error.ts'
@@ -46,7 +48,13 @@ export const noTask = (id: string): KeeperError =>
  */
 export function resultOf(id: string, record: TaskRecord): unknown {
   const failure = record.failure ?? { name: 'Error', message: '' }
-  if (record.state === 'failed') throw new TaskFailedError(id, failure)
+  if (record.state === 'failed') {
+    throw new TaskFailedError(id, failure, {
+      index: rangeOf(id, record)?.first,
+      log: record.log,
+      cause: errorOf(failure),
+    })
+  }
   if (record.state === 'cancelled') throw new TaskCancelledError(id, failure.message)
   return fromValue(record.value)
 }

@@ -19,12 +19,11 @@ import { KeeperError } from '../../base/errors.ts'
 import { abortError, unlessAborted } from '../../client/abort.ts'
 import { checkObject, refuse } from '../../client/arguments.ts'
 import { checkOptions, type WrongNames } from '../../client/known-options.ts'
-import { pinSession } from '../../recipes/across-sessions.ts'
 import { checkCallback, checkWait, SIGNAL } from '../../recipes/arguments.ts'
 import { nonce } from '../../recipes/context.ts'
 import { listGuests } from '../guests/guest-links.ts'
 import type { GuestService } from '../guests/guest-service.ts'
-import type { GuestInfo, ServeGuestsOptions } from '../guests/guest-types.ts'
+import type { GuestInfo, GuestResultOf, ServeGuestsOptions } from '../guests/guest-types.ts'
 import { StoredJob } from '../jobs/job.ts'
 import type { Job, MapOptions } from '../jobs/job-types.ts'
 import { startJob } from '../jobs/start-job.ts'
@@ -37,7 +36,7 @@ import { COLLECT_AFTER, limitsOf } from '../records/queue-config.ts'
 import type { MissedTimes, OverlapRule, ScheduleTimes } from '../records/schedule.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { SLOTS_MAX } from '../records/worker-record.ts'
-import type { AddOptions, Handlers, TaskHandle, TaskItem, TaskMap, WorkerOptions } from '../task-types.ts'
+import type { AddOptions, Handlers, SharedOf, TaskHandle, TaskItem, TaskMap, WorkerOptions } from '../task-types.ts'
 import { type OutgoingValue, toOutgoing, type ValueLimit } from '../values/outgoing.ts'
 import { NO_VALUE } from '../values/value.ts'
 import { machineCores } from '../worker/core-share.ts'
@@ -298,7 +297,8 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * are stored.
    *
    * @throws `KeeperError` with `NodeExists` if the id belongs to a task, or to a job with another
-   * name. Otherwise it rejects like {@link TaskQueue.add}, but it waits while the queue is full.
+   * name or other inputs. Otherwise it rejects like {@link TaskQueue.add}, but it waits while the
+   * queue is full.
    *
    * @example
    * ```ts
@@ -312,15 +312,12 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
   async map<K extends keyof M & string>(
     name: K,
     inputs: Iterable<M[K]['in']> | AsyncIterable<M[K]['in']>,
-    options: MapOptions = {},
+    options: MapOptions<SharedOf<M[K]>> = {},
   ): Promise<Job<M[K]['out']>> {
     this.#checkOpen()
     this.#checkName(name)
     const parts = {
-      // `context` is tied to the current session, in which all inputs must be added. `lasting`
-      // continues in later sessions, and is for the job's handle.
-      context: pinSession(this.#context),
-      lasting: this.#context,
+      context: this.#context,
       paths: this.#paths,
       capacity: this.#capacity,
       fileSubmitter: this.#fileSubmitter,
@@ -494,7 +491,7 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
    * @throws `KeeperError` with `BadArguments` for an invalid option, `Aborted` if the signal
    * aborts, and `Closed` after `close`.
    */
-  async serveGuests(options: ServeGuestsOptions = {}): Promise<GuestService> {
+  async serveGuests(options: ServeGuestsOptions<GuestResultOf<M>> = {}): Promise<GuestService> {
     this.#checkOpen()
     const { signal, check = () => true, resultBytesMax = 16 * 1024 * 1024 } = checkWait(options, GUESTS)
     checkCallback(check, 'check')
@@ -511,7 +508,8 @@ export class TaskQueue<M extends TaskMap<M>> extends QueueAdmin implements Async
         {
           ...{ context, network, resultBytesMax, queue: this.name },
           openWorker: (guest, terms) => this.#offer(guest, terms),
-          check: (made) => checkOutput(this.#schemas, made.name, made.result).then(() => check(made)),
+          check: (made) =>
+            checkOutput(this.#schemas, made.name, made.result).then(() => check(made as GuestResultOf<M>)),
         },
         () => resolve(service),
       )

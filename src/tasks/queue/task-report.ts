@@ -9,12 +9,12 @@ import { JOB_OPEN } from '../jobs/job-records.ts'
 import { readNode } from '../nodes.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { leaseName, parseLease, type QueuePaths, type TaskLease } from '../queue-paths.ts'
-import { hasFilesLabel, hasRevisionLabel, hasValuesLabel, ownLabels } from '../records/capabilities.ts'
+import { hasFilesLabel, hasPacksLabel, hasRevisionLabel, hasValuesLabel, ownLabels } from '../records/capabilities.ts'
 import { lacksFiles } from '../records/file-wait.ts'
 import { limitsOf, type QueueConfig, readConfig } from '../records/queue-config.ts'
 import { replacedBy } from '../records/replaced.ts'
 import { attemptOf, isTerminal, readRecord, type TaskRecord } from '../records/task-record.ts'
-import { isUnfit } from '../records/unfit.ts'
+import { isGuest, isKeptFromGuests, isUnfit, KEPT_FROM_GUESTS } from '../records/unfit.ts'
 import { readWorker, type WorkerRecord } from '../records/worker-record.ts'
 import { awaited, dueAt, inTerm } from '../task-facts.ts'
 import type { TaskReport, TaskState } from '../task-types.ts'
@@ -174,6 +174,7 @@ function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaited
   if (!isDispatched) return 'no dispatcher is in charge of this queue now'
   if (config.paused === true) return 'the queue is paused'
   const named = workers.filter(({ names }) => names.includes(record.name))
+  if (isKeptFromGuests(record.unfit) && named.every(isGuest)) return KEPT_FROM_GUESTS
   if (named.length === 0) return `no worker has a handler for ${record.name}`
   // Narrow the workers down: `named` have the handler, `fitting` also have the application's
   // labels, and `suitable` also have the library's internal labels. The internal labels mark the
@@ -192,6 +193,9 @@ function waitingFor(record: TaskRecord, { config, isDispatched, workers, awaited
   }
   if (hasRevisionLabel(record.requires) && !fitting.some(({ labels }) => hasRevisionLabel(labels))) {
     return `${noWorker} can run it: they run Tabkeeper 0.3, so reload their pages`
+  }
+  if (hasPacksLabel(record.requires) && !fitting.some(({ labels }) => hasPacksLabel(labels))) {
+    return `${noWorker} can read its packed input: they run Tabkeeper 0.4, so reload their pages`
   }
   const suitable = fitting.filter(({ names, labels }) => isSuitable({ names: new Set(names), labels }, record))
   if (suitable.every(({ slots }) => slots === 0))

@@ -1,6 +1,7 @@
 // Converts whatever a task handler throws into a `TaskFailure`, a JSON value of bounded size that
 // is stored in the task's record, and converts that back into an Error.
-import { NonRetryable } from '../task-error.ts'
+import { NonRetryable, RunEndedError } from '../task-error.ts'
+import { isPlainJson } from '../values/value-text.ts'
 import { type Fields, malformed } from './fields.ts'
 import type { TaskFailure } from './task-record.ts'
 
@@ -20,13 +21,55 @@ const ERRORS_MAX = 10
 /** The maximum number of values that are serialized from a thrown object. */
 const VALUES_MAX = 100
 
+/** The most characters of a stack, and of all plain fields together. */
+const DETAILS_MAX = 2000
+/** The properties that are never among an error's `fields`. */
+const NO_FIELDS = ['name', 'message', 'code', 'stack', 'cause', 'errors', '__proto__']
+
 /** The number of characters that the failure may still use. */
 interface Budget {
   left: number
 }
 
 /** Converts a thrown value to its stored form. Never throws, even if reading the value does. */
-export const failureOf = (thrown: unknown): TaskFailure => toFailure(thrown, 0, { left: TEXT_MAX })
+export function failureOf(thrown: unknown): TaskFailure {
+  const budget = { left: TEXT_MAX }
+  const failure = toFailure(thrown, 0, budget)
+  // The stack of a RunEndedError shows only this library. An object without a message is already
+  // stored whole, as the message.
+  if (!isObject(thrown) || isInstance(thrown, RunEndedError) || typeof read(thrown, 'message') !== 'string')
+    return failure
+  const whole = read(thrown, 'stack')
+  // V8 begins a stack with the message, and a long one would displace the frames.
+  const message = String(read(thrown, 'message'))
+  const stack =
+    typeof whole === 'string' &&
+    cut(
+      whole.replace(message, () => message.slice(0, NAME_MAX)),
+      DETAILS_MAX,
+      budget,
+    )
+  const fields = plainFields(thrown, Math.min(DETAILS_MAX, budget.left))
+  return { ...failure, ...(stack && { stack }), ...(fields && { fields }) }
+}
+
+/** Returns copies of the fields that are JSON, up to `max` characters, or null if there are none. */
+function plainFields(error: object, max: number): Record<string, unknown> | null {
+  const fields: [string, unknown][] = []
+  let left = max
+  try {
+    for (const key of Object.keys(error)) {
+      const value = read(error, key)
+      const text = !NO_FIELDS.includes(key) && isPlainJson(value) ? JSON.stringify([key, value]) : null
+      if (text === null || text.length > left) continue
+      left -= text.length
+      fields.push(JSON.parse(text))
+    }
+  } catch {
+    // A proxy or a getter has thrown. The fields before it are kept.
+  }
+  return fields.length === 0 ? null : Object.fromEntries(fields)
+}
 
 /** True if the error rules out any retry. */
 export const isFinal = (thrown: unknown): boolean =>
@@ -159,18 +202,24 @@ export function readFailure(field: Fields, depth = 0): TaskFailure {
     name: field.text('name'),
     message: field.text('message'),
     ...(code === undefined ? {} : { code }),
+    ...(field.has('stack') ? { stack: field.text('stack') } : {}),
+    ...(field.has('fields') ? { fields: Object(field.any('fields')) } : {}),
     ...(inner && field.has('cause') ? { cause: readFailure(field.fields('cause'), depth + 1) } : {}),
     ...(inner && field.has('errors') ? { errors: field.list('errors').map((one) => readFailure(one, depth + 1)) } : {}),
   }
 }
 
 /** Rebuilds an Error from a stored failure. With `isFinal`, the error is a NonRetryable. */
-export function errorOf({ name, message, code, cause, errors }: TaskFailure, isFinal = false): Error {
+export function errorOf(
+  { name, message, code, stack = '', fields = {}, cause, errors }: TaskFailure,
+  isFinal = false,
+): Error {
   const options = cause === undefined ? {} : { cause: errorOf(cause) }
   const error = isFinal ? new NonRetryable(message, options) : new Error(message, options)
   return Object.assign(
     error,
-    { name },
+    plainFields(fields, DETAILS_MAX),
+    { name, stack },
     code === undefined ? {} : { code },
     errors === undefined ? {} : { errors: errors.map((one) => errorOf(one)) },
   )

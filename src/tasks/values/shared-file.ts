@@ -2,7 +2,7 @@ import { swallow } from '../../base/debug.ts'
 import { hasCode } from '../../base/errors.ts'
 import type { ZnodeClient } from '../../client/api.ts'
 import type { Clock } from '../../client/clock.ts'
-import type { FileProgress } from '../../files/api.ts'
+import type { FileProgress, StoreOptions } from '../../files/api.ts'
 import { decodeRecord, encodeRecord, recordPath, reservationPath } from '../../files/records.ts'
 import { Upload, type UploadParts } from '../../files/upload.ts'
 import { dataOrNull, deleteEphemeral } from '../../recipes/nodes.ts'
@@ -67,7 +67,8 @@ export class SharedFile {
 
   /** Resolves when the file is stored in this browser. */
   store(): Promise<Upload> {
-    this.#storing ??= Upload.store(this.#parts, this.#content, this.#options)
+    const options: StoreOptions = { ...this.#options, isInput: true }
+    this.#storing ??= Upload.store(this.#parts, this.#content, options)
     return this.#storing
   }
 

@@ -1,12 +1,15 @@
+import type { FileKeeper } from '../../../src/files/api.ts'
+import { removeUnused } from '../../../src/files/maintenance.ts'
 import { childrenOf } from '../../../src/recipes/nodes.ts'
 import type { Job } from '../../../src/tasks/jobs/job-types.ts'
 import type { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
 import type { AnyTasks, TaskContext } from '../../../src/tasks/task-types.ts'
-import { MemoryFiles } from '../../../src/testing/memory-files.ts'
+import { Browser } from '../../unit/files/stage.ts'
 import type { Tab } from '../../unit/recipes/tabs.ts'
 import { QueueTabs } from '../../unit/tasks/queue-tabs.ts'
 import type { FilesReport } from '../files/run.ts'
-import { RELEASE_0_3, type Release, TODAY } from '../tasks/releases.ts'
+import { RELEASE_0_3, RELEASE_0_4, type Release, TODAY } from '../tasks/releases.ts'
 import { Violation } from '../violation.ts'
 
 interface Plan {
@@ -14,7 +17,15 @@ interface Plan {
   readonly count: number
   /** Milliseconds that each item takes. */
   readonly ms: number
+  /** True if inputs and results are typed arrays, which batches store in packs. */
+  readonly isBinary: boolean
 }
+
+type Item = string | Uint8Array
+
+const itemOf = ({ id, isBinary }: Plan, index: number): Item =>
+  isBinary ? new TextEncoder().encode(`${id} ${index}`.padEnd(1000)) : `${id} ${index}`
+const textOf = (item: Item): string => (typeof item === 'string' ? item : new TextDecoder().decode(item).trimEnd())
 
 /** Virtual milliseconds. */
 const DURATION = 25_000
@@ -28,14 +39,16 @@ const failsAlways = (index: number): boolean => index % 199 === 100
 
 /**
  * Pages add jobs and run their items, while adding pages, workers and dispatchers crash, and
- * replies are lost. Dispatchers and idle workers may have release 0.3. A page calls `map`
- * again for a job that is incomplete. Each item commits a sequential node, so every completion is
- * counted.
+ * replies are lost. Dispatchers and workers may run 0.3 or 0.4, and the file host 0.4. A new page
+ * calls `map` again for each adding page that crashes. Each item commits a sequential node, so
+ * every completion is counted.
  */
 export class JobsRun {
   readonly #seed: number
   readonly #tabs: QueueTabs
-  readonly #files = new MemoryFiles()
+  readonly #browser: Browser
+  /** The file host that all pages share. It does not crash. */
+  #files!: FileKeeper
   readonly #marks: Record<string, number> = {}
   readonly #failed = new Set<string>()
   /** The pages that can crash, each with what opens its successor. */
@@ -47,6 +60,7 @@ export class JobsRun {
   constructor(seed: number) {
     this.#seed = seed
     this.#tabs = new QueueTabs(seed)
+    this.#browser = new Browser(this.#tabs)
   }
 
   async live(): Promise<FilesReport> {
@@ -63,11 +77,12 @@ export class JobsRun {
   async #play(): Promise<void> {
     const tabs = this.#tabs
     const reader = await tabs.open(600_000, true)
+    await this.#storeFiles(reader)
     await tabs.until(reader.client.create('/done'))
     await tabs.until(this.#queueOf(reader).configure({ keep: 0 }))
     await this.#dispatch()
     for (let i = 0; i < 3; i++) await this.#work()
-    if (this.#is(0.5)) await this.#workAsPrevious()
+    if (this.#is(0.2)) await this.#workAsPrevious()
     tabs.lag = () => 30 * tabs.draw()
     tabs.fate = () => (this.#is(0.004) ? this.#pick(['cut before', 'cut after'] as const) : 'passes')
     const plans: Plan[] = []
@@ -79,7 +94,7 @@ export class JobsRun {
           [300, 50],
           [60, 700],
         ] as const)
-        const plan = { id: `job${plans.length}`, count, ms }
+        const plan = { id: `job${plans.length}`, count, ms, isBinary: count < 1000 && this.#is(0.7) }
         plans.push(plan)
         await this.#add(plan)
         const ending = this.#read(reader, plan).catch((error: unknown) => {
@@ -88,11 +103,16 @@ export class JobsRun {
         this.#endings.push(ending)
       }
       if (this.#is(0.12)) await this.#crash()
+      if (this.#is(0.015)) await this.#work(RELEASE_0_4)
+      if (this.#is(0.2))
+        this.#collect(reader).catch((error: unknown) => {
+          this.#violation ??= error
+        })
       await tabs.pass(STEP)
     }
     tabs.fate = () => 'passes'
     await tabs.until(Promise.all(this.#endings), PATIENCE).catch(() => {
-      throw new Violation('J3', `a job has not ended ${PATIENCE / 1000} s after the last fault`)
+      throw this.#violation ?? new Violation('J3', `a job has not ended ${PATIENCE / 1000} s after the last fault`)
     })
     if (this.#violation !== null) throw this.#violation
     const completions = (await tabs.until(childrenOf(reader.client, '/done'))).map((name) => name.slice(0, -10))
@@ -102,6 +122,53 @@ export class JobsRun {
     if (completions.sort().join() !== expected.sort().join()) {
       throw new Violation('J1', `${completions.length} completions were committed for ${expected.length} items`)
     }
+    await this.#checkCleanup(reader)
+  }
+
+  /** Starts the file host, of 0.4 or of today, and checks each deletion of a file. */
+  async #storeFiles(reader: Tab): Promise<void> {
+    const { store } = this.#browser
+    const { remove } = store
+    store.remove = (id) => {
+      if (this.#records().includes(id))
+        this.#violation ??= new Violation('J6', `the file ${id} was deleted while a task used it`)
+      this.#count('file deleted')
+      return remove(id)
+    }
+    const release = this.#is(0.5) ? RELEASE_0_4 : TODAY
+    const { client } = await this.#tabs.open(600_000, true, release.Client)
+    this.#files = (
+      await this.#browser.tab(release, { session: () => client, clock: reader.clock, isAlone: () => true })
+    ).host
+  }
+
+  /** Runs the cleanup of files, more often than the host does. */
+  async #collect({ client }: Tab): Promise<void> {
+    const { store } = this.#browser
+    await removeUnused(client, store, [...store.files.keys()])
+  }
+
+  /** Returns the records of all tasks as one text. */
+  #records(path = new QueuePaths('q').tasks): string {
+    const node = this.#tabs.server.server.nodeAt(path)
+    const below = [...(node?.children ?? [])].map((name) => this.#records(`${path}/${name}`))
+    return Buffer.from(node?.data ?? []).toString('latin1') + below.join('')
+  }
+
+  async #checkCleanup(reader: Tab): Promise<void> {
+    const tabs = this.#tabs
+    const { files } = this.#browser.store
+    // The reservations of crashed pages end with their sessions.
+    await tabs.pass(3 * SESSION)
+    await tabs.until(this.#collect(reader))
+    const records = this.#records()
+    this.#count('tasks with packs', records.split('"Pack"').length - 1)
+    if ([...files.keys()].some((id) => !records.includes(id)))
+      throw new Violation('J6', 'a file has outlived its last user')
+    for (const job of await tabs.until(this.#queueOf(reader).jobs())) await tabs.until(job.delete())
+    await tabs.until(this.#collect(reader))
+    if (this.#violation !== null) throw this.#violation
+    if (files.size > 0) throw new Violation('J6', `${files.size} files have outlived their jobs`)
   }
 
   #queueOf(tab: Tab, release: Release = TODAY): TaskQueue<AnyTasks> {
@@ -118,7 +185,7 @@ export class JobsRun {
   }
 
   async #dispatch(): Promise<void> {
-    const release = this.#is(0.4) ? RELEASE_0_3 : TODAY
+    const release = this.#is(0.4) ? this.#pick([RELEASE_0_3, RELEASE_0_4]) : TODAY
     this.#count(release === TODAY ? 'dispatcher' : 'previous dispatcher')
     const tab = await this.#tabs.open(SESSION, true, release.Client)
     const dispatcher = new release.Dispatcher(release.watchQueues(tab), { onProblem: () => undefined })
@@ -130,23 +197,23 @@ export class JobsRun {
     await this.#tabs.until(dispatcher.start())
   }
 
-  async #work(): Promise<void> {
-    this.#count('worker')
-    const tab = await this.#tabs.open(SESSION)
-    const work = async (index: number, { shared, alsoCommit }: TaskContext): Promise<string> => {
+  async #work(release: Release = TODAY): Promise<void> {
+    this.#count(release === TODAY ? 'worker' : 'worker of 0.4')
+    const tab = await this.#tabs.open(SESSION, false, release.Client)
+    const work = async (input: Item, { index = -1, shared, alsoCommit }: TaskContext): Promise<Item> => {
       const { id, ms } = shared as Plan
       if (ms > 0) await new Promise<void>((resolve) => void tab.clock.after(ms, resolve))
       alsoCommit([{ op: 'create', path: `/done/${id}-${index}-`, mode: 'persistentSequential' }])
       const isFirst = failsOnce(index) && !this.#failed.has(`${id} ${index}`)
       if (isFirst) this.#failed.add(`${id} ${index}`)
       if (isFirst || failsAlways(index)) throw new Error('bad item')
-      return `${id} ${index}`
+      return input
     }
     const countOpen = async (id: string): Promise<unknown> =>
       (await (await this.#queueOf(tab).job(id))?.progress())?.open
-    this.#pages.set(tab, () => this.#work())
+    this.#pages.set(tab, async () => (release === TODAY ? this.#work() : undefined))
     // It rejects if the page crashes meanwhile.
-    this.#queueOf(tab)
+    this.#queueOf(tab, release)
       .worker({ work, countOpen }, { slots: this.#pick([1, 2, 4]) })
       .catch(() => undefined)
   }
@@ -159,24 +226,21 @@ export class JobsRun {
     await this.#tabs.until(this.#queueOf(tab, RELEASE_0_3).worker({ work }))
   }
 
-  /** Adds the job in a new page, and again while it is incomplete. */
+  /** Adds the job in a new page, which takes over from any page that has crashed. */
   async #add(plan: Plan): Promise<void> {
     this.#count('adding page')
     const tab = await this.#tabs.open(SESSION)
     const pause = this.#pick([0, 100, 500])
-    async function* inputs(): AsyncGenerator<number> {
+    async function* inputs(): AsyncGenerator<Item> {
       for (let index = 0; index < plan.count; index++) {
         if (pause > 0 && index % 50 === 0) await new Promise<void>((resolve) => void tab.clock.after(pause, resolve))
-        yield index
+        yield itemOf(plan, index)
       }
     }
     const options = { id: plan.id, shared: plan, retry: { max: 1, backoff: 100 }, maxCrashes: 1000 }
     const add = async (): Promise<void> => {
       const job = await this.#queueOf(tab).map('work', inputs(), options)
-      // The session of the page before may have outlived it.
-      await job.added.catch((error: { readonly code?: string }) =>
-        error.code === 'JobIncomplete' ? add() : Promise.reject(error),
-      )
+      await job.added
     }
     this.#pages.set(tab, () => this.#add(plan))
     add().then(
@@ -191,8 +255,8 @@ export class JobsRun {
   async #read(reader: Tab, plan: Plan): Promise<void> {
     const queue = this.#queueOf(reader)
     const rest = (): Promise<void> => new Promise((resolve) => void reader.clock.after(1000, resolve))
-    let job: Job<string> | null = null
-    for (; job === null; await rest()) job = await queue.job<string>(plan.id)
+    let job: Job<Item> | null = null
+    for (; job === null; await rest()) job = await queue.job<Item>(plan.id)
     const following = this.#follow(queue, job, rest)
     for (let seen = await this.#results(job); seen.size < plan.count; seen = await this.#results(job)) {
       const { inputs, failed, open } = await job.progress()
@@ -208,7 +272,7 @@ export class JobsRun {
     this.#count('items', plan.count)
   }
 
-  async #follow(queue: TaskQueue<AnyTasks>, job: Job<string>, rest: () => Promise<void>): Promise<void> {
+  async #follow(queue: TaskQueue<AnyTasks>, job: Job<Item>, rest: () => Promise<void>): Promise<void> {
     while ((await job.progress()).inputs !== 'stored') await rest()
     const task = await queue.add('countOpen', job.id, { after: [job], onDepFail: 'run', maxCrashes: 1000, retry: 100 })
     const open = await task.result()
@@ -216,12 +280,12 @@ export class JobsRun {
       this.#violation ??= new Violation('J5', `a task after ${job.id} has run while ${open} items were open`)
   }
 
-  async #results(job: Job<string>): Promise<ReadonlySet<number>> {
+  async #results(job: Job<Item>): Promise<ReadonlySet<number>> {
     const seen = new Set<number>()
     try {
       for await (const { index, value } of job) {
-        if (seen.has(index) || value !== `${job.id} ${index}`)
-          throw new Violation('J2', `${job.id} has yielded ${value} for ${index}`)
+        if (seen.has(index) || textOf(value) !== `${job.id} ${index}`)
+          throw new Violation('J2', `${job.id} has yielded ${textOf(value)} for ${index}`)
         seen.add(index)
       }
     } catch (error) {

@@ -57,6 +57,12 @@ it.each(['a folder', 'IndexedDB'])(
   },
 )
 
+it('a quota that has no room even for an empty file is reported as QuotaExceeded', async () => {
+  const open = () => Promise.reject(new DOMException('full', 'QuotaExceededError'))
+  const store = new FolderStore({ ...serverFolder(emptyFolder()), open })
+  await expect(store.draft('a', 10)).rejects.toMatchObject({ code: 'QuotaExceeded' })
+})
+
 it('an incomplete file needs room only for its missing pieces', async () => {
   let free = 20 * LIMITS.filePieceBytes
   const folder = serverFolder(emptyFolder())

@@ -55,6 +55,7 @@ testOptions<QueueTab>(
         id: 'text',
         keepFor: 'number',
         batches: 'flag',
+        readAhead: 'number',
         priority: 'number',
         retry: 'amount',
         maxCrashes: 'number',

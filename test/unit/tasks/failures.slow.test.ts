@@ -146,7 +146,9 @@ describe('a failure', () => {
     ],
   ])('describes what was thrown for %s, also when a Web Worker forwards it', (_, thrown, expected) => {
     const failure = failureOf(thrown)
-    expect(failure).toEqual(expected)
+    const { stack, ...described } = failure
+    expect(described).toEqual(expected)
+    expect(stack !== undefined).toBe(thrown instanceof Error)
     expect(failureOf(errorOf(failure))).toEqual(failure)
     expect(errorOf(failure, true)).toBeInstanceOf(NonRetryable)
   })

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { childrenOf } from '../../../src/recipes/nodes.ts'
-import { taskIds } from '../../../src/tasks/jobs/job-tracker.ts'
+import { taskIds } from '../../../src/tasks/jobs/job-nodes.ts'
 import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
 import { NonRetryable, NotOnThisDevice, RetryAfter } from '../../../src/tasks/task-error.ts'
 import type { TaskContext } from '../../../src/tasks/task-types.ts'
@@ -51,6 +51,7 @@ test('short items share tasks, and any page gets each result once, and all in or
     cancelled: 0,
     collected: 0,
     inputs: 'stored',
+    by: [{ id: tabs.browser.name, device: null, isGuest: false, done: 5000 }],
   })
   expect([(await tabs.until(queue.jobs())).map(({ id }) => id), await tabs.until(queue.job('none'))]).toEqual([
     ['j'],

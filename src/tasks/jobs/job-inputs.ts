@@ -1,0 +1,138 @@
+import { swallow } from '../../base/debug.ts'
+import { KeeperError } from '../../base/errors.ts'
+import { abortError, unlessAborted } from '../../client/abort.ts'
+import { listInputs } from '../queue/copy-options.ts'
+import { type EncodedItem, encodeItem } from '../values/item.ts'
+import { digestOf, mix } from './input-digest.ts'
+import { digestIn } from './job-records.ts'
+import type { JobTracker } from './job-tracker.ts'
+
+export type Inputs = Iterable<unknown> | AsyncIterable<unknown>
+
+/**
+ * The inputs of one `map` call. An input is read once, and is kept until it is known to be stored.
+ * So adding can continue in a new session, although an iterator cannot be rewound.
+ */
+export class JobInputs {
+  /** The size of a collection. Null for an iterator. */
+  readonly size: number | null
+  /** The inputs that were read and may not be stored, by ascending index. */
+  readonly unstored = new Map<number, { readonly value: unknown; readonly item: EncodedItem }>()
+  /** `standby` means that another call is adding. */
+  phase: 'standby' | 'comparing' | 'adding' = 'adding'
+  readonly #job: string
+  readonly #source: Inputs
+  readonly #digests: number[] = []
+  #iterator: Iterator<unknown> | AsyncIterator<unknown> | null = null
+  /** The pending step of an async iterator. It may outlast a session. */
+  #step: Promise<void> | null = null
+  /** Set when there are no more inputs, with an error if the next one could not be read. */
+  #end: { readonly error?: unknown } | null = null
+
+  constructor(job: string, inputs: Inputs) {
+    this.#job = job
+    this.#source = listInputs(inputs)
+    this.size = Array.isArray(this.#source) ? this.#source.length : null
+  }
+
+  /** The number of inputs that have been read. */
+  get count(): number {
+    return this.#digests.length
+  }
+
+  /** True if nothing can be stored until an iterator yields, or another call stops adding. */
+  get isIdle(): boolean {
+    if (this.phase === 'standby') return this.size === null
+    return this.#step !== null && (this.unstored.size === 0 || this.phase === 'comparing')
+  }
+
+  /** Reads the inputs up to this index. Resolves with false if there are not so many. */
+  async reach(index: number, signal: AbortSignal | undefined): Promise<boolean> {
+    const source = this.#source
+    while (this.count <= index && this.#end === null) {
+      if (signal?.aborted) throw abortError(signal)
+      if (Symbol.asyncIterator in source) {
+        this.#step ??= this.#readAsync(source).then(() => {
+          this.#step = null
+        })
+        await unlessAborted(this.#step, signal)
+      } else this.#read(source)
+    }
+    if (this.count > index) return true
+    if (this.#end !== null && 'error' in this.#end) throw this.#end.error
+    return false
+  }
+
+  #read(source: Iterable<unknown>): void {
+    try {
+      this.#iterator ??= source[Symbol.iterator]()
+      this.#take(this.#iterator.next() as IteratorResult<unknown>)
+    } catch (error) {
+      this.#end = { error }
+    }
+  }
+
+  async #readAsync(source: AsyncIterable<unknown>): Promise<void> {
+    try {
+      this.#iterator ??= source[Symbol.asyncIterator]()
+      this.#take(await this.#iterator.next())
+    } catch (error) {
+      this.#end = { error }
+    }
+  }
+
+  #take({ done, value }: IteratorResult<unknown>): void {
+    if (done === true) {
+      this.#end = {}
+      this.#iterator = null
+      return
+    }
+    const item = encodeItem(`inputs[${this.count}]`, value)
+    const index = this.#digests.push(digestOf(item)) - 1
+    this.unstored.set(index, { value, item })
+  }
+
+  /** Returns the digest of inputs that have been read. */
+  digest(first: number, count: number): string {
+    return (this.#digests.slice(first, first + count).reduce(mix, 0) >>> 0).toString(36)
+  }
+
+  markStored(first: number, count: number): void {
+    for (let index = first; index < first + count; index++) this.unstored.delete(index)
+  }
+
+  /**
+   * Reads as many inputs as the job has stored, and rejects with NodeExists if they differ from the
+   * stored ones. It does not read an iterator if the job is complete.
+   */
+  async compare({ head, tasks }: JobTracker, signal: AbortSignal | undefined): Promise<void> {
+    if (head.total !== null) {
+      if (this.size === null || head.hasDigests !== true) return
+      if (this.size !== head.total) throw this.#differs(`it has ${head.total}, and this call ${this.size}`)
+    }
+    this.phase = 'comparing'
+    for (const { range, record } of [...tasks.values()].sort((a, b) => a.range.first - b.range.first)) {
+      const { first, count } = range
+      const isRead = await this.reach(first + count - 1, signal)
+      const digest = digestIn(record)
+      if (digest !== null && !isRead) throw this.#differs(`it has more than the ${this.count} of this call`)
+      if (digest !== null && digest !== this.digest(first, count)) {
+        throw this.#differs(`${count === 1 ? '' : `one of the ${count} from `}inputs[${first}] differs`)
+      }
+      this.markStored(first, count)
+    }
+    this.phase = 'adding'
+  }
+
+  #differs(how: string): KeeperError {
+    const message = `the job ${this.#job} has other inputs (${how}): use another id, or delete that job first`
+    return new KeeperError('NodeExists', message, { path: 'inputs' })
+  }
+
+  /** Closes an unfinished iterator. Its error is ignored, so as not to hide why adding stopped. */
+  close(): void {
+    Promise.resolve()
+      .then(() => this.#iterator?.return?.())
+      .catch(swallow())
+  }
+}

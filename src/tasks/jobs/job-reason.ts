@@ -1,0 +1,31 @@
+import { readNode } from '../nodes.ts'
+import { QueueFacts, reportOf } from '../queue/task-report.ts'
+import type { QueueContext } from '../queue-context.ts'
+import { leaseName, type QueuePaths } from '../queue-paths.ts'
+import { readRecord } from '../records/task-record.ts'
+import type { JobTracker } from './job-tracker.ts'
+
+/** Explains a job's state by its first item that has a worker, or else by its first open item. */
+export async function reasonOf(
+  context: QueueContext,
+  paths: QueuePaths,
+  { head, tasks, progress }: JobTracker,
+): Promise<string> {
+  const facts = new QueueFacts(context, paths)
+  const leases = await facts.leases()
+  const open = [...tasks.values()].filter(({ record }) => record.state === 'wait')
+  open.sort((a, b) => a.range.first - b.range.first)
+  const leased = open.filter(({ id, record }) => leases.has(leaseName(id, record.attempt)))
+  for (const { id, range } of [...leased, ...open]) {
+    const node = await readNode(context.client, paths.record(id))
+    const record = readRecord(node?.data ?? null)
+    if (node === null || record?.state !== 'wait') continue
+    return `item ${range.first}: ${(await reportOf(context, paths, id, record, node.stat, facts)).reason}`
+  }
+  const { total, done, inputs } = progress
+  if (head.cancelled !== undefined) return head.cancelled === '' ? 'cancelled' : `cancelled: ${head.cancelled}`
+  if (open.length > 0) return 'its items are running'
+  if (inputs === 'adding') return 'waits for more inputs to be stored'
+  if (inputs === 'incomplete') return 'no page is adding its missing inputs: call map again with the same id and inputs'
+  return done === total ? 'done' : `ended, and ${total - done} of its items have no result`
+}

@@ -1,0 +1,355 @@
+// How a job takes its inputs, stores them in packs, ends, and reports on itself.
+import fc from 'fast-check'
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { limitConcurrency } from '../../../src/files/limit-concurrency.ts'
+import { noRoom } from '../../../src/files/store.ts'
+import { digestOf } from '../../../src/tasks/jobs/input-digest.ts'
+import { taskIds } from '../../../src/tasks/jobs/job-nodes.ts'
+import type { Job, MapOptions } from '../../../src/tasks/jobs/job-types.ts'
+import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
+import type { AnyTasks, TaskContext } from '../../../src/tasks/task-types.ts'
+import { encodeItem } from '../../../src/tasks/values/item.ts'
+import { toOutgoing } from '../../../src/tasks/values/outgoing.ts'
+import { packOf, readPack } from '../../../src/tasks/values/pack.ts'
+import { RELEASE_0_4 } from '../../simulation/tasks/releases.ts'
+import { type FilePage, FileQueueTabs, photo } from './file-queue-tabs.ts'
+
+let tabs: FileQueueTabs
+let here: FilePage
+beforeEach(async () => {
+  tabs = new FileQueueTabs()
+  here = await tabs.page()
+  await tabs.dispatch()
+})
+afterEach(async () => {
+  await tabs.close()
+  vi.restoreAllMocks()
+  expect(tabs.problems).toEqual([])
+})
+
+type Inputs = Iterable<unknown> | AsyncIterable<unknown>
+
+const paths = new QueuePaths('q')
+const numbers = (length: number): number[] => Array.from({ length }, (_, at) => at)
+const photos = (length: number): File[] => numbers(length).map((n) => photo(String(n)))
+const numbersIn = (files: readonly Blob[]): Promise<number[]> =>
+  Promise.all(files.map(async (file) => Number(await file.text())))
+const sleep = (ms: number): Promise<void> => new Promise((resolve) => void here.tab.clock.after(ms, resolve))
+const oldPage = (): Promise<FilePage> => tabs.page({}, tabs.browser, RELEASE_0_4)
+const work = ({ queue } = here) => tabs.until(queue.worker({ run: (input: unknown) => input }, { slots: 2 }))
+const map = (inputs: Inputs, options: MapOptions = {}, { queue }: Pick<FilePage, 'queue'> = here) =>
+  tabs.until(queue.map('run', inputs, { id: 'j', ...options }))
+const find = async ({ queue }: FilePage): Promise<Job<Blob>> =>
+  (await tabs.until(queue.job<Blob>('j'))) ?? expect.unreachable()
+const OTHER_INPUTS = { code: 'NodeExists', path: 'inputs' }
+
+async function* slowly(count: number): AsyncGenerator<number> {
+  for (const n of numbers(count)) yield sleep(50).then(() => n)
+}
+
+function* failing(inputs: readonly unknown[]): Generator<unknown> {
+  yield* inputs
+  throw new Error('no more')
+}
+
+describe('packs', () => {
+  test('a value arrives from a pack as it does alone', async () => {
+    const bytes = fc.uint8Array({ maxLength: 600, size: 'max' })
+    const file = fc
+      .tuple(bytes, fc.string())
+      .map(([content, name]) => new File([content], name, { type: 'a/b', lastModified: 7 }))
+    const part = fc.oneof(
+      bytes,
+      bytes.map((one) => Float64Array.from(one).subarray(1)),
+      bytes.map((one) => new Blob([one])),
+      file,
+      fc.bigInt(),
+      fc.double(),
+      fc.string(),
+      fc.constant(undefined),
+    )
+    const shown = async (value: unknown): Promise<unknown> => {
+      if (Array.isArray(value)) return Promise.all(value.map(shown))
+      if (!(value instanceof Blob)) return value
+      const { name, type, lastModified } = value as File
+      return [name, type, lastModified, new Uint8Array(await value.arrayBuffer())]
+    }
+    const property = fc.asyncProperty(fc.array(fc.oneof(part, fc.array(part))), async (some) => {
+      const values = [...some, ...some.slice(0, 2)]
+      const packed = await readPack(
+        packOf(
+          null,
+          values.map((value) => encodeItem('result', value)),
+        ),
+      )
+      const alone = values.map((value) => toOutgoing('result', value, { bytes: 32_768, spills: true }).arriving())
+      expect(await shown(packed)).toStrictEqual(await shown(await Promise.all(alone)))
+    })
+    await fc.assert(property, { seed: 1, numRuns: 40 })
+  })
+
+  test('a pack may be longer than what is read at once', async () => {
+    const values = [new File([new Uint8Array(9_000_000), 'end'], 'large'), new Int32Array(100).fill(3)]
+    const [file, array] = (await readPack(
+      packOf(
+        null,
+        values.map((value) => encodeItem('result', value)),
+      ),
+    )) as [File, unknown]
+    expect([file.name, await file.slice(9_000_000).text(), array]).toEqual(['large', 'end', values[1]])
+  })
+
+  test('a tab of 0.4 that opens later leaves packed items alone, and gets no wrong result', async () => {
+    const job = await map(photos(300))
+    await tabs.until(job.added)
+    expect(tabs.held).toBeLessThan(30)
+    const old = await oldPage()
+    const worker = await work(old)
+    await tabs.pass(3000)
+    expect(await tabs.until(job.report())).toMatchObject({
+      done: 16,
+      failed: 0,
+      reason: expect.stringContaining('reload'),
+    })
+    await tabs.until(worker.close())
+    await work()
+    expect(await numbersIn(await tabs.until(job.result()))).toEqual(numbers(300))
+    expect(await tabs.codeOf((await find(old)).result())).toBe('MarshallingError')
+    await tabs.until(
+      old.queue.worker({ read: (_: unknown, { after }: TaskContext) => after().catch(({ code }) => code) }),
+    )
+    const task = await tabs.until(here.queue.add('read', 0, { after: [job] }))
+    expect(await tabs.until(task.result())).toBe('MarshallingError')
+  })
+
+  test('a worker of 0.4 that is open completes a job of files alone', async () => {
+    await work(await oldPage())
+    expect(await numbersIn(await tabs.until((await map(photos(40))).result()))).toEqual(numbers(40))
+  })
+
+  test('a tab of 0.4 can read the files that its own job returns', async () => {
+    await tabs.until(here.queue.worker({ run: (n: number) => photo(String(n)) }))
+    const job = await map(numbers(40), {}, await oldPage())
+    expect(await numbersIn(await tabs.until(job.result()))).toEqual(numbers(40))
+  })
+
+  test('a result is stored before inputs that still wait', async () => {
+    const limited = limitConcurrency(1)
+    const order: string[] = []
+    await Promise.all(
+      ['input 1', 'input 2', 'result'].map((name) => limited(async () => order.push(name), 1, name !== 'result')),
+    )
+    expect(order).toEqual(['input 1', 'result', 'input 2'])
+  })
+})
+
+describe('inputs', () => {
+  test('a collection is taken at the call', async () => {
+    await work()
+    const set = new Set([1, 2])
+    const array = new Int8Array([1, 2])
+    const jobs = [set, array].map(async (inputs) => (await here.queue.map('run', inputs)).result())
+    set.clear()
+    array.fill(0)
+    for (const job of jobs) expect(await tabs.until(job)).toEqual([1, 2])
+  })
+
+  test('a complete job refuses another collection, and does not read an iterator', async () => {
+    await work()
+    await tabs.until((await map(numbers(100))).added)
+    for (const other of [numbers(99), numbers(101), numbers(100).with(70, 0)]) {
+      await expect(map(other)).rejects.toMatchObject(OTHER_INPUTS)
+    }
+    const iterator = numbers(3).values()
+    for (const same of [numbers(100), iterator])
+      expect(await tabs.until((await map(same)).result())).toEqual(numbers(100))
+    expect([...iterator]).toEqual(numbers(3))
+  })
+
+  test('an incomplete job refuses another order and fewer inputs, and resumes with more', async () => {
+    await work()
+    await tabs.errorOf((await map(failing(numbers(50)))).added)
+    for (const other of [numbers(80).reverse(), numbers(49)]) {
+      await expect(map(other)).rejects.toMatchObject(OTHER_INPUTS)
+      expect(await tabs.errorOf((await map(other.values())).result())).toMatchObject(OTHER_INPUTS)
+    }
+    expect(await tabs.until((await map(numbers(80))).result())).toEqual(numbers(80))
+  })
+
+  test('a job of 0.4 resumes with any inputs', async () => {
+    await work()
+    await tabs.errorOf((await map(failing([1, 2]), {}, await oldPage())).added)
+    for (const inputs of [[7, 8, 9], []]) expect(await tabs.until((await map(inputs)).result())).toEqual([1, 2, 9])
+  })
+
+  test('digests differ only if the inputs certainly do', () => {
+    const digest = (value: unknown): number => digestOf(encodeItem('input', value))
+    expect(digest({ a: photo(), b: new Set([1, 2]) })).toBe(
+      digest({ b: new Set([2, 1]), a: new File(['pixels'], 'me.jpg') }),
+    )
+    const zeros = new Float32Array(500)
+    const others = [
+      1,
+      '1',
+      [1, 2],
+      [2, 1],
+      { a: 1, b: 2 },
+      { a: 2, b: 1 },
+      photo(),
+      photo('x'),
+      zeros,
+      zeros.with(301, 1),
+    ]
+    expect(new Set(others.map(digest)).size).toBe(others.length)
+  })
+
+  test.each([1, 100])('readAhead %i bounds the inputs that have not ended', async (readAhead) => {
+    let read = 0
+    function* counted(): Generator<number> {
+      while (read < 3 * readAhead) yield read++
+    }
+    const job = await map(counted(), { readAhead })
+    await tabs.pass(2000)
+    expect(read).toBe(readAhead)
+    let runs = 0
+    await tabs.until(here.queue.worker({ run: () => read - runs++ }))
+    const distances = await tabs.until(job.result())
+    expect([distances.length, Math.max(...distances)]).toEqual([3 * readAhead, readAhead])
+  })
+
+  test('an iterator that is far ahead causes one warning', async () => {
+    const warn = vi.spyOn(console, 'warn').mockImplementation(() => undefined)
+    await tabs.until((await map(Array(115_000).keys())).added)
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('readAhead')]])
+  })
+})
+
+describe('adding and ending', () => {
+  test('a second page takes over, and a reader never sees an incomplete job', async () => {
+    await work()
+    const first = await tabs.page()
+    const second = await tabs.page()
+    for (const page of [first, second]) await map(slowly(60), {}, page)
+    const result = (await find(here)).result()
+    await tabs.pass(1000)
+    second.tab.deafen(1000)
+    first.tab.expire()
+    expect(await tabs.until(result)).toEqual(numbers(60))
+  })
+
+  test('a page continues in its next session, with the inputs that were in flight', async () => {
+    await work()
+    const tab = await tabs.openLasting()
+    const result = (await map(slowly(60), {}, { queue: new TaskQueue<AnyTasks>(tab, 'q') })).result()
+    await tabs.pass(500)
+    tab.freeze()
+    await tabs.pass(20_000)
+    tab.thaw()
+    expect(await tabs.until(result)).toEqual(numbers(60))
+  })
+
+  test('items whose second copy found no room still run', async () => {
+    await tabs.until(here.queue.worker({ run: (file: Blob) => sleep(3000).then(() => file.size) }, { slots: 2 }))
+    const copy = vi.spyOn(here.tab.host, 'copy').mockRejectedValue(noRoom(1))
+    expect(await tabs.codeOf((await map(photos(4))).added)).toBe('QuotaExceeded')
+    copy.mockRestore()
+    expect(await tabs.until((await map(photos(4))).result())).toEqual([1, 1, 1, 1])
+  })
+
+  test.each(['cancel', 'delete'] as const)('%s is completed although its page dies after one write', async (end) => {
+    const page = await tabs.page()
+    const job = await map(numbers(100), { batches: false }, page)
+    await tabs.until(job.added)
+    const multi = page.tab.client.multi.bind(page.tab.client)
+    vi.spyOn(page.tab.client, 'multi').mockImplementation((ops) => multi(ops).finally(() => page.tab.expire()))
+    expect(await tabs.codeOf(job[end]())).toBe('SessionExpired')
+    const run = vi.fn()
+    if (end === 'cancel') await tabs.until(here.queue.worker({ run }))
+    else expect(await tabs.until(here.queue.jobs())).toEqual([])
+    await tabs.pass(5000)
+    if (end === 'cancel') expect(await tabs.until((await find(here)).progress())).toMatchObject({ cancelled: 100 })
+    else expect(await tabs.until(taskIds(here.tab.client, paths, ''))).toEqual([])
+    expect(run).not.toHaveBeenCalled()
+  })
+
+  test('a page that has not heard of a cancellation adds nothing after it', async () => {
+    const page = await tabs.page()
+    const { added } = await map(slowly(60), {}, page)
+    const job = await find(here)
+    await tabs.pass(100)
+    page.tab.deafen(2000)
+    await tabs.until(job.cancel())
+    expect([await tabs.codeOf(added), (await tabs.until(job.progress())).open]).toEqual(['TaskCancelled', 0])
+  })
+
+  test('drained waits for a collection on any page, and for what an iterator has yielded', async () => {
+    const run = vi.fn()
+    await tabs.until(here.queue.worker({ run }))
+    const other = await tabs.page()
+    const store = other.tab.host.store.bind(other.tab.host)
+    vi.spyOn(other.tab.host, 'store').mockImplementation((...given) => sleep(3000).then(() => store(...given)))
+    await map(photos(3), {}, other)
+    await tabs.until(here.queue.drained())
+    expect(run).toHaveBeenCalledTimes(3)
+    async function* paced(): AsyncGenerator<number> {
+      for (const n of numbers(20)) {
+        yield n
+        await here.queue.drained()
+        expect(run).toHaveBeenCalledTimes(4 + n)
+      }
+    }
+    await tabs.until((await map(paced(), { id: 'paced' })).added)
+  })
+})
+
+describe('reports', () => {
+  test('a job says why it waits, and who has done its items', async () => {
+    const { adding } = await tabs.apart()
+    const job = await map(numbers(50))
+    expect(String(await tabs.errorOf(job.result({ timeout: 1000 })))).toContain('no worker has a handler for run')
+    await work(adding)
+    await tabs.until(job.result())
+    const by = { id: 'b2', device: 'device b2', isGuest: false }
+    expect((await tabs.until(job.results().next())).value).toMatchObject({ by })
+    expect(await tabs.until(job.report())).toMatchObject({ reason: 'done', by: [{ ...by, done: 50 }] })
+  })
+
+  test('a failed item has its details, leaves the other results in order, and can be retried', async () => {
+    let isBroken = true
+    async function download(n: number, { log }: TaskContext): Promise<number> {
+      log(`item ${n}`)
+      if (n % 30 === 0) await sleep(1000)
+      if (n === 70 && isBroken) throw Object.assign(new Error('gone'), { status: 404, socket: new Map() })
+      return n
+    }
+    const partial = async (_: unknown, { after }: TaskContext): Promise<unknown> => ({ ...(await after())[0] }).results
+    await tabs.until(here.queue.worker({ run: download, partial }, { slots: 3 }))
+    const job = await map(numbers(100))
+    const seen: number[] = []
+    const read = async (): Promise<void> => {
+      for await (const { value } of job.results({ ordered: true })) seen.push(value)
+    }
+    const details = {
+      index: 70,
+      log: ['item 70'],
+      failure: { stack: expect.stringContaining('download'), fields: { status: 404 } },
+    }
+    expect(await tabs.errorOf(read())).toMatchObject({ ...details, cause: { status: 404 } })
+    expect(seen).toEqual(numbers(100).toSpliced(70, 1))
+    expect(await tabs.until(job.failures())).toMatchObject([details])
+    const task = await tabs.until(here.queue.add('partial', 0, { after: [job], onDepFail: 'run' }))
+    expect(await tabs.until(task.result())).toEqual(numbers(100).map((n) => (n === 70 ? undefined : n)))
+    isBroken = false
+    expect([await tabs.until(job.retry()), await tabs.until(job.result())]).toEqual([1, numbers(100)])
+  })
+
+  test('a task fails if the job that it waits for is deleted', async () => {
+    await tabs.until(here.queue.worker({ next: () => 1 }))
+    const job = await map([1])
+    const task = await tabs.until(here.queue.add('next', 0, { after: [job] }))
+    await tabs.pass(1000)
+    await tabs.until(job.delete())
+    expect(await tabs.errorOf(task.result())).toMatchObject({ failure: { name: 'DependencyFailed' } })
+  })
+})
