@@ -1,6 +1,6 @@
 import type { TileInput } from './mandelbrot.ts'
 import type { TileAnswer } from './tile-worker.ts'
-import type { Maker, Painter, Picture } from './tiles.ts'
+import type { Painter } from './tiles.ts'
 
 type Waiting = { readonly resolve: (bytes: Uint8Array) => void; readonly reject: (error: Error) => void }
 
@@ -54,18 +54,18 @@ export class Calculator {
     this.#threads = Array.from({ length: threads }, () => new Thread())
   }
 
-  /** Returns the handler that paints as `maker`. It calls `began` at the start of each tile. */
-  painter(maker: Maker, began: (run: string, tile: number) => void): Painter {
+  /** Returns the handler that paints as `name`. It calls `began` at the start of each tile. */
+  painter(name: number, labels: Painter['labels'], began: (run: string, tile: number) => void): Painter {
     return {
       paint: async (tile, { shared }) => {
-        const { run, samples, photo }: Picture = shared
+        const { run, samples, photo } = shared
         began(run, tile)
         const thread = this.#threads.reduce((least, one) => (one.load < least.load ? one : least))
-        return { ...maker, bytes: await thread.compute({ run, tile, samples }, photo) }
+        return { name, bytes: await thread.compute({ run, tile, samples }, photo) }
       },
       // The extra tile waits in a thread, which is thus not idle while a result is committed.
       slots: this.#threads.length + 1,
-      labels: { tab: maker.name, device: maker.device },
+      labels,
     }
   }
 

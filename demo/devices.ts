@@ -1,9 +1,8 @@
-import { KeeperError } from '../src/index.ts'
+import { type DoneBy, KeeperError } from '../src/index.ts'
 import { h, plural } from './dom.ts'
-import { GUEST } from './names.ts'
 import type { MemberSession } from './own-member.ts'
 import type { Roster } from './roster.ts'
-import { type Maker, QUEUE } from './tiles.ts'
+import { QUEUE } from './tiles.ts'
 
 /** Milliseconds between two reads of the list of guests. */
 const GUESTS_EVERY = 1000
@@ -21,7 +20,7 @@ export class DevicesPanel {
   readonly #roster: Roster
   /** The id of this browser. It is empty until the page has had a session. */
   #own = ''
-  /** The device ids of the connected guests. */
+  /** The ids of the connected guests. */
   #guests: readonly string[] = []
 
   constructor(list: HTMLElement, roster: Roster) {
@@ -41,7 +40,7 @@ export class DevicesPanel {
       while (!signal.aborted) {
         const before = this.#guests
         const guests = await keeper.queue(QUEUE).guests()
-        this.#guests = guests.flatMap(({ device, ended }) => (ended === null && device !== null ? [device] : []))
+        this.#guests = guests.flatMap(({ id, ended }) => (ended === null ? [id] : []))
         if (String(before) !== String(this.#guests)) changed(this.#guests.some((one) => !before.includes(one)))
         await new Promise((resolve) => setTimeout(resolve, GUESTS_EVERY))
       }
@@ -52,7 +51,7 @@ export class DevicesPanel {
   }
 
   /** `makers` has an entry for each finished tile. */
-  draw(makers: readonly Maker[]): void {
+  draw(makers: readonly DoneBy[]): void {
     const devices = new Map<string, Device>()
     const entry = (id: string, isGuest: boolean, phone: boolean): Device => {
       const title = id === this.#own ? 'This device' : isGuest ? 'A guest' : phone ? 'A phone' : 'Another browser'
@@ -67,7 +66,7 @@ export class DevicesPanel {
       device.isHere = true
     }
     for (const id of this.#guests) entry(id, true, false).isHere = true
-    for (const { device, name, phone } of makers) entry(device, name === GUEST, phone).tiles++
+    for (const { id, isGuest } of makers) entry(id, isGuest, false).tiles++
     this.#list.replaceChildren(...[...devices.values()].map((device) => row(device, makers.length)))
   }
 }

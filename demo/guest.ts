@@ -1,7 +1,7 @@
 import { Calculator, DEVICE_THREADS } from './calculator.ts'
 import { byId, plural, saying } from './dom.ts'
 import { GUEST } from './names.ts'
-import { isPhone, signaling } from './open-keeper.ts'
+import { signaling } from './open-keeper.ts'
 import { volunteer } from './work.ts'
 
 const ENDINGS = { closed: 'You have stopped.', revoked: 'The link was revoked.', expired: 'The link has expired.' }
@@ -14,11 +14,10 @@ export async function runGuest(): Promise<void> {
   const notice = byId('guest-notice', HTMLElement)
   const stop = byId('guest-stop', HTMLButtonElement)
   const calculator = new Calculator(DEVICE_THREADS)
-  const device = crypto.randomUUID().slice(0, 8)
-  const painter = calculator.painter({ name: GUEST, device, phone: isPhone }, () => notice.replaceChildren())
+  const painter = calculator.painter(GUEST, {}, () => notice.replaceChildren())
   try {
     const onNotice = ({ message }: { readonly message: string }): void => notice.replaceChildren(message)
-    const guest = await volunteer(location.href, painter, { ...signaling, device, onNotice })
+    const guest = await volunteer(location.href, painter, { ...signaling, onNotice })
     const painted = (): string => `You have painted ${plural(guest.done, 'tile')}.`
     const timer = setInterval(() => {
       status.textContent = `${guest.connected ? 'Connected.' : 'Looking for the page that invited you…'} ${painted()}`

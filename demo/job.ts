@@ -1,10 +1,11 @@
+import type { DoneBy, JobResult } from '../src/index.ts'
 import type { Canvas } from './canvas.ts'
 import { byId } from './dom.ts'
 import type { Gossip } from './gossip.ts'
 import { TILES } from './mandelbrot.ts'
 import { hexOf, letter } from './names.ts'
 import type { Run, RunListener } from './run.ts'
-import type { Maker, Tile } from './tiles.ts'
+import type { Tile } from './tiles.ts'
 
 export interface JobEnd {
   readonly run: Run
@@ -28,7 +29,7 @@ export class JobPanel implements RunListener {
   readonly #listener: JobListener
   readonly #bar = byId('job-progress', HTMLProgressElement)
   readonly #text = byId('job-text', HTMLElement)
-  readonly #done = new Map<number, Maker>()
+  readonly #done = new Map<number, { readonly name: number; readonly by: DoneBy }>()
   /**
    * The member that is computing each tile, and its run. A member may begin before this page has
    * heard of the run.
@@ -53,9 +54,9 @@ export class JobPanel implements RunListener {
     return this.#done.size === TILES
   }
 
-  /** The maker of each finished tile. */
-  get finished(): readonly Maker[] {
-    return [...this.#done.values()]
+  /** The device or guest that has painted each finished tile. */
+  get finished(): readonly DoneBy[] {
+    return [...this.#done.values()].map(({ by }) => by)
   }
 
   /** For each tile, the letter of the member that computed it. */
@@ -102,12 +103,12 @@ export class JobPanel implements RunListener {
     this.#listener.changed()
   }
 
-  done(run: Run, index: number, { bytes, ...maker }: Tile): void {
+  done(run: Run, { index, value: { bytes, name }, by }: JobResult<Tile>): void {
     if (run.id !== this.#run?.id || this.#done.has(index)) return
-    this.#done.set(index, maker)
+    this.#done.set(index, { name, by })
     this.#computing.delete(index)
     this.#latest = performance.now()
-    const tint = hexOf(maker.name)
+    const tint = hexOf(name)
     if (run.photo) void this.#canvas.painted(index, new Uint8Array(bytes), tint)
     else this.#canvas.done(index, bytes, tint)
     this.#write()

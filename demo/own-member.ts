@@ -116,7 +116,7 @@ export class OwnMember {
       const name = await claimName(keeper, replica)
       const session: MemberSession = { keeper, replica, name, browser, signal: over.signal }
       const member = JSON.stringify({ replica, name, home: this.#home, browser, phone: isPhone })
-      const painter = calculator.painter({ name, device: browser, phone: isPhone }, (run, tile) =>
+      const painter = calculator.painter(name, { tab: name, device: browser }, (run, tile) =>
         this.#gossip.say({ kind: 'began', run, tile, name }),
       )
       const registered = Promise.all([help(keeper, painter), keeper.membership(GROUP).join(member)])

@@ -1,4 +1,4 @@
-import { type Job, type Keeper, KeeperError, type Labels, TaskError } from '../src/index.ts'
+import { type Job, type JobResult, type Keeper, KeeperError, type Labels, TaskError } from '../src/index.ts'
 import type { MemberSession } from './own-member.ts'
 import { type Jobs, type Picture, QUEUE, type Tile } from './tiles.ts'
 import { follow, start } from './work.ts'
@@ -20,7 +20,7 @@ export interface Run {
 export interface RunListener {
   /** `live` is false if the run began before this page joined, so that its time is unknown. */
   began(run: Run, live: boolean): void
-  done(run: Run, index: number, tile: Tile): void
+  done(run: Run, result: JobResult<Tile>): void
 }
 
 /**
@@ -75,7 +75,7 @@ export async function followRuns({ keeper, signal }: MemberSession, listener: Ru
         shown = run.id
         listener.began(run, live)
         const until = AbortSignal.any([signal, stop.signal])
-        follow(job, (index, tile) => listener.done(run, index, tile), until).catch((error) => {
+        follow(job, (result) => listener.done(run, result), until).catch((error) => {
           // A new run has cancelled this one, or the session has ended.
           if (!(until.aborted || error instanceof TaskError || error instanceof KeeperError)) throw error
         })

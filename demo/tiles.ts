@@ -1,4 +1,4 @@
-import type { Labels, TaskContext } from '../src/index.ts'
+import type { JobResult, Labels, TaskContext } from '../src/index.ts'
 import { TILE, TILES } from './mandelbrot.ts'
 import { GUEST } from './names.ts'
 
@@ -14,36 +14,29 @@ export interface Picture {
   readonly photo: Blob | null
 }
 
-/** Who has painted a tile. */
-export interface Maker {
-  /** The index of a member's letter, or `GUEST`. */
+export interface Tile {
+  /** The tile's tint: the index of its tab's letter, or `GUEST`. */
   readonly name: number
-  /** A random id of the browser. */
-  readonly device: string
-  readonly phone: boolean
-}
-
-export interface Tile extends Maker {
   /** One byte for each pixel of the Mandelbrot set, or a JPEG file for a photograph. */
   readonly bytes: Uint8Array
 }
 
 export interface Jobs {
-  readonly paint: { readonly in: number; readonly out: Tile }
+  readonly paint: { readonly in: number; readonly out: Tile; readonly shared: Picture }
 }
 
 /** A handler for tiles, with the options of its worker. */
 export interface Painter {
-  readonly paint: (tile: number, context: TaskContext) => Promise<Tile>
+  readonly paint: (tile: number, context: TaskContext<Picture>) => Promise<Tile>
   readonly slots: number
   readonly labels: Labels
 }
 
-export type Show = (index: number, tile: Tile) => void
+export type Show = (result: JobResult<Tile>) => void
 
 /** Checks the shape of a guest's result. The demo does not check the pixels. */
 export function isTile(value: unknown): boolean {
-  const { bytes, name, device, phone } = Object(value) as Partial<Tile>
+  const { bytes, name } = Object(value) as Partial<Tile>
   const isPicture = bytes instanceof Uint8Array && bytes.length > 0 && bytes.length <= 4 * TILE * TILE
-  return isPicture && name === GUEST && typeof device === 'string' && typeof phone === 'boolean'
+  return isPicture && name === GUEST
 }

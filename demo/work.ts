@@ -17,9 +17,9 @@ export function start(keeper: Keeper, picture: Picture, requires: Labels) {
   })
 }
 
-// Every tab shows each tile as soon as it is done.
+// Every tab shows each tile as soon as it is done, and who has done it.
 export async function follow(job: Job<Tile>, show: Show, signal: AbortSignal) {
-  for await (const { index, value } of job.results({ signal })) show(index, value)
+  for await (const result of job.results({ signal })) show(result)
 }
 
 // The inviting page passes tiles to guests, and checks what comes back.

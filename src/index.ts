@@ -85,7 +85,17 @@ export type {
   GuestTerms,
   ServeGuestsOptions,
 } from './tasks/guests/guest-types.ts'
-export type { ItemFailure, ItemResult, Job, JobProgress, MapOptions } from './tasks/jobs/job-types.ts'
+export type {
+  DeviceProgress,
+  ItemFailure,
+  ItemResult,
+  Job,
+  JobProgress,
+  JobReport,
+  JobResult,
+  MapOptions,
+  ResultsOptions,
+} from './tasks/jobs/job-types.ts'
 export type { Labels } from './tasks/names.ts'
 export type { Batch, BatchProgress } from './tasks/queue/batch.ts'
 export type { DeadLetter } from './tasks/queue/queue-admin.ts'
@@ -98,7 +108,7 @@ export type { TaskQueue, TaskQueueOptions } from './tasks/queue/task-queue.ts'
 export type { ConfigChange, GroupLimits, QueueConfig, Rate } from './tasks/records/queue-config.ts'
 export type { BackoffOptions, RetryOptions } from './tasks/records/retry-policy.ts'
 export type { MissedTimes, OverlapRule, ScheduleTimes } from './tasks/records/schedule.ts'
-export type { OnDepFail, TaskFailure } from './tasks/records/task-record.ts'
+export type { DoneBy, OnDepFail, TaskFailure } from './tasks/records/task-record.ts'
 export {
   JobIncompleteError,
   NonRetryable,

@@ -1,6 +1,7 @@
 import { EARLY_COMMIT_MUTANTS } from './early-commit-mutants.ts'
 import { ELECTION_MUTANTS } from './election-mutants.ts'
 import { FILES_MUTANTS } from './files/files-mutants.ts'
+import { JOB_MUTANTS } from './jobs/job-mutants.ts'
 import { JOURNAL_MUTANTS } from './journal-mutants.ts'
 import { LATE_LEADER_MUTANTS } from './late-leader-mutants.ts'
 import { LEAVING_MUTANTS } from './leaving-mutants.ts'
@@ -37,6 +38,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...TASK_MUTANTS,
   ...POOL_MUTANTS,
   ...FILES_MUTANTS,
+  ...JOB_MUTANTS,
   ...SAFETY_MUTANTS,
   ...QUIET_MUTANTS,
   ...LATE_LEADER_MUTANTS,
