@@ -116,7 +116,7 @@ const sourcesOf = (entries: Readonly<Record<string, { readonly source: string }>
 async function bundle(input: Record<string, string>, plugins: readonly Plugin[], minify = false): Promise<void> {
   const isNode = 'node' in input
   const isEntry = (id: string): boolean => Object.values(input).some((source) => id === join(top, source))
-  const chunks = 'index' in input ? pageChunks(top) : null
+  const chunks = 'index' in input ? pageChunks(top, !minify) : null
   const dir = minify ? join(lib, 'min') : lib
   const made = await rolldown({
     cwd: top,

@@ -12,9 +12,13 @@ const READS_VALUES = /value-text|devalue\/src\/parse/
 
 /**
  * Returns a plugin that follows the imports, and a function that then names a module's file. It
- * returns null to leave the choice to the bundler.
+ * returns null to leave the choice to the bundler. `forBundlers` is false for a build that pages
+ * load as it is.
  */
-export function pageChunks(top: string): { readonly plugin: Plugin; readonly fileOf: (id: string) => string | null } {
+export function pageChunks(
+  top: string,
+  forBundlers: boolean,
+): { readonly plugin: Plugin; readonly fileOf: (id: string) => string | null } {
   /** For each module, the entry points that import it statically, also through other modules. */
   const importers = new Map<string, string[]>()
   const plugin: Plugin = {
@@ -35,10 +39,13 @@ export function pageChunks(top: string): { readonly plugin: Plugin; readonly fil
   }
   const fileOf = (id: string): string | null => {
     const users = importers.get(id) ?? []
-    // Lazy chunks must not import the entry point. Otherwise bundlers would keep all of it for a
-    // Worker that imports only `serveTasks`, and Vite, which wants one file there, would refuse.
-    if (users.includes('keeper')) return users.length > 1 ? 'shared' : null
-    if (users.includes('serve-tasks') && !READS_VALUES.test(id)) return 'task-workers'
+    // A Worker that imports only `serveTasks` must not need the keeper's file. Bundlers would keep
+    // its lazy chunks, and Vite, which wants one file there, would refuse.
+    if (users.includes('serve-tasks') && !READS_VALUES.test(id)) {
+      if (!forBundlers) return 'keeper'
+      return users.includes('keeper') ? 'shared' : 'task-workers'
+    }
+    if (users.includes('keeper')) return 'keeper'
     if (users.includes('startup-chunk') || TINY.test(id)) return 'startup-chunk'
     if (!users.includes('queue-chunk')) return null
     const others = users.filter((user) => !WITH_QUEUE.includes(user))

@@ -35,8 +35,8 @@ const PAGES: readonly (Application & { readonly name: string; readonly limit: nu
 ]
 
 /**
- * Code that the entry and later chunks need becomes one chunk, and not one for each combination of
- * them, as in scripts/bundle.ts. `needed`: the modules that the entry imports at once.
+ * The keeper's code is one chunk, as in the package (page-chunks.ts). `needed`: the modules that
+ * the entry imports statically.
  */
 const splitting = (needed: ReadonlySet<string>, ofTaskWorkers: ReadonlySet<string>) => ({
   includeDependenciesRecursively: false,
@@ -45,9 +45,7 @@ const splitting = (needed: ReadonlySet<string>, ofTaskWorkers: ReadonlySet<strin
     { name: 'values', test: /devalue\/src\/parse|value-text/, priority: 2 },
     // Queues, channels and `serveTasks` need it, and a keeper does not.
     { name: 'task-workers', test: (id: string) => ofTaskWorkers.has(id), priority: 1 },
-    // Pages need it after they have opened a keeper, or to open one without a replica.
-    { name: 'webrtc', test: /rtc-connection|data-channels|slim-peer|peer-parts/, priority: 1 },
-    { name: 'shared', test: (id: string) => needed.has(id), minShareCount: 2 },
+    { name: 'keeper', test: (id: string) => needed.has(id) },
   ],
 })
 
