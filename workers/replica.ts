@@ -19,6 +19,7 @@ import { claimIdentity, claimReplica } from '../src/storage/claim.ts'
 import { storedReplicas } from '../src/storage/database.ts'
 import type { MakeFirstLog } from '../src/storage/fork.ts'
 import { secretTag } from '../src/storage/secret-tag.ts'
+import { keepSpares, takeSpare } from '../src/storage/spare-journals.ts'
 import { LeadersDispatcher } from '../src/tasks/dispatcher/leaders-dispatcher.ts'
 import { recordOfLease } from '../src/tasks/queue-paths.ts'
 import { returnTasks } from '../src/tasks/worker/return-tasks.ts'
@@ -83,7 +84,7 @@ const service = new Service({
       votersOf,
       demandReadable,
       isUnused,
-      ...(linkKey === undefined ? {} : { secretTag: linkKey && (await secretTag(linkKey)) }),
+      ...(linkKey === undefined ? { spareReplica: takeSpare } : { secretTag: linkKey && (await secretTag(linkKey)) }),
       ...(join === undefined ? {} : { ensemble: join }),
       known,
       ...((fork || move) && { fork: firstLog, move }),
@@ -91,9 +92,12 @@ const service = new Service({
       onTurn: () => tellPage({ waitsForTab: false }),
       onRead,
     })
+    // Without `linkKey`, all members are in this browser.
+    if (linkKey === undefined) keepSpares(claim.recovered.ensemble)
     return { ...claim, lock: replicaLock(claim.recovered) }
   },
-  adopt: ({ ensemble: name }, ensemble, replica) => claimIdentity({ name, demandReadable }, { ensemble, replica }),
+  adopt: ({ ensemble: name }, ensemble, replica, signal) =>
+    claimIdentity({ name, demandReadable, signal }, { ensemble, replica }),
   storedReplicas: ({ ensemble: name }, ensemble) => storedReplicas(name, ensemble),
   server: () =>
     new Server({

@@ -1,6 +1,7 @@
+import { swallow } from '../base/debug.ts'
 import type { EnsembleId } from '../base/ids.ts'
 import { deleteDatabase } from '../storage/database.ts'
-import { OPFS } from '../storage/journal-files.ts'
+import { answered, journalsOf, OPFS } from '../storage/journal-files.ts'
 import { bootstrapLock, identityOf } from '../storage/names.ts'
 import { changesDatabase } from './changes-database.ts'
 
@@ -36,6 +37,7 @@ export function deleteAll(name: string): Promise<void> {
     }
     for (const ensemble of ensembles) {
       await removeFolder(ensemble)
+      for (const spare of await answered(journalsOf(ensemble)).catch(swallow([]))) await OPFS.remove(spare)
       forgetSessionsOf(ensemble)
     }
   })

@@ -152,7 +152,7 @@ export async function readAndClose(
 export async function joinsUnused(
   ensemble: EnsembleId,
   local: readonly LocalIdentity[],
-  { votersOf, demandReadable, isUnused }: SurveyOptions,
+  { votersOf, demandReadable, isUnused, journals }: SurveyOptions,
   open: (identity: Identity) => Promise<Database>,
 ): Promise<boolean> {
   if (isUnused === undefined) return false
@@ -169,7 +169,7 @@ export async function joinsUnused(
   for (const { identity, lock } of local) {
     if (identity.ensemble !== ensemble || lock !== null) continue
     const log = await open(identity)
-      .then((db) => readUnlessUsed(db, demandReadable, (entries) => judge(entries)?.unused === false))
+      .then((db) => readUnlessUsed(db, demandReadable, journals, (entries) => judge(entries)?.unused === false))
       .catch(swallow())
     // Undefined: the log is used or unreadable. Null: it has no identity record yet.
     if (log === undefined) return false
@@ -183,20 +183,23 @@ export async function joinsUnused(
 
 /**
  * Reads a log, unless a quick check suggests that it has been written to. Returns undefined if it
- * has a snapshot (an unused ensemble has none), a journal (which may hold its newest writes), or a
- * write in one of its first records.
+ * has a snapshot (an unused ensemble has none) or a write in one of its first records.
  */
 async function readUnlessUsed(
   db: Database,
   demandReadable: DemandReadable,
+  journals: JournalFiles | undefined,
   isUsed: (first: readonly Entry[]) => boolean,
 ): Promise<Recovered | null | undefined> {
   try {
     const state = await db.get('state', 'state')
-    if ((state?.snapshotChunks ?? 0) > 0 || (state?.journal ?? 0) > 0) return undefined
+    if ((state?.snapshotChunks ?? 0) > 0) return undefined
     const first = await db.getAll('log', null, FIRST_RECORDS)
     const entries = first.flatMap((record) => recordEntries((record.last - record.count + 1) as Zxid, record) ?? [])
-    return isUsed(entries) ? undefined : await readAndClose(db, { demandReadable })
+    if (isUsed(entries)) return undefined
+    const log = await readAndClose(db, { demandReadable }, journals)
+    // Entries seem to be lost if the running tab has moved its journal between the two reads.
+    return log?.demoted ? undefined : log
   } finally {
     db.close()
   }

@@ -90,6 +90,8 @@ export interface ClaimOptions extends JournalOptions {
    * has such a log and the log is free, the page may create a new ensemble instead.
    */
   isUnused?(log: Recovered): boolean
+  /** Supplies the id of a replica that joins this ensemble. With null, a random id is used. */
+  spareReplica?(ensemble: EnsembleId): Promise<ReplicaId | null>
   /** The failure domain; by default the random id of this browser profile. */
   readonly browser?: string
   /**
@@ -167,10 +169,11 @@ async function claimOne(options: ClaimOptions): Promise<Claim> {
 /**
  * Claims this specific identity, to run the replica of a dead tab for its vote. Returns null if
  * this browser has no database for it, or another worker holds it. Rejects if the log cannot be
- * read or opened, with `UpdateNeeded` if a newer version wrote it.
+ * read or opened, with `UpdateNeeded` if a newer version wrote it. If `signal` aborts while the log
+ * is being checked, the identity is released, so that another attempt can take it.
  */
 export async function claimIdentity(
-  options: Pick<ClaimOptions, 'name' | 'locks' | 'databases' | 'demandReadable' | keyof JournalOptions>,
+  options: Pick<ClaimOptions, 'name' | 'locks' | 'databases' | 'demandReadable' | 'signal' | keyof JournalOptions>,
   identity: Identity,
 ): Promise<Pick<Claim, 'log' | 'recovered' | 'release'> | null> {
   const databases = options.databases ?? globalThis.indexedDB
@@ -181,7 +184,14 @@ export async function claimIdentity(
   if (lock === null) return null
   try {
     const reading = { demandReadable: options.demandReadable, snapshot: false }
-    await readAndClose(await openDatabase(databases, name), reading, options.journals)
+    const { signal } = options
+    await new Promise((resolve, reject) => {
+      signal?.throwIfAborted()
+      signal?.addEventListener('abort', () => reject(signal.reason))
+      openDatabase(databases, name)
+        .then((db) => readAndClose(db, reading, options.journals))
+        .then(resolve, reject)
+    })
   } catch (error) {
     lock.release()
     throw error
@@ -404,7 +414,7 @@ async function takeUp(
     for (const candidate of unopened) candidate.release()
   }
   // No free log could be opened, so join as a new replica with an empty log.
-  const newcomer = { ensemble, replica: randomReplica(crypto) }
+  const newcomer = { ensemble, replica: (await options.spareReplica?.(ensemble)) ?? randomReplica(crypto) }
   return createIdentity(newcomer, options, locks, databases, (db) => createLog(db, newcomer, EMPTY_STATE, []))
 }
 

@@ -2,6 +2,7 @@
 // IndexedDB, because a flush of a file is faster than a transaction.
 
 import { swallow } from '../base/debug.ts'
+import { type EnsembleId, isReplicaId } from '../base/ids.ts'
 import { storageFailed } from './database.ts'
 import type { Identity } from './names.ts'
 
@@ -43,7 +44,7 @@ const PAUSE_MS = 100
 const SILENT_MS = 2000
 
 /** Rejects if the browser does not answer within SILENT_MS. */
-function answered<T>(work: Promise<T>): Promise<T> {
+export function answered<T>(work: Promise<T>): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined
   const silence = new Promise<never>((_, reject) => {
     timer = setTimeout(() => reject(new Error(`no answer for ${SILENT_MS} ms`)), SILENT_MS)
@@ -56,7 +57,7 @@ async function contentOf(name: string): Promise<Uint8Array> {
   return new Uint8Array(await (await file.getFile()).arrayBuffer())
 }
 
-const nameOf = ({ ensemble, replica }: Identity): string => `tabkeeper-${ensemble}-${replica}`
+export const nameOf = ({ ensemble, replica }: Identity): string => `tabkeeper-${ensemble}-${replica}`
 
 /**
  * Chromium may persist a new file's name half a minute after its content. A power cut in between
@@ -66,10 +67,10 @@ const nameOf = ({ ensemble, replica }: Identity): string => `tabkeeper-${ensembl
  * used has at least USED_BYTES, because it is never truncated further, so the next worker need not
  * wait again. USED_BYTES is too short to be mistaken for a record.
  */
-const NAMED_AFTER_MS = 60_000
-const USED_BYTES = 2
+export const NAMED_AFTER_MS = 60_000
+export const USED_BYTES = 2
 
-const root = async (): Promise<FileSystemDirectoryHandle> => navigator.storage.getDirectory()
+export const root = async (): Promise<FileSystemDirectoryHandle> => navigator.storage.getDirectory()
 
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
@@ -121,4 +122,14 @@ export const OPFS: JournalFiles = {
     const removed = root().then((directory) => directory.removeEntry(nameOf(identity)))
     await answered(removed).catch(swallow())
   },
+}
+
+/** Lists this browser's journals of an ensemble, including the spare ones. */
+export async function journalsOf(ensemble: EnsembleId): Promise<Identity[]> {
+  const found: Identity[] = []
+  for await (const name of (await root()).keys()) {
+    const replica = Number(name.split('-').at(-1))
+    if (isReplicaId(replica) && name === nameOf({ ensemble, replica })) found.push({ ensemble, replica })
+  }
+  return found
 }

@@ -90,8 +90,8 @@ export const isVoter = (config: Config | null, id: ReplicaId): boolean =>
 
 /**
  * Returns the first two records of a new ensemble: a `config` record with `founder` as the only
- * voter, and a `format` record. A new ensemble starts in the first format, which its leader raises
- * later. A fork, which starts with another ensemble's data, keeps that ensemble's format.
+ * voter, and a `format` record. A fork, which starts with another ensemble's data, keeps that
+ * ensemble's format.
  */
 export function bootstrapEntries(
   ensemble: EnsembleId,

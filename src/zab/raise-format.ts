@@ -9,22 +9,14 @@ import { type Config, encodeConfig, FIRST_FORMAT, formatOf, votersOf } from './m
 import { type Leading, mark, type Peer } from './peer.ts'
 
 /**
- * The format is raised only once there are `VOTERS` voters, or the configured number if that is
- * lower, but never fewer than `VOTERS_MIN`. So an ensemble that is meant to have one voter, such as
- * a single gateway, gets no extra record, and its zxids match those of a ZooKeeper server.
- */
-const VOTERS = 3
-const VOTERS_MIN = 2
-
-/**
  * Leader: switches the log to a newer format once every voter and every learner can read it, and no
- * change of voters is in progress. A new ensemble waits until it has its voters, so that a page
- * that knows only an older format can still join it.
+ * change of voters is in progress.
  */
 export function raiseFormat(peer: Peer, role: Leading, config: Config, orders: Order[]): void {
   // No record may be proposed during a hand-over, or while a request is being turned into a txn.
   if (peer.options.format <= formatOf(config) || role.handingOver !== null || role.preparing !== null) return
-  if (config.voters.length < Math.min(VOTERS, Math.max(VOTERS_MIN, peer.options.voters))) return
+  // A lone gateway has no journal to gain. Without the record, its zxids match ZooKeeper's.
+  if (peer.options.lasting === true && role.learners.size === 0) return
   const known = knownToAll(peer, role, config)
   if (known <= formatOf(config)) return
   mark(orders, 'format-raised', String(known))

@@ -1,32 +1,41 @@
 import { databaseName } from '../../src/storage/names.ts'
 import { LATEST_RELEASE, pageOf } from '../fixtures/releases/releases.ts'
 import { expect, type Page, type Profile, test } from './fixtures.ts'
-import { childrenOf, inspectAll, open, settled } from './in-page.ts'
+import { childrenOf, inspect, inspectAll, loadRelease, open, settled } from './in-page.ts'
 
 /** A journal without records has at most so many bytes. */
 const EMPTY_BYTES = 2
 const FIRST_RELEASE = pageOf('0.1')
 
-/** Three tabs that vote, whose logs have journals. */
-async function journaled(profile: Profile, ensemble: string): Promise<readonly Page[]> {
-  const first = await profile.tabs(3)
-  await Promise.all(first.map((page) => open(page, ensemble)))
-  await settled(first)
-  // A replica uses a new journal only after a minute. These journals look as if they had been in
-  // use.
-  await expect.poll(async () => (await journals(first[0] as Page)).length, { timeout: 15_000 }).toBe(3)
-  await first[0]?.evaluate(async () => {
-    const root = await navigator.storage.getDirectory()
-    for await (const [name, entry] of root as unknown as AsyncIterable<[string, FileSystemFileHandle]>) {
-      if (!name.startsWith('tabkeeper-') || entry.kind !== 'file') continue
-      const file = await entry.createWritable()
-      await file.write(new Uint8Array(2))
-      await file.close()
+/** Makes all existing files look old to the page's workers, which use no journal in its first minute. */
+const ageFiles = (page: Page) =>
+  page.evaluate(() => {
+    window.Worker = class extends Worker {
+      constructor(url: string | URL, options?: WorkerOptions) {
+        const code = `import '${url}'; Object.defineProperty(File.prototype, 'lastModified', { value: 0 })`
+        super(URL.createObjectURL(new Blob([code], { type: 'text/javascript' })), options)
+      }
     }
   })
+
+/** The length of the journal of this page's replica, or 0 if it has none. */
+const ownJournal = (page: Page) =>
+  page.evaluate(async () => {
+    const { ensembleId, replica } = await window.keeper.inspect()
+    const root = await navigator.storage.getDirectory()
+    const file = await root.getFileHandle(`tabkeeper-${ensembleId}-${replica}`).catch(() => null)
+    return (await file?.getFile())?.size ?? 0
+  })
+
+/** Opens tabs whose journals are in use. */
+async function journaled(profile: Profile, ensemble: string, count = 3): Promise<readonly Page[]> {
+  const first = await profile.tabs(count)
+  await Promise.all(first.map((page) => open(page, ensemble)))
+  await settled(first)
+  for (const page of first) await expect.poll(() => ownJournal(page), { timeout: 15_000 }).toBe(1)
   await profile.restart()
-  const pages = await profile.tabs(3)
-  await Promise.all(pages.map((page) => open(page, ensemble)))
+  const pages = await profile.tabs(count)
+  await Promise.all(pages.map((page) => ageFiles(page).then(() => open(page, ensemble))))
   await settled(pages)
   await pages[0]?.evaluate(() => window.keeper.create('/kept').then(() => undefined))
   const write = async () => {
@@ -129,4 +138,43 @@ test('a page of the first release leaves logs with journals as they are, and not
   const [current] = (await profile.tabs(1)) as [Page]
   await open(current, 'journal')
   expect(await childrenOf(current, '/kept')).toEqual(TWENTY)
+})
+
+test('one tab raises the format of a log of 0.4 and uses its journal, and a tab of 0.4 works beside it and after it', async ({
+  profile,
+}) => {
+  test.setTimeout(90_000)
+  const openOld = async (): Promise<Page> => {
+    const [page] = (await profile.tabs(1)) as [Page]
+    await open(await loadRelease(page, '0.4'), 'journal')
+    return page
+  }
+  const formatOf = (page: Page) => page.evaluate(async () => (await window.keeper.inspect()).format)
+  const before = await openOld()
+  await before.evaluate(() => window.keeper.create('/before').then(() => undefined))
+  expect(await formatOf(before)).toBe(1)
+  await before.close()
+  const [page] = (await journaled(profile, 'journal', 1)) as [Page]
+  expect(await childrenOf(page, '/')).toContain('before')
+  const beside = await openOld()
+  expect(await formatOf(beside)).toBe(2)
+  await writeTwenty(beside)
+  await profile.restart()
+  expect(await childrenOf(await openOld(), '/kept')).toEqual(TWENTY)
+})
+
+test('a new tab takes a spare journal only if that is old enough, and `forget` deletes the rest', async ({ tabs }) => {
+  const [first, early, second, third] = (await tabs(4)) as [Page, Page, Page, Page]
+  await open(first, 'spares')
+  await expect.poll(() => journals(first), { timeout: 15_000 }).toEqual([1, 1, 1])
+  await open(early, 'spares')
+  await expect.poll(() => journals(first), { timeout: 15_000 }).toEqual([1, 1, 1, 1])
+  for (const page of [second, third]) {
+    await ageFiles(page)
+    await open(page, 'spares')
+    expect(await ownJournal(page)).toBeGreaterThanOrEqual(EMPTY_BYTES)
+  }
+  expect((await inspect(second)).replica).not.toBe((await inspect(third)).replica)
+  await first.evaluate(() => window.tabkeeper.Keeper.forget({ ensemble: 'spares', force: true }))
+  expect(await journals(first)).toEqual([])
 })

@@ -100,6 +100,8 @@ class SimulationRun {
     const shape: Shape = {
       ...randomShape(world.random('swarm'), world.random('pages'), world.random('leaving')),
       ...(options.profile === 'pool' ? poolShape(world.random('pool shape')) : {}),
+      // Most users have one or two tabs, where no other log can make up for a journal's mistake.
+      ...(options.profile === 'journal' && seed % 3 === 0 ? { size: 1 + (seed % 2) } : {}),
       ...options.shape,
     }
     const { size, latencyMean, sameBrowser } = shape
@@ -176,7 +178,9 @@ class SimulationRun {
     const [world, shape, liar] = [this.#world, this.#shape, this.#forger?.liar]
     const id = (this.#nodes.length + 1) as ReplicaId
     const journals = this.#options.profile === 'journal'
-    const founding = id === 1 ? bootstrapEntries(ENSEMBLE, id, [makeZxid(0, 1), makeZxid(0, 2)], journals ? 2 : 1) : []
+    // Half of the runs with journals start from a stored log of format 1, which the leader raises.
+    const format = journals && world.random('first format').is(0.5) ? 2 : 1
+    const founding = id === 1 ? bootstrapEntries(ENSEMBLE, id, [makeZxid(0, 1), makeZxid(0, 2)], format) : []
     const disk = emptyDisk(ENSEMBLE, id, founding)
     // Clients write all the time. A replica with slow links needs all that is written while it gets
     // a snapshot: with a shorter log, every snapshot would come too late.

@@ -30,9 +30,9 @@ export interface AdoptionParts {
   acquireRight(): Promise<{ release(): void } | null>
   /**
    * Locks and opens a replica's log. Resolves with null if the log is not in this browser, or if a
-   * worker holds its lock: a frozen tab is not dead.
+   * worker holds its lock: a frozen tab is not dead. `signal` aborts when the caller stops waiting.
    */
-  claim(replica: ReplicaId): Promise<AdoptedLog | null>
+  claim(replica: ReplicaId, signal: AbortSignal): Promise<AdoptedLog | null>
   /** All replicas of the ensemble that have a log in this browser. */
   storedReplicas(): Promise<readonly ReplicaId[]>
   /**
@@ -42,6 +42,12 @@ export interface AdoptionParts {
   isAlone(): Promise<boolean>
   /** Creates a replica on an adopted log. */
   make(adoptedLog: AdoptedLog, listener: ReplicaListener): Replica
+  /** Called when an adopted replica keeps the lead, and so needs the task dispatcher. */
+  leading(replica: Replica): void
+  /** Called when an adopted replica has stopped leading, or has ended. */
+  notLeading(replica: Replica): void
+  /** Reports why a vote cannot be adopted. */
+  notice(message: string): void
 }
 
 interface Adopted {
@@ -54,6 +60,8 @@ interface Adopted {
   readonly linked: Set<ReplicaId>
   /** When its vote stopped being needed, in milliseconds. Null while the vote is needed. */
   unneededSince: number | null
+  /** When it gets the dispatcher, in milliseconds. Null if it does not lead, or has it already. */
+  dispatchesAt: number | null
 }
 
 /**
@@ -76,6 +84,16 @@ const UNSERVED_MS = 10_000
  * if the log is damaged, every attempt wastes a full read.
  */
 const UNREADABLE_MS = 5000
+/**
+ * How long storage may take to answer, in milliseconds. The time doubles whenever it expires, so
+ * that a long log on a slow disk is eventually read.
+ */
+const STORAGE_MS = 15_000
+/**
+ * An adopted leader normally hands over within this many milliseconds. It gets no dispatcher before
+ * that, because the dispatcher's writes would delay the handover.
+ */
+const HANDOVER_MS = 1000
 
 /**
  * Runs ("adopts") the replicas of dead tabs. If a browser died with all its voters, and one tab is
@@ -84,7 +102,7 @@ const UNREADABLE_MS = 5000
  *
  * This is safe: claiming a replica needs its Web Lock, so the worker that held it is dead, and the
  * replica continues from its own log. To the ensemble it is the same replica after a restart. An
- * adopted replica serves no sessions, and hands over leadership if it is elected.
+ * adopted replica serves no page, and hands over leadership if it is elected.
  */
 export class Adoption {
   readonly #parts: AdoptionParts
@@ -105,6 +123,9 @@ export class Adoption {
   #nextLinkId = FIRST_LINK_ID
   /** Held while this tab runs adopted replicas (see `acquireRight`). */
   #right: { release(): void } | null = null
+  #storageTimeout = STORAGE_MS
+  /** The storage call that `look` is waiting for. */
+  #pending: { readonly deadline: number; expire(): void } | null = null
   #busy = false
   #closed = false
 
@@ -122,10 +143,14 @@ export class Adoption {
 
   /** Adopts, links and ends replicas as needed. Must be called regularly. */
   async look(): Promise<void> {
+    const now = this.#parts.now()
+    if (this.#pending !== null && now >= this.#pending.deadline) this.#pending.expire()
+    // The replicas that are already adopted must not wait for a slow claim of another one.
+    if (!this.#closed) this.#linkAll()
+    this.#startDispatcher(now)
     if (this.#busy || this.#closed || this.#state === null) return
     this.#busy = true
     try {
-      const now = this.#parts.now()
       if (this.#unservedSince !== null && now >= this.#pausedUntil) {
         const unserved = now - this.#unservedSince
         if (unserved >= this.#waitingTime() || (unserved >= TIMES.adoptAloneAfter && (await this.#areOthersDead())))
@@ -172,7 +197,7 @@ export class Adoption {
     const { main, storedReplicas, isAlone } = this.#parts
     const electorate = this.#state?.electorate ?? []
     if (electorate.length === 0 || main.peer.links.size > 0 || !(await isAlone())) return false
-    const stored = await storedReplicas()
+    const stored = await this.#inTime(storedReplicas)
     return electorate.every((id) => stored.includes(id))
   }
 
@@ -186,15 +211,18 @@ export class Adoption {
     const { hello, main } = this.#parts
     this.#right ??= await this.#parts.acquireRight()
     if (this.#right === null) return
-    const linked = main.peer.links
     const electorate = this.#state?.electorate ?? []
     // A tab with an empty log does not know the voters. The logs of the dead tabs do, so all of
     // them are adopted.
-    for (const id of electorate.length > 0 ? electorate : await this.#parts.storedReplicas()) {
-      if (id === hello.replica || this.#adopted.has(id) || linked.has(id)) continue
+    for (const id of electorate.length > 0 ? electorate : await this.#inTime(this.#parts.storedReplicas)) {
+      if (id === hello.replica || this.#adopted.has(id)) continue
+      // A link within this browser does not prove that its tab is alive, because a MessagePort
+      // reports no crash. The replica's lock decides.
+      const link = main.peer.links.get(id)
+      if (link !== undefined && link.about.browser !== hello.browser) continue
       if (this.#parts.now() < (this.#unreadable.get(id) ?? 0)) continue
       // If one replica cannot be claimed, the others still can.
-      const adoptedLog = await this.#parts.claim(id).catch((error: unknown) => this.#noteFailure(id, error))
+      const adoptedLog = await this.#claim(id).catch((error: unknown) => this.#noteFailure(id, error))
       if (!adoptedLog) continue
       if (this.#closed) return adoptedLog.release()
       try {
@@ -203,6 +231,41 @@ export class Adoption {
         this.#noteFailure(id, error)
         await adoptedLog.release()
       }
+    }
+  }
+
+  #claim(id: ReplicaId): Promise<AdoptedLog | null> {
+    return this.#inTime(async (signal) => {
+      const adoptedLog = await this.#parts.claim(id, signal)
+      if (signal.aborted) await adoptedLog?.release()
+      return adoptedLog
+    })
+  }
+
+  /** Runs a storage call. If that takes too long, this aborts its signal and rejects. */
+  #inTime<T>(call: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const timeout = new AbortController()
+    return new Promise<T>((resolve, reject) => {
+      const expire = (): void => {
+        const message = `This browser's storage has not answered for ${this.#storageTimeout / 1000} s.`
+        if (this.#unservedSince !== null)
+          this.#parts.notice(`This page needs the log of a closed tab, and keeps trying to read it. ${message}`)
+        this.#storageTimeout *= 2
+        timeout.abort(new KeeperError('Timeout', message))
+        reject(timeout.signal.reason)
+      }
+      this.#pending = { deadline: this.#parts.now() + this.#storageTimeout, expire }
+      call(timeout.signal).then(resolve, reject)
+    }).finally(() => {
+      this.#pending = null
+    })
+  }
+
+  #startDispatcher(now: number): void {
+    for (const one of this.#adopted.values()) {
+      if (one.dispatchesAt === null || now < one.dispatchesAt) continue
+      one.dispatchesAt = null
+      this.#parts.leading(one.replica)
     }
   }
 
@@ -219,18 +282,25 @@ export class Adoption {
   #adopt(id: ReplicaId, source: AdoptedLog): void {
     const replica = this.#parts.make(source, {
       changed: () => undefined,
-      leading: () => undefined,
-      notLeading: () => undefined,
+      leading: () => {
+        adopted.dispatchesAt = this.#parts.now() + HANDOVER_MS
+      },
+      notLeading: () => {
+        adopted.dispatchesAt = null
+        this.#parts.notLeading(replica)
+      },
       notice: () => undefined,
       ended: () => {
         this.#adopted.delete(id)
+        this.#parts.notLeading(replica)
         source.release().catch(swallow())
       },
     })
     this.#adoptedAt = this.#parts.now()
     const { incarnation } = source.recovered
     const hello = { ...this.#parts.hello, replica: id, incarnation, adopted: true }
-    this.#adopted.set(id, { replica, hello, linked: new Set(), unneededSince: null })
+    const adopted: Adopted = { replica, hello, linked: new Set(), unneededSince: null, dispatchesAt: null }
+    this.#adopted.set(id, adopted)
     replica.start()
   }
 

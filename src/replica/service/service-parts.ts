@@ -54,7 +54,12 @@ export interface ServiceParts {
    * Locks and opens the log of a dead tab's replica, so that this worker can run that replica for
    * its vote. Resolves with null if that is not possible.
    */
-  adopt(options: StartOptions, ensemble: EnsembleId, replica: ReplicaId): Promise<AdoptedLog | null>
+  adopt(
+    options: StartOptions,
+    ensemble: EnsembleId,
+    replica: ReplicaId,
+    signal: AbortSignal,
+  ): Promise<AdoptedLog | null>
   /** The replicas of this ensemble that have a log in this browser. */
   storedReplicas(options: StartOptions, ensemble: EnsembleId): Promise<readonly ReplicaId[]>
   /** Creates an empty state machine: the tree and its sessions. */

@@ -60,6 +60,8 @@ export class Service implements ReplicaService {
   /** Null until `start` has created the replica. */
   #started: Running | null = null
   #post: (event: WorkerEvent) => void = () => {}
+  /** The replica that has this worker's task dispatcher: the page's own, or an adopted one. */
+  #dispatching: Replica | null = null
   readonly #stops: (() => void)[] = []
 
   constructor(parts: Parts) {
@@ -314,7 +316,7 @@ export class Service implements ReplicaService {
         introducer.linkOpened(link)
         files?.linkOpened(link)
         relay.linkOpened(link)
-        if (link.about.browser === browser) this.#watchSiblings(siblings)
+        if (link.about.browser === browser) siblings.linked(link.peer).catch(swallow())
       },
       this.#post,
       options.linkKey ? { key: options.linkKey, entropy: (length) => platform.entropy(length) } : null,
@@ -324,7 +326,10 @@ export class Service implements ReplicaService {
       main: replica,
       now: () => platform.now(),
       acquireRight: () => tryLock(this.#parts.locks as Locks, adoptionLock(ensemble)),
-      claim: (id) => this.#parts.adopt(options, ensemble, id),
+      claim: (id, signal) => this.#parts.adopt(options, ensemble, id, signal),
+      leading: (adopted) => this.#startDispatcher(adopted),
+      notLeading: (adopted) => this.#stopDispatcher(adopted),
+      notice: (message) => this.#post({ kind: 'notice', code: 'NoQuorum', message, peer: null }),
       storedReplicas: () => this.#parts.storedReplicas(options, ensemble),
       isAlone: () => isOnlyReplica(this.#parts.locks, options.ensemble, { ensemble, replica: self }),
       make: (adopted, listener) =>
@@ -412,11 +417,11 @@ export class Service implements ReplicaService {
         this.#post({ kind: 'changed', state })
       },
       leading: () => {
-        if (this.#started !== null) this.#parts.leading(this.#started.replica)
+        if (this.#started !== null) this.#startDispatcher(this.#started.replica)
       },
       notLeading: () => {
         this.#started?.serverLog.wake()
-        this.#parts.notLeading()
+        if (this.#started !== null) this.#stopDispatcher(this.#started.replica)
       },
       delivered: () => this.#started?.serverLog.wake(),
       progress: (snapshot) => this.#post({ kind: 'progress', snapshot }),
@@ -437,6 +442,18 @@ export class Service implements ReplicaService {
         void wasClosed(platform, closed).then((databaseClosed) => this.#post({ kind: 'ended', error, databaseClosed }))
       },
     }
+  }
+
+  #startDispatcher(leader: Replica): void {
+    this.#dispatching = leader
+    this.#parts.leading(leader)
+  }
+
+  /** Does nothing if the successor of `former` has taken over the dispatcher already. */
+  #stopDispatcher(former: Replica): void {
+    if (this.#dispatching !== former) return
+    this.#dispatching = null
+    this.#parts.notLeading()
   }
 
   /**

@@ -1,6 +1,6 @@
 import { swallow } from '../../base/debug.ts'
 import type { EnsembleId, ReplicaId, SessionId } from '../../base/ids.ts'
-import { type LivenessLock, livenessLockOf } from '../../base/liveness-locks.ts'
+import { type LivenessLock, livenessLockOf, replicaLock } from '../../base/liveness-locks.ts'
 import { bootstrapLock, claimedBy, type Identity } from '../../storage/names.ts'
 import type { Replica } from '../replica.ts'
 import type { FormerSession } from './service-api.ts'
@@ -83,6 +83,8 @@ export class SiblingWatcher {
   readonly #listener: SiblingListener
   /** The pending lock requests, by lock name. */
   readonly #watched = new Map<string, AbortController>()
+  /** The replicas that this watcher has ever reported as dead. */
+  readonly #died = new Set<ReplicaId>()
   /** The session lock of this worker's own page. */
   #ignored: string | null = null
   #stopped = false
@@ -125,6 +127,17 @@ export class SiblingWatcher {
   }
 
   /**
+   * Must be called when a link to a sibling has opened. Its greeting may have been under way when
+   * it died. The death is then reported again, because nothing else would close that link.
+   */
+  async linked(replica: ReplicaId): Promise<void> {
+    await this.look()
+    if (!this.#died.has(replica)) return
+    const isAlive = (await takenLocks(this.#locks)).has(replicaLock({ ensemble: this.#ensemble, replica }))
+    if (!isAlive && !this.#stopped) this.#listener.died({ kind: 'replica', replica })
+  }
+
+  /**
    * Stops watching the session lock of this worker's own page. That lock is released when the user
    * leaves the page, and must not be granted to this worker then (see the class comment).
    */
@@ -152,6 +165,7 @@ export class SiblingWatcher {
         // If this worker was frozen, the lock may have been granted long ago. The page may since
         // have been restored, taken the lock again and continued its session.
         if (holder.kind === 'session' && (await takenLocks(this.#locks).catch(swallow(null)))?.has(name)) return
+        if (holder.kind === 'replica') this.#died.add(holder.replica)
         if (!this.#stopped) this.#listener.died(holder)
       },
       // The watcher was stopped, or the browser now refuses locks. Other failure detectors remain.

@@ -250,14 +250,9 @@ export const STORIES: Readonly<Record<string, Story>> = {
   },
 
   async 'The only tab crashes right after a write, which is in its journal'(play) {
-    // A log gets a journal once it has had three voters.
-    const [page, ...others] = await ledBy(play)
+    const [page] = await play.pages(1)
     if (!(await page.do(() => 'storage' in navigator))) return 'no journal'
     await skipWaitForJournal(page)
-    for (const other of others) await other.close()
-    await page.do(async (keeper) => {
-      while ((await keeper.inspect()).voters.length > 1) await new Promise((resolve) => setTimeout(resolve, 100))
-    })
     await write(page, '/kept', '')
     const last = await page.crashAfter(async (keeper) => {
       // The journal moves twice meanwhile, so the last records overwrite older ones.

@@ -207,7 +207,7 @@ test('no vote is adopted while requests are served, although a voter is away', a
   expect(last.claims).toEqual([])
 })
 
-test('the vote of a replica that has a link to this one is not adopted, even if nothing can be served', async () => {
+test('the vote of a linked replica of another browser is not adopted, even if nothing can be served', async () => {
   const { time, last, tabs } = await threeFrozenOfFive()
   const second = tabs[1] as Tab
   second.reopen()
@@ -338,4 +338,52 @@ test('an observer gives an adopted vote back, so that a page that can use it may
   expect([[...observer.adopted.keys()], reloaded.adopted.size]).toEqual([[2], 0])
   await time.advance(40_000)
   expect(await serving([observer, reloaded])).toEqual([true, true])
+})
+
+test('a dead tab is adopted although a link to it has opened after its death', async () => {
+  const { time, disks } = await threeDead()
+  const last = new LastTab(time, 3, disks)
+  last.frozen.add(1)
+  const silent = { linkOpened: () => undefined } as unknown as Tab['replica']
+  await link(last, {
+    id: 2 as ReplicaId,
+    disk: disks[1] as Tab['disk'],
+    links: [],
+    replica: silent,
+    browser: last.browser,
+  })
+  await during(time, last.client().create('/after'))
+  expect([...last.adopted.keys()]).toEqual([2])
+})
+
+test('a claim that does not answer is reported, the next vote is adopted, and a late answer is released', async () => {
+  const { time, disks } = await threeDead()
+  const last = new LastTab(time, 3, disks)
+  let answer = (): void => {}
+  last.delay = new Promise((resolve) => {
+    answer = resolve
+  })
+  await time.until(() => last.claims.length > 0)
+  last.delay = Promise.resolve()
+  await time.advance(16_000)
+  expect(last.notices).toEqual([expect.stringContaining('storage has not answered for 15 s')])
+  await during(time, last.client().create('/after'))
+  answer()
+  await time.until(() => last.countOf('1 released') === 1)
+  expect([...last.adopted.keys()]).toEqual([2])
+})
+
+test.each(['hands over', 'is closed'])('an adopted leader has the dispatcher until it %s', async (end) => {
+  const { time, disks } = await threeDead()
+  const last = new LastTab(time, 3, disks)
+  await time.until(() => last.adopted.size === 2)
+  // The backoff after a failed handover keeps the lead with the adopted replica.
+  const yieldPause = { until: time.now() + 8000, pause: 8000 }
+  for (const { peer } of last.adopted.values()) Object.assign(peer, { yieldPause })
+  await time.advance(5000)
+  expect(last.dispatching?.peer.role.kind).toBe('leading')
+  expect(last.replica.peer.role.kind).toBe('following')
+  if (end === 'is closed') await during(time, last.adoption.close())
+  else await time.until(() => last.replica.peer.role.kind === 'leading')
+  expect(last.dispatching).toBeNull()
 })

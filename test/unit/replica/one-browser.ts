@@ -47,6 +47,9 @@ export class LastTab {
   reportsState = true
   /** Claims wait for this promise. */
   delay: Promise<void> = Promise.resolve()
+  /** The adopted replica that has the task dispatcher. */
+  dispatching: Replica | null = null
+  readonly notices: string[] = []
   readonly #time: VirtualTime
 
   /** `held`: the identities that workers of this browser run. */
@@ -120,6 +123,13 @@ export class LastTab {
         return { log, recovered: log.recover(), release }
       },
       storedReplicas: async () => disks.map(({ replica }) => replica).filter((one) => !this.elsewhere.has(one)),
+      leading: (replica) => {
+        this.dispatching = replica
+      },
+      notLeading: (replica) => {
+        if (this.dispatching === replica) this.dispatching = null
+      },
+      notice: (message) => void this.notices.push(message),
       isAlone: async () => this.isAlone,
       make: (orphan, listener) => {
         if (this.unusable.has(orphan.recovered.replica)) throw new Error('a tree that cannot be read')

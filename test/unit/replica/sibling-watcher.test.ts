@@ -166,3 +166,18 @@ test('the sessions that its own page has had do not make a watcher list the lock
   for (let tick = 0; tick < 12; tick++) await siblings.ticked()
   expect(query).toHaveBeenCalledTimes(12)
 })
+
+test('a link that opens after a death has it reported again, unless the replica is back', async () => {
+  const { siblings, gone } = watcher(1)
+  const alive = await takeLock(replicaLock(7))
+  await siblings.look()
+  alive.release()
+  await settled()
+  await siblings.linked(7 as ReplicaId)
+  expect(gone).toEqual([7, 7])
+  await takeLock(replicaLock(7))
+  await siblings.linked(7 as ReplicaId)
+  // A copy of this profile on another machine has this browser's id, but none of its locks.
+  await siblings.linked(8 as ReplicaId)
+  expect(gone).toEqual([7, 7])
+})

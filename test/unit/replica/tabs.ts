@@ -9,7 +9,7 @@ import { Server } from '../../../src/sessions/server.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { Hello } from '../../../src/transport/peer-link.ts'
-import { bootstrapEntries } from '../../../src/zab/membership.ts'
+import { bootstrapEntries, JOURNAL_FORMAT } from '../../../src/zab/membership.ts'
 import { memoryLinkPair } from '../../fixtures/memory-link.ts'
 import { MemoryDisk, MemoryTxnLog } from '../../fixtures/memory-txn-log.ts'
 import { VirtualTime } from './virtual-time.ts'
@@ -35,7 +35,10 @@ export class Tab {
     this.browser = more.browser ?? `browser ${id}`
     this.#time = time
     this.#more = more
-    const founding = id === 1 ? bootstrapEntries(ENSEMBLE, this.id, [makeZxid(0, 1), makeZxid(0, 2)]) : []
+    const founding =
+      id === 1
+        ? bootstrapEntries(ENSEMBLE, this.id, [makeZxid(0, 1), makeZxid(0, 2)], more.format ?? JOURNAL_FORMAT)
+        : []
     this.disk = new MemoryDisk(ENSEMBLE, this.id, founding)
     this.replica = this.#open()
   }

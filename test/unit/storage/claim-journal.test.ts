@@ -31,8 +31,8 @@ function pagesWithJournals() {
     locks = new MemoryLocks()
     journals.takeAway()
   }
-  const take = ({ recovered }: Claim) =>
-    claimIdentity({ name: 'shop', databases, locks, demandReadable, journals, allowsJournal }, recovered)
+  const take = ({ recovered }: Claim, more: Partial<ClaimOptions> = {}) =>
+    claimIdentity({ name: 'shop', databases, locks, demandReadable, journals, allowsJournal, ...more }, recovered)
   return { journals, databases, claim, crash, take }
 }
 
@@ -109,10 +109,22 @@ it('deleting a log also deletes its journal', async () => {
   expect(here.journals.files.size).toBe(0)
 })
 
-it('a log does not count as unused while the journal of a running tab may hold newer writes', async () => {
+it('the log of a running tab counts as unused until its journal holds a write', async () => {
   const here = pagesWithJournals()
   const isUnused = ({ entries }: Claim['recovered']) => entries.length === 2
   const first = await here.claim({ isUnused })
+  expect((await here.claim({ isUnused })).joinsUnused).toBe(true)
   await append(first, txn(1))
   expect((await here.claim({ isUnused })).joinsUnused).toBe(false)
+})
+
+it('an adoption that is aborted while storage does not answer leaves the identity to the next one', async () => {
+  const here = pagesWithJournals()
+  const { second } = await twoVoters(here)
+  here.crash()
+  const timeout = new AbortController()
+  const journals = new MemoryJournals()
+  journals.read = () => new Promise(() => timeout.abort(new Error('too late')))
+  await expect(here.take(second, { journals, signal: timeout.signal })).rejects.toThrow('too late')
+  await expect.poll(() => here.take(second).then((taken) => taken && last(taken))).toBe(makeZxid(1, 3))
 })
