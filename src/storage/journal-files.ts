@@ -86,7 +86,8 @@ export const OPFS: JournalFiles = {
     }
     // Wait for the rest of NAMED_AFTER_MS since the file was created. `Math.max` keeps the wait
     // from growing if the clock was set back.
-    if (size <= 1) await pause(NAMED_AFTER_MS - (size === 0 ? 0 : Math.max(0, Date.now() - lastModified)))
+    const age = size === 0 ? 0 : Math.max(0, Date.now() - lastModified)
+    if (size <= 1 && age < NAMED_AFTER_MS) await pause(NAMED_AFTER_MS - age)
     const handle = await file.createSyncAccessHandle()
     // In older browsers `flush` is asynchronous and returns a promise. The journal needs a
     // synchronous flush.
