@@ -33,13 +33,16 @@ interface Row {
 
 /**
  * Compares tabs with BullMQ, for each number of tabs. The rounds alternate. Numbers after the
- * command choose other numbers of tabs, and leave out what does not depend on them.
+ * command choose other numbers of tabs, and leave out what does not depend on them. `--short`
+ * runs only the handlers that wait, beside Redis with fsync.
  */
 export async function benchTasks(): Promise<void> {
-  const chosen = process.argv.slice(3).map(Number)
+  const words = process.argv.slice(3)
+  const isShort = words.includes('--short')
+  const chosen = words.filter((word) => word !== '--short').map(Number)
   const load = loadavg()
   const bulls: (BullMq & { readonly name: string })[] = []
-  for (const fsync of FSYNCS) {
+  for (const fsync of isShort ? FSYNCS.slice(0, 1) : FSYNCS) {
     const bull = await startBullMq(Math.max(...TABS), SLOTS, fsync)
     if (bull !== null) bulls.push({ ...bull, name: `BullMQ, ${fsync}` })
   }
@@ -53,7 +56,7 @@ export async function benchTasks(): Promise<void> {
     tabs = await openTaskTabs(SLOTS)
     for (const count of chosen.length > 0 ? chosen : TABS) {
       await tabs.grow(count)
-      for (const one of TASK_LOADS) {
+      for (const one of TASK_LOADS.filter(({ handlerMs }) => !isShort || handlerMs !== 0)) {
         const ours: Row = { name: `${count} ${count === 1 ? 'tab' : 'tabs'}`, load: one, rounds: [] }
         const theirs = bulls.map(({ name }): Row => ({ name, load: one, rounds: [] }))
         for (let round = 0; round < ROUNDS; round++) {
