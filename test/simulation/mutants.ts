@@ -12,6 +12,7 @@ import { RESTORED_MUTANTS } from './restored/restored-mutants.ts'
 import { SAFETY_MUTANTS } from './safety-mutants.ts'
 import { SCALE_MUTANTS } from './scale-mutants.ts'
 import { SERVICE_MUTANTS } from './service-mutants.ts'
+import { ACCESS_MUTANTS } from './tasks/access-mutants.ts'
 import { POOL_MUTANTS } from './tasks/pool-mutants.ts'
 import { TASK_MUTANTS } from './tasks/task-mutants.ts'
 import { SECRET_MUTANTS } from './witness/secret-mutants.ts'
@@ -37,6 +38,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...SERVICE_MUTANTS,
   ...TASK_MUTANTS,
   ...POOL_MUTANTS,
+  ...ACCESS_MUTANTS,
   ...FILES_MUTANTS,
   ...JOB_MUTANTS,
   ...SAFETY_MUTANTS,

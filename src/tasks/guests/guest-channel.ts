@@ -62,6 +62,8 @@ export type FromGuest =
       readonly device?: string | undefined
       readonly revision?: number
     }
+  /** The guest leaves on purpose, so its tasks are not suspected of having crashed it. */
+  | { readonly kind: 'bye' }
   /** Comes with further results of a batch. The next item's timeout starts with it. */
   | { readonly kind: 'items'; readonly tag: number }
   /** The run has begun or ceased to wait in `context.setup`. */
@@ -90,6 +92,7 @@ export interface ChannelListener<Message> {
    */
   announced(message: Message, textBytes: number, bytes: number): void
   received(message: Message, parcel: Parcel): void
+  pinged?(): void
   /**
    * Called once, but not after `stop`. `isViolation` is true if the other side broke the protocol.
    */
@@ -266,7 +269,8 @@ export class GuestChannel<In, Out> {
       if (kind === PACKET.head && content.length <= HEAD_BYTES_MAX) this.#begin(JSON.parse(fromUtf8(content)))
       else if (kind === PACKET.body) this.#add(content)
       else if (kind === PACKET.ack && this.#unacknowledged-- > 0) this.#wake()
-      else if (kind !== PACKET.ping) throw new Error('an unknown packet')
+      else if (kind === PACKET.ping) this.#listener.pinged?.()
+      else throw new Error('an unknown packet')
     }
   }
 

@@ -91,6 +91,8 @@ export class GuestRunner {
     this.#channel = new GuestChannel(pipe, {
       announced: () => undefined,
       received: (message, parcel) => this.#received(message, parcel),
+      // The heartbeat is an answer and has no timer, because hidden pages throttle timers.
+      pinged: () => this.#channel.ping(),
       closed: (reason) => this.close({ reason }),
     })
     this.#channel.send({
@@ -110,7 +112,7 @@ export class GuestRunner {
   close(goodbye: Goodbye): void {
     this.#resolve(goodbye)
     this.#stopTimer()
-    this.#channel.stop()
+    this.#channel.stop(this.#member.revision ? { kind: 'bye' } : undefined)
     this.#pipe.close()
     this.#waiting.clear()
     for (const { abort } of this.#running.values()) abort.abort(new RunEndedError('Closing', goodbye.reason))

@@ -2,6 +2,7 @@ import { swallow } from '../../base/debug.ts'
 import type { FramePipe } from '../../base/frame-pipe.ts'
 import { type PendingCall, PendingCalls } from '../../base/pending-calls.ts'
 import type { Clock } from '../../client/clock.ts'
+import { warnOnce } from '../../client/known-options.ts'
 import { after } from '../../recipes/deadline.ts'
 import type { Labels } from '../names.ts'
 import { gainsByPrefetch } from '../records/worker-record.ts'
@@ -9,11 +10,13 @@ import { type EncodedItem, encodeItem } from '../values/item.ts'
 import type { Call, CallContext, Executor, Runner } from '../worker/executor.ts'
 import { type FailedItem, type ItemSink, type Items, inputAt } from '../worker/run-items.ts'
 import type { TaskWorker } from '../worker/task-worker.ts'
-import { GivenBackError, RunnerLostError, UnfitError } from '../worker/unfit-error.ts'
+import { GivenBackError, GuestLostError, RunnerLostError, UnfitError } from '../worker/unfit-error.ts'
 import { type FromGuest, GuestChannel, type Parcel, REVISION, type ToGuest } from './guest-channel.ts'
 import type { GuestLink } from './guest-links.ts'
 import type { GuestInfo, GuestResult } from './guest-types.ts'
 import { BATCH_BYTES_MAX, packInput, RESULT_TEXT_BYTES_MAX, SHARED_PARTS_MAX, unpackResults } from './guest-values.ts'
+import { Heartbeat } from './heartbeat.ts'
+import { Isolation } from './isolation.ts'
 
 /** Registers an ordinary worker of the queue for a guest. */
 export type OpenGuestWorker = (
@@ -30,6 +33,8 @@ export interface ServedGuestParts {
    * object.
    */
   readonly free: { slots: number }
+  /** Resolves with false, after dropping the guest, if its link has ended. */
+  readonly isLinkValid: () => Promise<boolean>
   readonly resultBytesMax: number
   readonly openWorker: OpenGuestWorker
   /** The application's check of a result. A falsy value or an exception refuses it. */
@@ -67,7 +72,6 @@ const SLOTS_MAX = 16
 const PREFETCH_MAX = 3
 // Times are in milliseconds.
 const HELLO_WITHIN = 10_000
-const PING_EVERY = 1000
 /**
  * The delay between the `bye` message and closing the connection, so that the message is delivered.
  */
@@ -108,7 +112,10 @@ export class ServedGuest implements Executor {
   /** Moving averages of the guest's handler duration and network round trip, in milliseconds. */
   #pace: { duration: number; lag: number } | null = null
   #worker: Promise<TaskWorker | null> | null = null
-  #stopTimer: () => void
+  readonly #heartbeat = new Heartbeat(() => this.onChange())
+  readonly #isolation = new Isolation(() => this.onChange())
+  /** Cancels the wait for `hello`. */
+  readonly #stopTimer: () => void
 
   constructor(pipe: FramePipe, parts: ServedGuestParts) {
     this.#parts = parts
@@ -127,7 +134,7 @@ export class ServedGuest implements Executor {
     this.#channel = new GuestChannel(pipe, {
       announced: (message, textBytes, bytes) => this.#announced(message, textBytes, bytes),
       received: (message, parcel) => this.#received(message, parcel),
-      closed: (reason, isViolation) => (isViolation ? this.#punish(`it has sent ${reason}`) : void this.drop(reason)),
+      closed: (reason, isViolation) => (isViolation ? this.#punish(`it has sent ${reason}`) : this.#lose(reason)),
     })
   }
 
@@ -140,6 +147,7 @@ export class ServedGuest implements Executor {
     if (this.info.ended === null) {
       this.info.ended = reason.slice(0, 200)
       this.#stopTimer()
+      this.#heartbeat.stop()
       this.#channel.stop({ kind: 'bye', reason: this.info.ended, ends })
       clock.after(CLOSE_AFTER, () => this.#pipe.close())
       const release = (): void => {
@@ -160,17 +168,23 @@ export class ServedGuest implements Executor {
     return { id: this.info.id, device: this.info.device, isGuest: true }
   }
 
+  get isSilent(): boolean {
+    return this.#heartbeat.isSilent
+  }
+
   /** Adds enough prefetch that the guest has its next task when it finishes one. */
   slots(granted: number): number {
-    if (this.info.ended !== null) return 0
+    if (this.info.ended !== null || this.isSilent) return 0
+    if (this.#isolation.hasSuspect) return 1
     const pace = this.#pace
     const ahead = pace !== null && gainsByPrefetch(pace) ? Math.min(PREFETCH_MAX, pace.lag / pace.duration) : 0
     const abandoned = [...this.#sent.all.values()].filter(({ isAbandoned }) => isAbandoned).length
     return granted + Math.ceil(granted * ahead) - abandoned
   }
 
-  take(): Runner {
+  async take(...[{ signal }, { unfit }]: Parameters<Executor['take']>): Promise<Runner> {
     return {
+      release: await this.#isolation.enter(unfit, signal),
       run: (...request) => this.#runOne(...request),
       // COMPAT(0.4): Such a guest gets one item at a time, because it would send more results in
       // one message than the limits allow. Remove when 0.4 is refused.
@@ -188,6 +202,20 @@ export class ServedGuest implements Executor {
     void this.drop('the serving page takes no tasks any more')
   }
 
+  /** Drops a guest that may have crashed, and counts that against each of its tasks. */
+  #lose(reason: string, penalty = 0): void {
+    const error = new GuestLostError(`its guest was lost: ${reason}`)
+    for (const tag of [...this.#sent.all.keys()]) this.#take(tag).reject(error)
+    void this.drop(reason, undefined, penalty)
+  }
+
+  #timedOut(): void {
+    const reason = `it has held a task for ${this.#parts.link.timeout} ms`
+    // A guest that still answers pings is slow, and has not crashed.
+    if (this.#heartbeat.missed === 0) this.#punish(reason)
+    else this.#lose(reason, PENALTY)
+  }
+
   #punish(reason: string): void {
     void this.drop(reason, undefined, PENALTY)
   }
@@ -198,6 +226,7 @@ export class ServedGuest implements Executor {
    */
   #announced(message: FromGuest, textBytes: number, bytes: number): void {
     if (message.kind === 'hello' && this.#worker === null && bytes === 0) return
+    if (message.kind === 'bye' && bytes === 0) return
     // A setup that its handler did not await may end after the answer.
     if (message.kind === 'setup' && bytes === 0) return
     const sent = 'tag' in message ? this.#sent.all.get(message.tag) : undefined
@@ -215,6 +244,8 @@ export class ServedGuest implements Executor {
 
   #received(message: FromGuest, parcel: Parcel): void {
     if (message.kind === 'hello') return this.#welcome(message)
+    if (message.kind === 'bye') return void this.drop('it has left')
+    this.#heartbeat.heard()
     const sent = this.#sent.all.get(message.tag)
     if (sent === undefined) return
     if (message.kind === 'setup') {
@@ -257,12 +288,9 @@ export class ServedGuest implements Executor {
     this.#worker = openWorker(this, { slots, labels: link.labels }).catch(swallow(null))
     void this.#worker.then((worker) => worker ?? this.close())
     this.#channel.send({ kind: 'welcome', slots, revision: REVISION, bytesMax: resultBytesMax })
-    const ping = (): void => {
-      this.#stopTimer = clock.after(PING_EVERY, ping)
-      this.#channel.ping()
-    }
     this.#stopTimer()
-    ping()
+    // COMPAT(0.4): Such a guest answers no pings. Remove when 0.4 is refused.
+    this.#heartbeat.start(clock, this.#channel, this.#revision >= REVISION)
     changed()
   }
 
@@ -299,7 +327,9 @@ export class ServedGuest implements Executor {
     accept: (result: unknown) => void,
     items?: Items,
   ): Promise<FailedItem | undefined> {
-    if (this.info.ended !== null) throw new GivenBackError()
+    // The inputs have been read, and nothing is sent before this check.
+    const isValid = await this.#parts.isLinkValid()
+    if (!isValid || this.info.ended !== null) throw new GivenBackError()
     let at = 0
     let refused: FailedItem | undefined
     let checking = Promise.resolve()
@@ -322,18 +352,22 @@ export class ServedGuest implements Executor {
   /** Counts a result. If the application refuses it, drops the guest and throws GivenBackError. */
   async #check(name: string, input: unknown, result: unknown, shared: unknown): Promise<void> {
     const { link, check, changed } = this.#parts
-    let why = 'a result that `check` has refused'
+    let detail = ''
     try {
       if (await check({ name, input, result, shared, link: link.id, labels: link.labels })) {
         this.info.done += 1
         return changed()
       }
     } catch (error) {
-      why += `: ${String(error)}`
+      detail = `: ${String(error)}`
     }
     this.info.refused += 1
     changed()
-    this.#punish(`it has sent ${why}`)
+    const reason = 'it has sent a result that `check` has refused'
+    this.#punish(reason)
+    // Only members see the error, because it may contain the right answer.
+    this.info.ended = (reason + detail).slice(0, 200)
+    warnOnce(`a guest of the link ${link.name ?? link.id} was dropped, because ${reason}${detail}`)
     throw new GivenBackError()
   }
 
@@ -364,9 +398,7 @@ export class ServedGuest implements Executor {
       bytes: 0,
       deliver,
       // The last item of a batch may begin at the end of its budget.
-      stopTimer: after(clock, link.timeout + (budget ?? 0), () =>
-        this.#punish(`it has held a task for ${link.timeout} ms`),
-      ),
+      stopTimer: after(clock, link.timeout + (budget ?? 0), () => this.#timedOut()),
       leaveQueue: this.#sent.all.size >= this.info.slots ? call.pause() : undefined,
       state: 'waiting',
       isAbandoned: false,

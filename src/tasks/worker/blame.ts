@@ -2,13 +2,13 @@ import { randomFraction } from '../../recipes/context.ts'
 import { sleep } from '../../recipes/deadline.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { failureOf, isFinal, isInstance } from '../records/failure.ts'
-import { thisEdition } from '../records/unfit.ts'
+import { lostGuest, thisEdition } from '../records/unfit.ts'
 import { failedBatchRecord, failedRecord, unfitRecord } from '../transitions.ts'
 import type { Value } from '../values/value.ts'
 import type { Executor } from './executor.ts'
 import type { Offer } from './offer.ts'
 import type { RunTimer } from './run-timer.ts'
-import { GivenBackError, unfitOf } from './unfit-error.ts'
+import { GivenBackError, GuestLostError, unfitOf } from './unfit-error.ts'
 import { GIVEN_BACK, type Outcome } from './write-outcome.ts'
 
 export interface BlamePlan {
@@ -49,6 +49,7 @@ export class Blame {
   /** Gives the task back if the worker is at fault, and fails the attempt otherwise. */
   async outcomeOf(error: unknown, input: Value, isBatch = false): Promise<Outcome> {
     const { offer, isOffered, wid } = this.#plan
+    if (isInstance(error, GuestLostError)) return this.failure(error, isBatch)
     const unfit = unfitOf(error, input)
     if (unfit === null && !isInstance(error, GivenBackError)) {
       await this.#untilPageStays()
@@ -83,7 +84,9 @@ export class Blame {
   /** Returns the outcome of a failed attempt: the task waits for a retry or fails permanently. */
   failure(error: unknown, isBatch = false): Outcome {
     const failure = failureOf(error)
-    const { executor, wid: worker } = this.#plan
+    const { executor, wid } = this.#plan
+    // A task's timeout may expire before the connection of its crashed guest breaks.
+    const worker = isInstance(error, GuestLostError) || executor.isSilent ? lostGuest(wid) : wid
     const final = isFinal(error)
     const random = randomFraction(this.#context.random)
     const record: Outcome['record'] = (before) => {

@@ -45,6 +45,8 @@ export interface Executor {
   readonly isTrusted: boolean
   /** True if the handlers run in the page's thread. */
   readonly isInPage: boolean
+  /** True while it misses its heartbeats. It then has no slots. */
+  readonly isSilent?: boolean
   /** Who does the work, if that is not this page's device. */
   readonly identity?: TaskRecord['doneBy']
   /** The worker sets this callback. It is called when `slots` may have changed. */

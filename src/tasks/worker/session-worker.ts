@@ -83,6 +83,7 @@ export class SessionWorker implements AsyncDisposable {
    * edition to get such tasks again.
    */
   #offeredEdition: number
+  #offeredSilent: true | undefined
   #writingOffer: Promise<void> = Promise.resolve()
   readonly #runPlan: RunPlan
   /**
@@ -207,7 +208,10 @@ export class SessionWorker implements AsyncDisposable {
     if (sharesCores) this.#shareCores(takesTasks)
     const slots = takesTasks ? offer.slots : 0
     this.#givesBack = mustGiveBack
-    const isSame = this.#offeredSlots === slots && this.#offeredEdition === offer.edition
+    const silent = this.#plan.executor.isSilent || undefined
+    const isSame =
+      this.#offeredSilent === silent && this.#offeredSlots === slots && this.#offeredEdition === offer.edition
+    this.#offeredSilent = silent
     this.#offeredSlots = slots
     this.#offeredEdition = offer.edition
     this.#runPlan.slots.resize(slots)
@@ -255,7 +259,13 @@ export class SessionWorker implements AsyncDisposable {
     this.#writingOffer = this.#writingOffer.then(async () => {
       const { client } = this.#context
       const write = (pace?: WorkerPace): Promise<unknown> => {
-        const data = encodeWorker({ ...this.#record, slots: this.#offeredSlots, edition: this.#offeredEdition, pace })
+        const data = encodeWorker({
+          ...this.#record,
+          slots: this.#offeredSlots,
+          edition: this.#offeredEdition,
+          silent: this.#offeredSilent,
+          pace,
+        })
         return untilAnswered(client, () => client.setData(this.#paths.worker(this.id), data))
       }
       try {

@@ -76,3 +76,6 @@ export function isLoadFailure({ name, message }: TaskFailure, input: Value): boo
   const address = /\b(?:https?|blob|data):\S+/.exec(message)?.[0]
   return address === undefined || !fromUtf8(input.bytes).includes(address)
 }
+
+/** A guest has vanished while it had the task, whose input may have crashed it. */
+export class GuestLostError extends RunnerLostError {}

@@ -1,0 +1,37 @@
+import { editIn, type Mutant } from '../mutant.ts'
+import { tested } from './task-mutants.ts'
+
+const guests = editIn('src/tasks/guests')
+const storage = editIn('src/storage')
+
+/** Mutants of the rules by which access is taken away. */
+export const ACCESS_MUTANTS: readonly Mutant[] = [
+  tested(
+    'revocation-by-watch-only',
+    'a suspended page sends inputs before it handles the revocation',
+    'tasks/guest-access',
+    guests(
+      'served-link',
+      'const stat = await untilAnswered(client, () => client.exists(this.#path))',
+      'const stat = {}',
+    ),
+  ),
+  tested(
+    'expiry-by-timer-only',
+    'a page that has slept sends inputs before its timer fires',
+    'tasks/guest-access',
+    guests('served-link', 'this.checkExpiry() return this.goodbye === null', 'return this.goodbye === null'),
+  ),
+  tested(
+    'suspect-among-others',
+    'the neighbors of an input that crashes guests are kept from guests too',
+    'tasks/guest-access',
+    guests('isolation', 'guestLosses(unfit) === GUEST_LOSSES_MAX - 1', 'false'),
+  ),
+  tested(
+    'replaced-log-with-later-entries',
+    'a change of the secret deletes entries that the fork lacks',
+    'storage/replaced-logs',
+    storage('replaced-logs', '&& last <= zxid', ''),
+  ),
+]
