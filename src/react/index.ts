@@ -8,7 +8,7 @@ export type { Standing } from './source.ts'
 export { type BatchStatus, useBatch } from './use-batch.ts'
 export { type OpenChannel, type Others, useChannel, useOthers } from './use-channel.ts'
 export { type Children, useChildren } from './use-children.ts'
-export { type JobStatus, useJob } from './use-job.ts'
+export { type JobStatus, type UseJobOptions, useJob } from './use-job.ts'
 export {
   type LeadershipOptions,
   type Leading,
@@ -22,3 +22,11 @@ export { type TaskStatus, useTask } from './use-task.ts'
 export { type Tasks, useTasks } from './use-tasks.ts'
 export { type SetValue, type SharedState, useValue, type ValueStatus } from './use-value.ts'
 export { type NamedValue, useValues, type Values } from './use-values.ts'
+export {
+  type GuestStatus,
+  type ServedGuests,
+  useServeGuests,
+  useWorker,
+  useWorkFor,
+  type WorkerStatus,
+} from './use-worker.ts'

@@ -90,7 +90,7 @@ export class OpenKeeper extends Source<KeeperStatus> {
       this.show(state === 'connected' ? { state, notice: null } : { state })
     }
     keeper.addEventListener('state', look, { signal })
-    if (isGiven) keeper.addEventListener('notice', ({ detail }) => this.show({ notice: detail }), { signal })
+    keeper.addEventListener('notice', ({ detail }) => this.show({ notice: detail }), { signal })
     this.show({ keeper, isPending: false })
     look()
     this.#resolve(keeper)

@@ -3,7 +3,8 @@
 // provider passes its hooks a *scope*: that key, and how to open the keeper. A *notice* is an event
 // that explains why the keeper waits, or what was refused or repaired.
 import { createElement, type ReactElement, type ReactNode, useEffect, useMemo, useRef } from 'react'
-import { Keeper, type KeeperOpenOptions } from '../index.ts'
+import { type GroupOptions, Keeper, type KeeperOpenOptions } from '../index.ts'
+import { openGroup, useGeneration } from './group.ts'
 import { givenStatus, type KeeperStatus, keepers, OPENING, type Opener, OpenKeeper, type Scope } from './open-keeper.ts'
 import { idOf, optionKey } from './option-key.ts'
 import { ScopeContext, usePart, useScope, useSource } from './use-source.ts'
@@ -23,24 +24,31 @@ interface ProviderProps {
 }
 
 /**
- * The props of {@link KeeperProvider}, in one of three forms:
+ * The props of {@link KeeperProvider}, in one of four forms:
  *
  * - The options of `Keeper.open`. The provider opens the keeper, and closes it when it unmounts.
  * - An `invitation` and the options of `Keeper.join`. The provider opens and closes the keeper too.
+ * - The name of a `group`, and the other options of `Keeper.openGroup`. After `changeSecret` in any
+ *   tab of this browser, the provider and its hooks continue with the new keeper.
  * - A `keeper` that the application has opened, and must close itself.
  */
 export type KeeperProviderProps = ProviderProps &
   (
     | (KeeperOpenOptions & { readonly keeper?: never; readonly invitation?: never })
     | (JoinOptions & { readonly invitation: string; readonly keeper?: never })
+    | (Omit<GroupOptions, 'name'> & { readonly group: string; readonly keeper?: never; readonly invitation?: never })
     | { readonly keeper: Keeper; readonly invitation?: never }
   )
 
-type Options = Partial<KeeperOpenOptions> & { readonly invitation?: string | undefined }
+type Options = Partial<KeeperOpenOptions> & {
+  readonly invitation?: string | undefined
+  readonly group?: string
+  readonly onInvitation?: GroupOptions['onInvitation']
+}
 /** A ref to the latest props of a mounted provider. */
 type Latest = { readonly current: Options }
 
-/** The mounted providers, by the key of their keeper. All of them receive that keeper's notices. */
+/** The mounted providers, by the key of their options. All of them receive their keeper's notices. */
 const providers = new Map<string, Set<Latest>>()
 
 /**
@@ -62,8 +70,8 @@ function notify<K extends 'onNotice' | 'onProgress' | 'onCopy'>(
  * new callbacks in every render, so the keeper gets wrappers that call the latest callbacks of the
  * mounted providers. Only the callback `worker` is passed on unwrapped.
  */
-function openerOf(key: string, { invitation, ...options }: Options, latest: Latest): Opener {
-  const { iceServers, signaling, signal } = options
+function openerOf(key: string, { invitation, group, ...options }: Options, latest: Latest): Opener {
+  const { iceServers, signaling, signal, onInvitation } = options
   // `released` aborts when no provider or hook uses the keeper any more.
   const open: Opener['open'] = async (released, onNotice) => {
     let isOpening = true
@@ -93,6 +101,11 @@ function openerOf(key: string, { invitation, ...options }: Options, latest: Late
     }
     try {
       // The keeper itself checks the options.
+      if (group !== undefined) {
+        const ask: typeof onInvitation =
+          onInvitation && ((groups) => (latest.current.onInvitation ?? onInvitation)(groups))
+        return await openGroup(key, { ...given, name: group, onInvitation: ask } as GroupOptions, released)
+      }
       return await (invitation === undefined ? Keeper.open(given as KeeperOpenOptions) : Keeper.join(invitation, given))
     } finally {
       isOpening = false
@@ -111,6 +124,7 @@ export function KeeperProvider(props: KeeperProviderProps): ReactElement {
   const { children, throwOnError = false, keeper, ...options } = props
   const latest = useRef<Options>(options)
   const key = keeper === undefined ? optionKey(options) : `given #${idOf(keeper)}`
+  const generation = useGeneration(key)
   // biome-ignore lint/correctness/useExhaustiveDependencies: the key changes with the options
   const scope: Scope = useMemo(() => {
     // `isGiven` means that the application has opened the keeper, and closes it itself.
@@ -118,8 +132,8 @@ export function KeeperProvider(props: KeeperProviderProps): ReactElement {
       keeper === undefined ? openerOf(key, options, latest) : { isGiven: true, open: () => Promise.resolve(keeper) }
     // The status that hooks see in their first render.
     const first = keeper === undefined ? OPENING : givenStatus(keeper)
-    return { key, first, make: () => new OpenKeeper(opener, first), throwOnError }
-  }, [key, keeper, throwOnError])
+    return { key: `${key} ${generation}`, first, make: () => new OpenKeeper(opener, first), throwOnError }
+  }, [key, generation, keeper, throwOnError])
   useEffect(() => {
     latest.current = options
   })
@@ -133,7 +147,7 @@ export function KeeperProvider(props: KeeperProviderProps): ReactElement {
   }, [key])
   // `usePart` keeps the keeper open while the component is mounted, and subscribes to one part of
   // its status, here the error. OPENING is the status in server-side rendering.
-  const error = usePart(keepers, key, scope.make, OPENING, errorOf)
+  const error = usePart(keepers, scope.key, scope.make, OPENING, errorOf)
   if (throwOnError && error !== null) throw error
   return createElement(ScopeContext.Provider, { value: scope }, children)
 }

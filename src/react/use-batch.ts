@@ -1,8 +1,9 @@
 import type { Batch, BatchProgress } from '../index.ts'
+import { Changes, QUEUES } from './changes.ts'
 import { keepEqual } from './keep-equal.ts'
 import { idOf } from './option-key.ts'
-import { type Standing, sourceOf } from './source.ts'
-import { sharedSources, useScope, useSource } from './use-source.ts'
+import { asError, type Standing } from './source.ts'
+import { sharedSources, useFollowed } from './use-source.ts'
 
 /** The result of {@link useBatch}. */
 export interface BatchStatus<Out> extends Standing {
@@ -17,23 +18,34 @@ const UNKNOWN: BatchStatus<never> = Object.freeze({ progress: null, results: und
 /**
  * Returns the progress and the results of a batch of tasks. `batch` is the result of
  * `queue.addAll`; while it is null, the hook stays pending. Once all tasks have ended, `error` is
- * the first failure, if any.
+ * the first failure, if any, until that task is retried.
  */
 export function useBatch<Out>(batch: Batch<Out> | null): BatchStatus<Out> {
-  const scope = useScope()
-  const key = batch === null ? null : JSON.stringify(['batch', idOf(batch)])
-  // A *source* is an external store: it runs a function while a component uses it, and that
-  // function publishes new state with `show`. Components with the same key share it. `keepEqual`
-  // reuses the unchanged parts of the previous value, which avoids re-renders.
-  const make = () =>
-    sourceOf<BatchStatus<Out>>(UNKNOWN, async (show, signal) => {
+  const unknown: BatchStatus<Out> = UNKNOWN
+  return useFollowed(
+    sharedSources,
+    ['batch'],
+    batch && String(idOf(batch)),
+    unknown,
+    async (keeper, _, show, signal) => {
       if (batch === null) return
+      const ids = new Set(batch.map(({ id }) => id))
+      const changes = new Changes(keeper, [QUEUES], (path) => ids.has(path.slice(path.lastIndexOf('/') + 1)), signal)
       let shown: BatchProgress | null = null
-      for await (const progress of batch.events({ signal })) {
-        shown = keepEqual(shown, progress)
-        show({ progress: shown, isPending: false })
+      let results: readonly Out[] | undefined
+      for (; !signal.aborted; await changes.next()) {
+        try {
+          for await (const progress of batch.events({ signal })) {
+            shown = keepEqual(shown, progress)
+            show({ progress: shown, isPending: false })
+            if (progress.open > 0) show({ error: null })
+          }
+          results ??= await batch.result({ signal })
+          show({ results, error: null })
+        } catch (error) {
+          show({ isPending: false, error: asError(error) })
+        }
       }
-      show({ results: await batch.result({ signal }) })
-    })
-  return useSource(sharedSources, key, make, UNKNOWN, scope)
+    },
+  )
 }

@@ -1,7 +1,12 @@
-import type { JobProgress } from '../index.ts'
+import type { Job, JobProgress } from '../index.ts'
+import { Changes, QUEUES } from './changes.ts'
 import { keepEqual } from './keep-equal.ts'
-import type { Standing } from './source.ts'
+import { acrossSessions } from './reading.ts'
+import { asError, type Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
+
+/** A job has a znode here while a page adds its inputs. */
+const WRITERS = '/tk/job-writers'
 
 /** The result of {@link useJob}. */
 export interface JobStatus<Out> extends Standing {
@@ -11,51 +16,100 @@ export interface JobStatus<Out> extends Standing {
   readonly results: readonly (Out | undefined)[]
 }
 
+/** The options of {@link useJob}. */
+export interface UseJobOptions {
+  /**
+   * With false, the hook downloads no results, as for a progress bar. `results` then stays empty,
+   * and failures show only in `progress`.
+   *
+   * @defaultValue true
+   */
+  readonly results?: boolean
+}
+
 const UNKNOWN: JobStatus<never> = Object.freeze({ progress: null, results: [], isPending: true, error: null })
 
 /** Results that arrive within this many milliseconds share one render. */
 const SHOW_EVERY = 50
 
+/** Shows one job. A later job with the same id gets a view of its own. */
+class JobView<Out> {
+  readonly #show: (change: Partial<JobStatus<Out>>) => void
+  readonly #signal: AbortSignal
+  #progress: JobProgress | null = null
+  #results: Out[] = []
+  #hasAll = false
+
+  constructor(show: (change: Partial<JobStatus<Out>>) => void, signal: AbortSignal) {
+    this.#show = show
+    this.#signal = signal
+  }
+
+  /** Resolves when the job has ended. */
+  async followProgress(job: Job<Out>): Promise<void> {
+    for await (const progress of job.events({ signal: this.#signal })) {
+      this.#progress = keepEqual(this.#progress, progress)
+      this.#show({ progress: this.#progress, isPending: false })
+      if (progress.open > 0 || progress.inputs === 'adding') this.#show({ error: null })
+    }
+  }
+
+  /** Settles when the job has ended. Results of an earlier call keep their identity. */
+  async followResults(job: Job<Out>): Promise<void> {
+    if (this.#hasAll && (await job.progress()).collected === 0) return
+    const found: Out[] = []
+    let timer: ReturnType<typeof setTimeout> | undefined
+    const flush = (): void => {
+      clearTimeout(timer)
+      timer = undefined
+      this.#show({ results: [...this.#results] })
+    }
+    try {
+      for await (const { index, value } of job.results({ signal: this.#signal })) {
+        this.#results[index] ??= value
+        found[index] = this.#results[index]
+        timer ??= setTimeout(flush, SHOW_EVERY)
+      }
+      this.#hasAll = true
+    } finally {
+      this.#results = found
+      flush()
+    }
+  }
+}
+
 /**
- * Returns the progress and the results of a job, whichever page has started it. While `id` is null,
- * the hook stays pending. Once all items have ended, `error` is the first failure, if any.
+ * Returns the progress and the results of a job, whichever page starts it. The hook follows the id
+ * for as long as it is mounted: before the job exists, and when it is retried, resumed or deleted.
+ * While `id` is null, it stays pending. Once all items have ended, `error` is the first failure.
  */
-export function useJob<Out = unknown>(queue: string, id: string | null): JobStatus<Out> {
+export function useJob<Out = unknown>(queue: string, id: string | null, options: UseJobOptions = {}): JobStatus<Out> {
+  const { results = true } = options
   const unknown: JobStatus<Out> = UNKNOWN
-  // `useFollowed` runs its callback once the keeper (this page's connection to the ensemble) is
-  // open, and aborts it when no component needs it. The callback publishes new state with `show`.
-  // `known` is the non-null `id`. `keepEqual` reuses the unchanged parts of the previous value,
-  // which avoids re-renders.
-  return useFollowed(sharedSources, ['job', queue], id, unknown, async (keeper, known, show, signal) => {
-    const job = await keeper.queue(queue).job<Out>(known)
-    if (job === null) return show({ isPending: false })
-    const showProgress = async (): Promise<void> => {
-      let shown: JobProgress | null = null
-      for await (const progress of job.events({ signal })) {
-        shown = keepEqual(shown, progress)
-        show({ progress: shown, isPending: false })
-      }
+  return useFollowed(sharedSources, ['job', queue, results], id, unknown, async (keeper, known, show, signal) => {
+    const jobs = keeper.queue(queue)
+    const find = () => acrossSessions(keeper, signal, () => jobs.job<Out>(known))
+    let deletions = 0
+    const concerns = (path: string, type: string): boolean => {
+      if (type === 'NodeDeleted' && path.endsWith(`/${known}`)) deletions += 1
+      return path.includes(known)
     }
-    const showResults = async (): Promise<void> => {
-      const results: Out[] = []
-      let timer: ReturnType<typeof setTimeout> | undefined
-      const flush = (): void => {
-        clearTimeout(timer)
-        timer = undefined
-        show({ results: [...results] })
+    const changes = new Changes(keeper, [`${QUEUES}/${queue}`, WRITERS], concerns, signal)
+    while (!signal.aborted) {
+      const view = new JobView(show, signal)
+      // After a deletion or a gap, the id may name another job.
+      const generation = deletions + changes.gaps
+      const isSameJob = (): boolean => generation === deletions + changes.gaps
+      for (; !signal.aborted && isSameJob(); await changes.next()) {
+        const job = await find()
+        // The hook waits for both, so that it shows the final progress before an error.
+        const ends = job && (await Promise.allSettled([view.followProgress(job), results && view.followResults(job)]))
+        const failure = ends?.find((end) => end.status === 'rejected')
+        if (job === null || (failure && (await find()) === null)) show({ ...unknown, isPending: false })
+        else if (isSameJob()) show({ isPending: false, error: failure ? asError(failure.reason) : null })
       }
-      try {
-        for await (const { index, value } of job.results({ signal })) {
-          results[index] = value
-          timer ??= setTimeout(flush, SHOW_EVERY)
-        }
-      } finally {
-        if (timer !== undefined) flush()
-      }
-    }
-    // Wait for both, so that the final progress is shown before an error.
-    for (const outcome of await Promise.allSettled([showProgress(), showResults()])) {
-      if (outcome.status === 'rejected') throw outcome.reason
+      if (deletions > 0) show({ results: unknown.results })
+      deletions = 0
     }
   })
 }

@@ -66,7 +66,7 @@ export function useSource<S extends Standing>(
   key: string | null,
   make: () => Source<S>,
   initial: S,
-  { throwOnError }: Scope,
+  { throwOnError }: Pick<Scope, 'throwOnError'>,
   first: S = initial,
 ): S {
   const state = usePart(sources, key, make, initial, whole, first)

@@ -1,6 +1,8 @@
 import type { TaskReport } from '../index.ts'
+import { Changes, hasEnded, QUEUES, READ_EVERY } from './changes.ts'
 import { keepEqual } from './keep-equal.ts'
-import type { Standing } from './source.ts'
+import { acrossSessions } from './reading.ts'
+import { asError, type Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
 
 /** The result of {@link useTask}. */
@@ -17,22 +19,39 @@ const UNKNOWN: TaskStatus<never> = Object.freeze({ report: null, result: undefin
  * Returns the state of a task in the queue, whichever page has added it or runs it. `id` comes from
  * the handle that `queue.add` returns; while it is null, the hook stays pending. `error` is a
  * `TaskFailedError` or `TaskCancelledError` if the task has failed or was cancelled, and has the
- * code `NoNode` if the task does not exist, or no longer does.
+ * code `NoNode` if the task does not exist, or no longer does. The hook follows the id for as long
+ * as it is mounted, also when the task is added later or retried.
  */
 export function useTask<Out = unknown>(queue: string, id: string | null): TaskStatus<Out> {
   const unknown: TaskStatus<Out> = UNKNOWN
-  // `useFollowed` runs its callback once the keeper (this page's connection to the ensemble) is
-  // open, and aborts it when no component needs it. The callback publishes new state with `show`.
-  // `known` is the non-null `id`. `keepEqual` reuses the unchanged parts of the previous value,
-  // which avoids re-renders.
   return useFollowed(sharedSources, ['task', queue], id, unknown, async (keeper, known, show, signal) => {
-    // The id alone identifies the task, so the name can be empty.
-    const task = keeper.queue(queue).handle('', known)
-    let shown: TaskReport | null = null
-    for await (const report of task.events({ signal })) {
-      shown = keepEqual(shown, report)
-      show({ report: shown, isPending: false })
+    let deletions = 0
+    const concerns = (path: string, type: string): boolean => {
+      if (type === 'NodeDeleted' && path.endsWith(`/${known}`)) deletions += 1
+      return path.includes(`/${known}`)
     }
-    show({ result: await task.result({ signal }) })
+    const changes = new Changes(keeper, [`${QUEUES}/${queue}`], concerns, signal)
+    let shown: TaskReport | null = null
+    /** A result is downloaded only once, unless the id may name another task by now. */
+    let downloadedAt = -1
+    while (!signal.aborted) {
+      const generation = deletions + changes.gaps
+      // The id alone identifies the task, so the name can be empty.
+      const task = keeper.queue(queue).handle('', known)
+      let report: TaskReport | null = null
+      try {
+        report = keepEqual<TaskReport>(shown, await acrossSessions(keeper, signal, () => task.report()))
+        show({ report, isPending: false })
+        if (!hasEnded(report)) show({ result: undefined, error: null })
+        else if (downloadedAt !== generation) {
+          show({ result: await task.result({ signal }), error: null })
+          downloadedAt = generation
+        }
+      } catch (error) {
+        show({ report, result: undefined, isPending: false, error: asError(error) })
+      }
+      shown = report
+      await changes.next(report === null || hasEnded(report) ? null : READ_EVERY)
+    }
   })
 }

@@ -1,0 +1,67 @@
+import type { Keeper } from '../index.ts'
+import { acrossSessions } from './reading.ts'
+
+/** The parent of all queues' znodes. The paths of a task's record and leases contain its id. */
+export const QUEUES = '/tk/q'
+
+/**
+ * The polling interval for an unfinished task, in milliseconds. Its reason for waiting can change
+ * without a write, as when a delay ends.
+ */
+export const READ_EVERY = 1000
+
+export const hasEnded = ({ state }: { readonly state: string }): boolean =>
+  ['done', 'failed', 'cancelled'].includes(state)
+
+/** Tells a hook when to read again, by watching subtrees until the signal aborts. */
+export class Changes {
+  /** How often events may have been missed, as between two sessions. */
+  gaps = 0
+  /** True if there was a change since `next` last resolved. */
+  #isNew = false
+  #failure: { readonly error: unknown } | null = null
+  #wake = (): void => undefined
+
+  /** `concerns` selects the events that count. */
+  constructor(
+    keeper: Keeper,
+    roots: readonly string[],
+    concerns: (path: string, type: string) => boolean,
+    signal: AbortSignal,
+  ) {
+    const follow = async (root: string): Promise<void> => {
+      const notices = await acrossSessions(keeper, signal, () => keeper.watch(root, { recursive: true, signal }))
+      // The hook does not wait for the watch, because reads also work without a connection. So it
+      // may have missed a change.
+      this.#changed()
+      for await (const { type, path } of notices) {
+        if (type === 'resync') this.gaps += 1
+        if (type === 'resync' || (type !== 'lost' && concerns(path, type))) this.#changed()
+      }
+    }
+    for (const root of roots)
+      follow(root).catch((error: unknown) => {
+        this.#failure = { error }
+        this.#changed()
+      })
+    signal.addEventListener('abort', () => this.#changed(), { once: true })
+  }
+
+  #changed(): void {
+    this.#isNew = true
+    this.#wake()
+  }
+
+  /** Resolves after a change, or after `most` milliseconds. Rejects if a watch has failed. */
+  async next(most: number | null = null): Promise<void> {
+    let timer: ReturnType<typeof setTimeout> | undefined
+    if (!this.#isNew)
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve
+        if (most !== null) timer = setTimeout(resolve, most)
+      })
+    clearTimeout(timer)
+    this.#isNew = false
+    if (this.#failure !== null) throw this.#failure.error
+  }
+}

@@ -1,0 +1,158 @@
+// The hooks that make a page work: as a task worker, as a server for guests, or as a guest.
+import { useEffect, useRef } from 'react'
+import {
+  type AnyTasks,
+  type GuestInfo,
+  type HandlerModule,
+  type Handlers,
+  type ServeGuestsOptions,
+  type TaskMap,
+  type TaskWorker,
+  type WorkerOptions,
+  type WorkForOptions,
+  workFor,
+} from '../index.ts'
+import { READ_EVERY } from './changes.ts'
+import { keepEqual } from './keep-equal.ts'
+import { optionKey } from './option-key.ts'
+import { acrossSessions } from './reading.ts'
+import { type Standing, sourceOf } from './source.ts'
+import { useFollowed, useOwnSources, useSource } from './use-source.ts'
+
+/** Returns a ref to the value of the last committed render. */
+function useLatest<T>(value: T): { readonly current: T } {
+  const latest = useRef(value)
+  useEffect(() => {
+    latest.current = value
+  })
+  return latest
+}
+
+/**
+ * Returns handlers that call the latest ones, because components create new functions in every
+ * render. `key` changes only with the names of the handlers, or with the module's URL.
+ */
+function useHandlers<H extends object>(given: H): { readonly key: string; readonly handlers: H } {
+  const latest = useLatest(given)
+  if (Object.getPrototypeOf(given ?? 0) !== Object.prototype)
+    return { key: given instanceof URL ? given.href : '', handlers: given }
+  const entries = Object.entries(given).map(([name, first]) => {
+    const call = (...args: unknown[]): unknown =>
+      Reflect.apply(Reflect.get(latest.current, name) ?? first, latest.current, args)
+    return [name, typeof first === 'function' ? call : first]
+  })
+  return { key: JSON.stringify(Object.keys(given).sort()), handlers: Object.fromEntries(entries) }
+}
+
+/** The result of {@link useWorker}. */
+export interface WorkerStatus extends Standing {
+  /** The task worker, or null while it is not running. */
+  readonly worker: TaskWorker | null
+}
+
+const NO_WORKER: WorkerStatus = Object.freeze({ worker: null, isPending: true, error: null })
+
+/**
+ * Runs tasks of the queue while the component is mounted, as `queue.worker` does. On unmount,
+ * running tasks return to the queue. New handler functions take effect without a restart; other
+ * names or options restart the worker. While `queue` is null, the hook runs nothing.
+ */
+export function useWorker<M extends TaskMap<M> = AnyTasks>(
+  queue: string | null,
+  handlers: Handlers<NoInfer<M>> | HandlerModule,
+  options: Omit<WorkerOptions, 'signal'> = {},
+): WorkerStatus {
+  const stable = useHandlers(handlers)
+  return useFollowed(
+    useOwnSources(),
+    [stable.key, optionKey(options)],
+    queue,
+    NO_WORKER,
+    async (keeper, name, show, signal) => {
+      const worker = await acrossSessions(keeper, signal, () =>
+        keeper.queue<M>(name).worker(stable.handlers, { ...options, signal }),
+      )
+      show({ worker, isPending: false })
+      await worker.ended.finally(() => show({ worker: null }))
+    },
+  )
+}
+
+/** The result of {@link useServeGuests}. */
+export interface ServedGuests extends Standing {
+  /** The guests of the queue, whichever page serves them. */
+  readonly guests: readonly GuestInfo[]
+}
+
+const NO_GUESTS: ServedGuests = Object.freeze({ guests: [], isPending: true, error: null })
+
+/**
+ * Serves the guests of the queue while the component is mounted, as `queue.serveGuests` does, and
+ * lists them. It calls the latest `check`. While `queue` is null, the hook serves no guest.
+ */
+export function useServeGuests(queue: string | null, options: Omit<ServeGuestsOptions, 'signal'> = {}): ServedGuests {
+  const latest = useLatest(options)
+  return useFollowed(useOwnSources(), [optionKey(options)], queue, NO_GUESTS, async (keeper, name, show, signal) => {
+    const tasks = keeper.queue(name)
+    const check: ServeGuestsOptions['check'] = (result) =>
+      latest.current.check === undefined || latest.current.check(result)
+    const { ended } = await acrossSessions(keeper, signal, () => tasks.serveGuests({ ...options, check, signal }))
+    const list = async (): Promise<void> => {
+      for (let guests = NO_GUESTS.guests; !signal.aborted; ) {
+        guests = keepEqual(guests, await acrossSessions(keeper, signal, () => tasks.guests()))
+        show({ guests, isPending: false })
+        await new Promise((resolve) => setTimeout(resolve, READ_EVERY))
+      }
+    }
+    await Promise.race([ended, list()])
+  })
+}
+
+/** The result of {@link useWorkFor}. `isPending` is true until a member first serves this page. */
+export interface GuestStatus extends Standing {
+  /** True while a member serves this page. */
+  readonly connected: boolean
+  /** The number of results that this page has sent. */
+  readonly done: number
+  /** Why the guest has stopped permanently, or null. */
+  readonly ended: 'closed' | 'revoked' | 'expired' | null
+  /** The latest notice, such as why the guest waits. Null once a member serves it again. */
+  readonly notice: Parameters<NonNullable<WorkForOptions['onNotice']>>[0] | null
+}
+
+const NO_GUEST: GuestStatus = Object.freeze({
+  connected: false,
+  done: 0,
+  ended: null,
+  notice: null,
+  isPending: true,
+  error: null,
+})
+
+/**
+ * Works as a guest while the component is mounted, as `workFor` does. It needs no provider, and
+ * never throws its error. While `link` is null, the hook does nothing.
+ */
+export function useWorkFor<M extends TaskMap<M> = AnyTasks>(
+  link: string | null,
+  handlers: Handlers<NoInfer<M>> | HandlerModule,
+  options: Omit<WorkForOptions, 'signal'> = {},
+): GuestStatus {
+  const stable = useHandlers(handlers)
+  const latest = useLatest(options)
+  const make = () =>
+    sourceOf(NO_GUEST, async (show, signal) => {
+      const onNotice: WorkForOptions['onNotice'] = (notice) => {
+        show({ notice: notice.code === 'Over' ? null : notice })
+        latest.current.onNotice?.(notice)
+      }
+      const guest = await workFor<M>(link ?? '', stable.handlers, { ...options, onNotice, signal })
+      const read = (): void => show({ connected: guest.connected, done: guest.done, isPending: false })
+      const timer = setInterval(read, READ_EVERY)
+      read()
+      const ended = await guest.ended.finally(() => clearInterval(timer))
+      show({ ended, connected: false, done: guest.done })
+    })
+  const key = link === null ? null : JSON.stringify([link, stable.key, optionKey(options)])
+  return useSource(useOwnSources(), key, make, NO_GUEST, { throwOnError: false })
+}
