@@ -14,6 +14,8 @@ export interface JobStatus<Out> extends Standing {
   readonly progress: JobProgress | null
   /** The results so far, each at the index of its input. */
   readonly results: readonly (Out | undefined)[]
+  /** Why the job waits, as in `job.report()`. Null unless it has made no progress for two seconds. */
+  readonly reason: string | null
 }
 
 /** The options of {@link useJob}. */
@@ -27,10 +29,18 @@ export interface UseJobOptions {
   readonly results?: boolean
 }
 
-const UNKNOWN: JobStatus<never> = Object.freeze({ progress: null, results: [], isPending: true, error: null })
+const UNKNOWN: JobStatus<never> = Object.freeze({
+  progress: null,
+  results: [],
+  reason: null,
+  isPending: true,
+  error: null,
+})
 
 /** Results that arrive within this many milliseconds share one render. */
 const SHOW_EVERY = 50
+/** A report reads all tasks of the job, so the hook asks only while the job stalls. */
+const STALL_MS = 2000
 
 /** Shows one job. A later job with the same id gets a view of its own. */
 class JobView<Out> {
@@ -47,10 +57,28 @@ class JobView<Out> {
 
   /** Resolves when the job has ended. */
   async followProgress(job: Job<Out>): Promise<void> {
-    for await (const progress of job.events({ signal: this.#signal })) {
-      this.#progress = keepEqual(this.#progress, progress)
-      this.#show({ progress: this.#progress, isPending: false })
-      if (progress.open > 0 || progress.inputs === 'adding') this.#show({ error: null })
+    let timer: ReturnType<typeof setTimeout> | undefined
+    const explainAfter = (ms: number): void => {
+      const own = setTimeout(async () => {
+        // The loop below gets the same error.
+        const report = await job.report().catch(() => null)
+        if (timer !== own) return
+        this.#show({ reason: report?.reason ?? null })
+        explainAfter(Math.min(2 * ms, 5 * STALL_MS))
+      }, ms)
+      timer = own
+    }
+    try {
+      for await (const progress of job.events({ signal: this.#signal })) {
+        this.#progress = keepEqual(this.#progress, progress)
+        this.#show({ progress: this.#progress, reason: null, isPending: false })
+        if (progress.open > 0 || progress.inputs === 'adding') this.#show({ error: null })
+        clearTimeout(timer)
+        explainAfter(STALL_MS)
+      }
+    } finally {
+      clearTimeout(timer)
+      timer = undefined
     }
   }
 

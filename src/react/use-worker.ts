@@ -3,6 +3,7 @@ import { useEffect, useRef } from 'react'
 import {
   type AnyTasks,
   type GuestInfo,
+  type GuestLinkInfo,
   type HandlerModule,
   type Handlers,
   type ServeGuestsOptions,
@@ -82,9 +83,11 @@ export function useWorker<M extends TaskMap<M> = AnyTasks>(
 export interface ServedGuests extends Standing {
   /** The guests of the queue, whichever page serves them. */
   readonly guests: readonly GuestInfo[]
+  /** The valid links of the queue. `keeper.revoke` takes their `id`. */
+  readonly links: readonly GuestLinkInfo[]
 }
 
-const NO_GUESTS: ServedGuests = Object.freeze({ guests: [], isPending: true, error: null })
+const NO_GUESTS: ServedGuests = Object.freeze({ guests: [], links: [], isPending: true, error: null })
 
 /**
  * Serves the guests of the queue while the component is mounted, as `queue.serveGuests` does, and
@@ -98,9 +101,12 @@ export function useServeGuests(queue: string | null, options: Omit<ServeGuestsOp
       latest.current.check === undefined || latest.current.check(result)
     const { ended } = await acrossSessions(keeper, signal, () => tasks.serveGuests({ ...options, check, signal }))
     const list = async (): Promise<void> => {
-      for (let guests = NO_GUESTS.guests; !signal.aborted; ) {
-        guests = keepEqual(guests, await acrossSessions(keeper, signal, () => tasks.guests()))
-        show({ guests, isPending: false })
+      for (let shown = {}; !signal.aborted; ) {
+        const [guests, links] = await acrossSessions(keeper, signal, () =>
+          Promise.all([tasks.guests(), keeper.guestLinks()]),
+        )
+        shown = keepEqual(shown, { guests, links: links.filter((link) => link.queue === name), isPending: false })
+        show(shown)
         await new Promise((resolve) => setTimeout(resolve, READ_EVERY))
       }
     }

@@ -88,7 +88,9 @@ async function play(steps: readonly (typeof STEPS)[number][]): Promise<void> {
     delete: remove,
     replace: () => remove().then(() => start()),
     // This does what the queue's retention does.
-    forget: async () => (await queue.handle('work', 'single').report()).state === 'done' && owner.delete(new QueuePaths('q').record('single')),
+    forget: async () =>
+      (await queue.handle('work', 'single').report()).state === 'done' &&
+      owner.delete(new QueuePaths('q').record('single')),
     pause: () => queue.pause(),
     resume: () => queue.resume(),
     expire: async () => mounted[0]?.keeper.tab.expire(),
@@ -145,5 +147,10 @@ test('a progress bar reads no results, and a worker runs the latest handler unti
   await settle(stage)
   expect(await workers()).toEqual([])
   expect(await stage.until(endless.report())).toMatchObject({ state: 'waiting', crashes: 0 })
+  await stage.until(queue.job('import').then((job) => job?.delete()))
+  await stage.until(queue.map('scale', [1], { id: 'import' }))
+  await stage.pass()
+  await settle(stage)
+  expect(bar.now.reason).toMatch(/worker/)
   await stage.close()
 })

@@ -123,7 +123,9 @@ test('a job of another page shows its results as they come, and then its first f
   await until(() => expect(page.now.error).toMatchObject({ code: 'TaskFailed' }))
   expect(page.now).toMatchObject({ progress: { done: 2, failed: 1 }, results: ['hello Ann', undefined, 'hello Ben'] })
   await page.rerender('none')
-  await until(() => expect(page.now).toEqual({ progress: null, results: [], isPending: false, error: null }))
+  await until(() =>
+    expect(page.now).toEqual({ progress: null, results: [], reason: null, isPending: false, error: null }),
+  )
   await page.unmount()
 })
 
