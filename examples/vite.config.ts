@@ -1,3 +1,6 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { defineConfig, type PreviewServer, type ViteDevServer } from 'vite'
 import { slimPeer } from '../scripts/slim-peer.ts'
 import { workerTexts } from '../scripts/worker-texts.ts'
@@ -14,8 +17,11 @@ function serveBackend({ middlewares, httpServer }: ViteDevServer | PreviewServer
   middlewares.use('/api/visitors', (_request, response) => {
     response.setHeader('content-type', 'application/json').end(JSON.stringify({ visitors: ++visitors }))
   })
-  if (httpServer !== null && 'requestTimeout' in httpServer)
-    attachSignal(httpServer, { path: '/signal', firstStart: true })
+  if (httpServer === null || !('requestTimeout' in httpServer)) return
+  // Only a signaling server with a store can change a secret.
+  const data = mkdtempSync(join(tmpdir(), 'tabkeeper-examples-'))
+  process.once('exit', () => rmSync(data, { recursive: true, force: true }))
+  attachSignal(httpServer, { path: '/signal', data, firstStart: true })
 }
 
 export default defineConfig({

@@ -1,14 +1,19 @@
-// Runs in Web Workers: MozJPEG and libwebp, compiled to wasm.
+// Runs in Web Workers, at members and at volunteers: MozJPEG and libwebp, compiled to wasm.
 import decode from '@jsquash/jpeg/decode.js'
 import encode from '@jsquash/webp/encode.js'
 import { serveTasks } from 'tabkeeper'
 
+/** An input or a result. `path` is that of the JPEG within its folder. */
+export interface Photo {
+  readonly path: string
+  readonly image: Blob
+}
+
 serveTasks({
-  async convert(photo: File, { shared }) {
-    const image = await decode(await photo.arrayBuffer()).catch((cause) => {
-      throw new Error(`${photo.name} cannot be read as a JPEG`, { cause })
+  async convert({ path, image }: Photo, { shared }): Promise<Photo> {
+    const pixels = await decode(await image.arrayBuffer()).catch((cause) => {
+      throw new Error(`${path} cannot be read as a JPEG`, { cause })
     })
-    const webp = await encode(image, { quality: shared.quality })
-    return new File([webp], `${photo.name.replace(/\.\w+$/, '')}.webp`, { type: 'image/webp' })
+    return { path, image: new Blob([await encode(pixels, { quality: shared.quality })], { type: 'image/webp' }) }
   },
 })

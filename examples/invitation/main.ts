@@ -1,5 +1,6 @@
 // Each visitor has a note of their own, and shares it with those who get the link.
 import { Keeper } from 'tabkeeper'
+import { bindNote } from './note.ts'
 
 const note = document.querySelector('textarea')!
 const link = document.querySelector('input')!
@@ -18,7 +19,6 @@ try {
       (!note.disabled && note.value === '') || confirm('Open the note of this link instead of yours?'),
     onNotice,
   })
-  const text = keeper.cell<string>('note')
   link.value = await keeper.invitation({ page: location.href })
   link.addEventListener('focus', () => link.select())
   note.disabled = false
@@ -27,20 +27,7 @@ try {
     if (detail.code === 'Over') say(READY)
   })
 
-  let latest = ''
-  const show = () => {
-    // Do not replace the text while the visitor types.
-    if (note !== document.activeElement) note.value = latest
-  }
-  note.addEventListener('blur', show)
-  note.addEventListener('input', () => {
-    latest = note.value
-    text.set(note.value).catch((error) => say(`Not saved: ${error.message}`))
-  })
-  for await (const now of text.watch()) {
-    latest = now?.value ?? ''
-    show()
-  }
+  await bindNote(note, keeper.cell('note-updates'), (error) => say(`Not saved: ${error.message}`))
 } catch (error) {
   say(String(error))
 }

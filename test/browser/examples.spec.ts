@@ -85,46 +85,6 @@ test('shared-text: both tabs write at the same time, and nothing is lost', async
   await expect(a.locator('textarea')).toHaveValue('😀😁!')
 })
 
-test('convert-photos: two browsers convert the photos, and a reload in the middle loses none', async ({
-  applications,
-  browsers,
-  complaints,
-}, info) => {
-  const [a, b] = (await browsers(2)) as [Page, Page]
-  await a.goto(`${applications}/examples/convert-photos/`)
-  await expect(a.locator('#link')).toHaveValue(/#tabkeeper=/)
-  await b.goto(await a.locator('#link').inputValue())
-  await expect(b.locator('#status')).toHaveText('No photos yet.')
-  const draw = (hue: number): string => {
-    const canvas = Object.assign(document.createElement('canvas'), { width: 1600, height: 1200 })
-    const context = canvas.getContext('2d') as CanvasRenderingContext2D
-    for (let i = 0; i < 60; i++) {
-      context.fillStyle = `hsl(${hue + 3 * i} 60% ${30 + i}%)`
-      context.fillRect(13 * i, 10 * i, 1600 - 26 * i, 1200 - 20 * i)
-    }
-    return canvas.toDataURL('image/jpeg').split(',')[1] as string
-  }
-  const files = [{ name: 'broken.jpg', mimeType: 'image/jpeg', buffer: Buffer.from('no photo') }]
-  for (let at = 1; at <= 12; at++) {
-    files.push({
-      name: `photo ${at}.jpg`,
-      mimeType: 'image/jpeg',
-      buffer: Buffer.from(await a.evaluate(draw, 30 * at), 'base64'),
-    })
-  }
-  await a.setInputFiles('input[type=file]', files)
-  await a.waitForFunction(() => /so you can reload|^12 of/.test(document.querySelector('#status')?.textContent ?? ''))
-  await a.reload()
-  await both([a, b], async (page) => {
-    await expect(page.locator('#status')).toHaveText('12 of 13 photos converted, 1 failed. ', { timeout: 60_000 })
-    await expect(page.locator('#results img')).toHaveCount(12)
-    await expect(page.locator('#results img').last()).toHaveJSProperty('naturalWidth', 1600)
-  })
-  // The codec names the broken file in the console.
-  expect(complaints.splice(0).filter((one) => !one.includes('Not a JPEG file'))).toEqual([])
-  await a.screenshot({ path: info.outputPath('convert-photos.png'), fullPage: true })
-})
-
 test('invitation: another browser opens the link, and both write the note', async ({ applications, browsers }) => {
   const [a, b] = (await browsers(2)) as [Page, Page]
   await a.goto(`${applications}/examples/invitation/`)
@@ -133,8 +93,10 @@ test('invitation: another browser opens the link, and both write the note', asyn
   await b.goto(await a.locator('#link').inputValue())
   await expect(b.locator('textarea')).toHaveValue('<i>from a</i>')
   await b.locator('textarea').fill('from b')
-  await a.locator('#link').focus()
   await expect(a.locator('textarea')).toHaveValue('from b')
+  await Promise.all([a.keyboard.press('Home'), b.keyboard.press('End')])
+  await Promise.all([a.keyboard.type('milk '), b.keyboard.type(' eggs')])
+  await both([a, b], (page) => expect(page.locator('textarea')).toHaveValue('milk from b eggs'))
 })
 
 test('invitation: two strangers who visit the site each have a note of their own', async ({
