@@ -16,7 +16,7 @@ function sidebarOf(pages: string): object {
   const entry = (document: string): object => {
     const heading = /^# (.*)/m.exec(readFileSync(join(pages, pageOf(document)), 'utf8'))?.[1] ?? document
     return {
-      text: document === 'README.md' ? 'Quick start' : heading.replace(/: .*/, ''),
+      text: document === 'README.md' ? 'Overview' : heading.replace(/: .*/, ''),
       link: `/${pageOf(document)}`,
     }
   }

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Application, Converter, type TypeDocOptions } from 'typedoc'
 import { top } from './contents.ts'
+import { assignTopics, splitKeeperPage, TOPICS } from './topics.ts'
 
 /** The entry points of the package, by the names of their declaration files. */
 const ENTRIES = ['index', 'react', 'inspector', 'testing', 'inline-worker', 'node', 'cloudflare']
@@ -41,6 +42,8 @@ export async function writeReference(folder: string, work: string): Promise<void
     excludeExternals: true,
     excludeProtected: true,
     sort: ['source-order'],
+    groupOrder: [...Object.keys(TOPICS), 'Classes', 'Functions', 'Constructors', 'Properties', '*'],
+    indexFormat: 'table',
     sortEntryPoints: false,
     validation: { notExported: false, invalidLink: true, notDocumented: true },
     requiredToBeDocumented: ['Function', 'Class', 'Interface', 'TypeAlias', 'Variable', 'Method', 'Accessor'],
@@ -54,12 +57,16 @@ export async function writeReference(folder: string, work: string): Promise<void
     tableColumnSettings: { hideSources: true, hideInherited: true, hideModifiers: true, hideOverrides: true },
   } as TypeDocOptions)
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
-    for (const module of project.children ?? []) module.name = importOf(module.name)
+    for (const module of project.children ?? []) {
+      if (module.name === 'index') assignTopics(module)
+      module.name = importOf(module.name)
+    }
   })
   const project = await app.convert()
   if (project !== undefined) {
     app.validate(project)
     await app.generateOutputs(project)
+    splitKeeperPage(join(folder, 'api'))
   }
   if (project === undefined || app.logger.hasErrors() || app.logger.hasWarnings())
     throw new Error('TypeDoc has reported the problems above.')

@@ -81,6 +81,7 @@ const CI: Readonly<Record<string, Work>> = {
     'kill one process,crash the database,kill the browser',
   ),
   'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
+  'package-tutorial': npm('test:package', 'tutorial'),
   weigh: npm('weigh'),
   'browser-alone': alone(browser('--grep', '@alone', '--grep-invert', '@slow')),
   'browser-whole': alone(inWholeBrowser(browser('--grep', '@whole-browser', '--grep-invert', '@slow'))),

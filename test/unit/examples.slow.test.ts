@@ -28,7 +28,7 @@ const options = {
   strict: true,
   noEmit: true,
   skipLibCheck: true,
-  types: ['node'],
+  types: ['node', 'vite/client'],
   allowImportingTsExtensions: true,
   jsx: 'react-jsx',
   paths: {
@@ -48,7 +48,7 @@ const options = {
 function moduleOf(code: string): string {
   const isGiven = (name: string): boolean =>
     new RegExp(`(?<![.\\w'])${name}\\b(?!:)`).test(code) &&
-    !new RegExp(`(const|function) ${name}\\b|${name}: string`).test(code)
+    !new RegExp(`(const|function|import \\{) ${name}\\b|${name}: string`).test(code)
   const given = Object.keys(GIVEN).filter(isGiven)
   const imports =
     /\bKeeper\./.test(code) && !/import \{ Keeper\b/.test(code) ? "import { Keeper } from 'tabkeeper'; " : ''
@@ -67,6 +67,9 @@ test('every example of the README, the guides and the docstrings compiles as str
     if (!/^(js|ts|tsx)$/.test(language)) continue
     const extension = language === 'tsx' ? 'tsx' : 'ts'
     writeFileSync(`${folder}/${document.replaceAll('/', '-')}-line-${line}.${extension}`, moduleOf(code))
+    // The tutorial's files import each other by the names in their first lines.
+    const name = /^\/\/ (\w+\.ts)\n/.exec(code)?.[1]
+    if (name !== undefined) writeFileSync(`${folder}/${name}`, code)
     count++
   }
   expect(count).toBeGreaterThan(30)

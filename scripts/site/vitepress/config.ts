@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { renderMermaidSVG } from 'beautiful-mermaid'
-import { defineConfig, type MarkdownRenderer } from 'vitepress'
+import { defineConfig, type MarkdownRenderer, type Plugin } from 'vitepress'
 
 /** Derives the anchor of a heading as GitHub does, so that one link works in both places. */
 const slugify = (heading: string): string =>
@@ -28,6 +28,22 @@ function drawDiagrams({ renderer: { rules } }: MarkdownRenderer): void {
   }
 }
 
+/**
+ * Corrects the ARIA roles of VitePress's search. Its dialog claims to be a button, its options
+ * contain links, and the links' labels differ from their text. So each link becomes the option.
+ */
+const accessibleSearch: Plugin = {
+  name: 'tabkeeper:accessible-search',
+  enforce: 'pre',
+  transform(code, id) {
+    if (!id.endsWith('VPLocalSearchBox.vue')) return null
+    return code
+      .replace(/role="button".*?aria-haspopup="listbox"/s, 'role="dialog" aria-modal="true"')
+      .replace(/(:id="'localsearch-item-.*?role="option")(\s*>\s*<a)/s, 'role="none"$2 $1')
+      .replace(/:aria-label="\[\.\.\.p\.titles.*/, '')
+  },
+}
+
 // biome-ignore lint/style/noDefaultExport: VitePress reads the default export.
 export default defineConfig({
   title: 'Tabkeeper',
@@ -36,7 +52,7 @@ export default defineConfig({
   base: './',
   head: [['link', { rel: 'icon', href: 'data:,' }]],
   markdown: { anchor: { slugify }, attrs: false, config: drawDiagrams, languageAlias: { conf: 'ini' } },
-  vite: { logLevel: 'warn', build: { chunkSizeWarningLimit: 4000 } },
+  vite: { plugins: [accessibleSearch], logLevel: 'warn', build: { chunkSizeWarningLimit: 4000 } },
   themeConfig: {
     nav: [
       { text: 'Manual', link: '/', activeMatch: '^/(?!api/|examples/)' },

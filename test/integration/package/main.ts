@@ -2,7 +2,7 @@
 // and runs the README's first example there in two tabs of Chromium at once. `npm run test:package`
 // tries the quick set-ups, `-- --all` all of them, `-- NAME…` those whose names hold one of the
 // words, `-- commands` the commands of README and guides, and `-- testing` the examples of the
-// testing guide.
+// testing guide. `-- tutorial` follows the tutorial.
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -19,6 +19,7 @@ import { npmInstall, run } from './run.ts'
 import type { Setup } from './setup.ts'
 import { install, SETUPS } from './setups.ts'
 import { checkTesting } from './testing/check.ts'
+import { checkTutorial } from './tutorial.ts'
 import { checkWithoutDispose } from './without-dispose.ts'
 
 interface Packed {
@@ -162,6 +163,7 @@ try {
   if (all || words.length === 0) await check(tarball, temporary)
   if (all) await checkGit(temporary)
   if (all || words.includes('testing')) await checkTesting(tarball, temporary)
+  if (all || words.includes('tutorial')) await checkTutorial(tarball, join(temporary, 'tutorial'))
   if (all || words.includes('commands')) {
     await checkCommands(tarball, temporary)
     say('the commands of README and guides do what they say')

@@ -2,10 +2,18 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { expect, type Page } from '@playwright/test'
+import axe from 'axe-core'
 import { preview } from 'vite'
 import { launchChromium } from '../../browser/chromium.ts'
 
 const BASE = '/some/path/'
+/** What newcomers search for, and the first result that they must get. */
+const SEARCHES = {
+  'getting started': /tutorial\.html#getting/,
+  install: /tutorial\.html#install/,
+  mutex: /recipes\.html#locks/,
+  logout: /security\.html#sign-out/,
+}
 
 /** Returns the HTML of all pages by their paths. */
 function readPages(folder: string): ReadonlyMap<string, string> {
@@ -32,8 +40,21 @@ async function visit(page: Page, address: string): Promise<void> {
   await page.getByRole('link', { name: 'Manual' }).click()
   await page.waitForLoadState('networkidle')
   await page.getByRole('button', { name: 'Search' }).click()
-  await page.getByRole('searchbox').or(page.getByRole('combobox')).fill('getChildren')
-  await page.locator('a.result[href*="Keeper.html#getchildren"]').first().click()
+  const search = page.getByRole('searchbox').or(page.getByRole('combobox'))
+  for (const [words, place] of Object.entries(SEARCHES)) {
+    await search.fill(words)
+    await expect(page.locator('a.result').first()).toHaveAttribute('href', place, { timeout: 30_000 })
+  }
+  const rules = JSON.stringify([
+    'nested-interactive',
+    'label-content-name-mismatch',
+    'aria-required-children',
+    'aria-required-parent',
+  ])
+  await page.evaluate(axe.source)
+  expect(await page.evaluate(`axe.run('.VPLocalSearchBox', { runOnly: ${rules} })`)).toMatchObject({ violations: [] })
+  await search.fill('getChildren')
+  await page.locator('a.result[href*="Keeper-the-tree.html#getchildren"]').first().click()
   await expect(page.getByRole('heading', { name: /^getChildren/ })).toBeInViewport()
 
   await page.getByRole('link', { name: 'Examples', exact: true }).first().click()
