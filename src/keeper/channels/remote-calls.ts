@@ -1,6 +1,7 @@
 import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { SessionId } from '../../base/ids.ts'
+import { PendingCalls } from '../../base/pending-calls.ts'
 import { TO_ONE_BYTES_MAX } from '../../channels/limits.ts'
 import { unlessAborted } from '../../client/abort.ts'
 import type { Calls, Functions } from '../../recipes/calls.ts'
@@ -24,12 +25,6 @@ const LINE = 'calls'
  */
 const ABORT_GRACE = 1000
 
-interface Pending {
-  readonly page: SessionId
-  readonly resolve: (value: unknown) => void
-  readonly reject: (error: unknown) => void
-}
-
 type Remote = (...args: unknown[]) => Promise<unknown>
 
 /**
@@ -48,7 +43,7 @@ export class RemoteCalls implements Calls, ChannelUser {
   readonly #line: SharedSubscription | null
   readonly #offers = new Map<string, Functions>()
   /** This page's outgoing calls that await a response, by call number. */
-  readonly #pending = new Map<number, Pending>()
+  readonly #pending = new PendingCalls<unknown, { readonly page: SessionId }>()
   /**
    * The incoming calls that are running, keyed by caller and call number. Each has the controllers
    * of its AbortSignal arguments, by position.
@@ -58,7 +53,6 @@ export class RemoteCalls implements Calls, ChannelUser {
   readonly #waits = new Set<WakeSignal>()
   /** The sessions under which this page has called itself. A call may outlive its session. */
   readonly #ownSessions = new Set<SessionId>()
-  #next = 1
   #hasOffered = false
   /** Keeps the messages of this page to itself in order. */
   #loopback: Promise<void> = Promise.resolve()
@@ -165,13 +159,12 @@ export class RemoteCalls implements Calls, ChannelUser {
     if (connection === null) throw new KeeperError('Unsupported', NO_CALLS)
     if (!this.#isHere(page)) throw gone()
     if (page === connection.session) this.#ownSessions.add(page)
-    const call = this.#next++
     const signals = args.flatMap((arg, at) => (arg instanceof AbortSignal ? [at] : []))
     const sent = args.map((arg) => (arg instanceof AbortSignal ? null : arg))
     const over = new AbortController()
     try {
-      return await new Promise((resolve, reject) => {
-        this.#pending.set(call, { page, resolve, reject })
+      return await this.#pending.start({ page }, (call) => {
+        const reject = (error: unknown): void => this.#pending.take(call)?.reject(error)
         this.#post(page, { kind: 'call', call, id, name, args: sent, signals }).catch(reject)
         for (const at of signals) {
           const signal = args[at] as AbortSignal
@@ -191,7 +184,6 @@ export class RemoteCalls implements Calls, ChannelUser {
         }
       })
     } finally {
-      this.#pending.delete(call)
       over.abort()
     }
   }
@@ -229,7 +221,7 @@ export class RemoteCalls implements Calls, ChannelUser {
       case 'abort':
         return this.#running.get(`${from} ${message.call}`)?.get(message.signal)?.abort(message.reason)
       case 'recheck': {
-        const calls = [...this.#pending].flatMap(([call, { page }]) => (page === from ? [call] : []))
+        const calls = [...this.#pending.all].flatMap(([call, { page }]) => (page === from ? [call] : []))
         if (calls.length > 0) this.#notify(from, { kind: 'waiting', calls })
         return
       }
@@ -241,9 +233,10 @@ export class RemoteCalls implements Calls, ChannelUser {
         return
       case 'result':
       case 'error': {
-        const pending = this.#pending.get(message.call)
+        const pending = this.#pending.all.get(message.call)
         // Only the page that was called can answer.
         if (pending?.page !== from) return
+        this.#pending.take(message.call)
         return message.kind === 'result' ? pending.resolve(message.value) : pending.reject(thrownBy(message))
       }
     }
@@ -280,7 +273,7 @@ export class RemoteCalls implements Calls, ChannelUser {
    * because their responses may have been lost.
    */
   #left(page: SessionId): void {
-    for (const pending of this.#pending.values()) if (pending.page === page) pending.reject(gone())
+    for (const [call, pending] of this.#pending.all) if (pending.page === page) this.#pending.take(call)?.reject(gone())
     for (const [key, controllers] of this.#running)
       if (key.startsWith(`${page} `)) for (const controller of controllers.values()) controller.abort(gone())
   }

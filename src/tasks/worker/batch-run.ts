@@ -19,7 +19,7 @@ import { toJsonPart } from '../values/value.ts'
 import { type ActiveRun, completion, type RunTimes } from './completion.ts'
 import type { Call, CallContext, Runner } from './executor.ts'
 import { withLine } from './pool-message.ts'
-import { type FailedItem, type ItemSink, runItems } from './run-items.ts'
+import { type FailedItem, type ItemOutput, type ItemSink, runItems } from './run-items.ts'
 import { CHECKPOINT_BYTES } from './run-journal.ts'
 import { GivenBackError, RunnerLostError } from './unfit-error.ts'
 import type { Outcome } from './write-outcome.ts'
@@ -36,7 +36,7 @@ export class BatchRun implements ItemSink {
   readonly #run: ActiveRun
   readonly #range: ItemRange
   #inputs: readonly EncodedItem[] = []
-  readonly #results: EncodedItem[] = []
+  readonly #results: ItemOutput[] = []
   /** Set if the item after `#results` has returned a result that a single task could not store. */
   #unstorable: FailedItem | undefined
   /** The lines that were logged since the latest item was reported to begin. */
@@ -108,14 +108,14 @@ export class BatchRun implements ItemSink {
     this.#run.timer.start()
   }
 
-  add(result: EncodedItem): boolean {
+  add(result: ItemOutput): boolean {
     const { plan, ending, timer } = this.#run
     if (ending.aborted !== null || this.#unstorable !== undefined) return false
     timer.stop()
     try {
       checkItem('result', result, plan.valueLimit)
     } catch (error) {
-      this.#unstorable = { error }
+      this.#unstorable = { error, log: result.log }
       return false
     }
     this.#results.push(result)
@@ -133,8 +133,8 @@ export class BatchRun implements ItemSink {
   async refused(error: unknown, op: Op | undefined): Promise<Outcome> {
     const { also, blame } = this.#run
     if (op === undefined || !also.includes(op)) return blame.failure(error, true)
-    this.#results.pop()
-    return this.#end({ error })
+    const last = this.#results.pop()
+    return this.#end({ error, log: last?.log })
   }
 
   async #end(failed: FailedItem | undefined, times?: RunTimes): Promise<Outcome> {

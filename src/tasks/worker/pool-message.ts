@@ -6,8 +6,7 @@ import { textOf } from '../records/failure.ts'
 import type { TaskFailure } from '../records/task-record.ts'
 import type { RunEnd } from '../task-error.ts'
 import type { FilePaths } from '../values/binary.ts'
-import type { EncodedItem } from '../values/item.ts'
-import type { FailedItem, Items } from './run-items.ts'
+import type { FailedItem, ItemOutput, Items } from './run-items.ts'
 
 /** The number of log lines that are kept for a task, and the maximum length of each. */
 export const LOG_LINES = 50
@@ -101,7 +100,7 @@ export type FromPool =
       readonly knowsItems?: boolean
     }
   /** Further results of a batch. With `hasNext`, the next item begins now. */
-  | { readonly kind: 'items'; readonly results: readonly EncodedItem[]; readonly hasNext: boolean }
+  | { readonly kind: 'items'; readonly results: readonly ItemOutput[]; readonly hasNext: boolean }
   /** A wait in `context.setup` begins or ends. `limit` is in milliseconds. */
   | { readonly kind: 'setupBegins'; readonly wait: number; readonly limit: number }
   | { readonly kind: 'setupEnds'; readonly wait: number }

@@ -1,6 +1,6 @@
 import type { Op } from '../../client/api.ts'
 import { CopiedInput } from '../values/copier.ts'
-import { decodeItem, type EncodedItem, encodeItem, ResultBudget } from '../values/item.ts'
+import { decodeItem, type EncodedItem, encodeItem, metadataBytes, ResultBudget } from '../values/item.ts'
 import type { CallContext } from './executor.ts'
 import { withLine } from './pool-message.ts'
 
@@ -21,6 +21,9 @@ export interface Items {
   readonly canPack?: boolean | undefined
 }
 
+/** An item's result. Its log is needed if the result is refused later. */
+export type ItemOutput = EncodedItem & Pick<FailedItem, 'log'>
+
 /** Receives the results of a batch's items, in order. */
 export interface ItemSink {
   /**
@@ -29,7 +32,7 @@ export interface ItemSink {
    */
   next(): Promise<unknown> | undefined
   /** Takes a result. Returns false if no further item should start. */
-  add(result: EncodedItem): boolean
+  add(result: ItemOutput): boolean
 }
 
 /** The item that has ended a batch: what it threw, its latest checkpoint, and its log. */
@@ -47,6 +50,11 @@ interface Thread {
 
 /** A page returns to its event loop after running items for this many milliseconds. */
 const YIELD_EVERY = 8
+/**
+ * A result whose files have more bytes of metadata than this may be too large for a task. It ends
+ * its batch, so that no later item has run in vain if the worker refuses it.
+ */
+const DOUBTFUL_METADATA: number = 16 * 1024
 
 export const inputAt = ({ inputs, isEncoded }: Items, at: number): unknown =>
   isEncoded ? decodeItem(inputs[at] as EncodedItem) : inputs[at]
@@ -100,7 +108,8 @@ export async function runItems(
     try {
       const result = encodeItem('result', await run(inputAt(items, at), context))
       if (also.length > 0) batch.alsoCommit(also)
-      if (!sink.add(result) || !space.add(result) || also.length > 0) break
+      if (!sink.add(log.length > 0 ? { ...result, log } : result) || !space.add(result)) break
+      if (also.length > 0 || metadataBytes(result) > DOUBTFUL_METADATA) break
     } catch (error) {
       return { error, checkpoint, log }
     }

@@ -8,7 +8,7 @@ import { NonRetryable, NotOnThisDevice, RunEndedError } from '../task-error.ts'
 import type { AnyTasks, Handlers, TaskMap } from '../task-types.ts'
 import { copyBinary, isBlob, pathsIn, restorePaths } from '../values/binary.ts'
 import { SentFile, type TakeBinary } from '../values/copier.ts'
-import { decodeItem, type EncodedItem } from '../values/item.ts'
+import { decodeItem } from '../values/item.ts'
 import { toPageText } from '../values/page-text.ts'
 import type { CallContext } from './executor.ts'
 import { handlersOf } from './handlers.ts'
@@ -21,7 +21,7 @@ import {
   type ToPool,
 } from './pool-message.ts'
 import { ReportLimiter } from './report-limiter.ts'
-import { type ItemSink, runItems } from './run-items.ts'
+import { type ItemOutput, type ItemSink, runItems } from './run-items.ts'
 import { Setups } from './setups.ts'
 
 /** Binary values smaller than this are embedded in the encoded text. */
@@ -116,7 +116,7 @@ export function serveTasksIn(scope: PoolScope, handlers: unknown): void {
     }
     const call = { name, job: job?.key, beginSetup }
     // The results of a batch that the page does not have yet.
-    const results: EncodedItem[] = []
+    const results: ItemOutput[] = []
     const postResults = (hasNext: boolean): void => {
       if (request.knowsItems && results.length > 0) post({ kind: 'items', results: results.splice(0), hasNext })
     }

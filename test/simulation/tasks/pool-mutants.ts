@@ -1,4 +1,5 @@
 import { editIn, type Mutant } from '../mutant.ts'
+import { BATCH_MUTANTS } from './batch-mutants.ts'
 import { tested } from './task-mutants.ts'
 
 const edit = editIn('src/tasks')
@@ -14,8 +15,9 @@ const prefetch = (name: string, why: string, ...edits: Mutant['edits']): Mutant 
   tested(name, why, 'tasks/prefetch', ...edits)
 const tail = (name: string, why: string, ...edits: Mutant['edits']): Mutant => tested(name, why, 'tasks/tail', ...edits)
 
-/** Each mutant removes one rule of prefetch, of speculation, or of the order of writes. */
+/** Each mutant removes one rule of batches, of prefetch, of speculation, or of the order of writes. */
 export const POOL_MUTANTS: readonly Mutant[] = [
+  ...BATCH_MUTANTS,
   pool(
     'pause-without-waiting',
     'a pause does not wait until the workers have lost their rights',

@@ -1,0 +1,173 @@
+// Runs generated jobs with and without batches, and compares what becomes of each item.
+import fc from 'fast-check'
+import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { sleep } from '../../../src/recipes/deadline.ts'
+import { childrenOf } from '../../../src/recipes/nodes.ts'
+import { NonRetryable, NotOnThisDevice, RetryAfter } from '../../../src/tasks/task-error.ts'
+import type { TaskContext } from '../../../src/tasks/task-types.ts'
+import { RELEASE_0_4, type Release } from '../../simulation/tasks/releases.ts'
+import { ExecutorTabs, numbers, PLACES, type Place } from './executor-tabs.ts'
+
+beforeEach(() => void vi.spyOn(console, 'warn').mockImplementation(() => undefined))
+afterEach(() => vi.restoreAllMocks())
+
+const TIMEOUT = 1000
+const VALUES = {
+  number: (n: number) => n,
+  nothing: () => undefined,
+  object: (n: number) => ({ n, when: new Date(n), list: [null, 'ü"\n'] }),
+  text: (n: number) => String(n).padEnd(4000, 'é'),
+  bytes: (n: number) => new Uint8Array([n]),
+  vector: (n: number) => new Float32Array(1200).fill(n),
+  blob: (n: number) => new Blob([String(n)], { type: 'text/plain' }),
+}
+const QUIRKS = [
+  'throws',
+  'throws once',
+  'is final',
+  'hangs',
+  'hangs once',
+  'is slow',
+  'declines',
+  'asks for later',
+  'commits',
+  'commits badly',
+  'returns a function',
+  'returns a Map',
+  'returns too many files',
+] as const
+
+const kinds = fc.array(fc.constantFrom(...(Object.keys(VALUES) as (keyof typeof VALUES)[])), {
+  minLength: 1,
+  maxLength: 2,
+})
+const jobs = fc.record({
+  size: fc.integer({ min: 50, max: 80 }),
+  inputs: kinds,
+  results: kinds,
+  // The first 16 items are never batched.
+  quirks: fc.dictionary(fc.integer({ min: 16, max: 49 }).map(String), fc.constantFrom(...QUIRKS), { maxKeys: 10 }),
+  duration: fc.constantFrom(0, 0, 100),
+  isTimed: fc.boolean(),
+  retry: fc.integer({ min: 0, max: 2 }),
+  slots: fc.integer({ min: 1, max: 3 }),
+  renewAfter: fc.constantFrom(1e6, 3),
+  resultBytesMax: fc.constantFrom(1e7, 12_000),
+  broken: fc.constantFrom<Place | null>(null, 'page', 'guest'),
+})
+type Job = typeof jobs extends fc.Arbitrary<infer T> ? T : never
+
+const comparable = async (value: unknown): Promise<unknown> =>
+  value instanceof Blob ? [value.type, await value.text()] : value
+
+async function outcomeOf(place: Place, plan: Job, batches: boolean, release?: Release) {
+  const tabs = new ExecutorTabs()
+  tabs.isInLeadersProcess = true
+  await tabs.dispatch()
+  const { tab, queue } = await tabs.page({}, tabs.browser, release)
+  await tabs.until(tab.client.create('/commits'))
+  const items = numbers(plan.size).map((n) => ({ n, runs: 0, input: null as unknown, end: 'open' as unknown }))
+  const make = (of: Job['inputs'], n: number): unknown => VALUES[of[n % of.length] as keyof typeof VALUES](n)
+  let lastRunAt = tabs.server.now
+  let mostInThread = 0
+  const work = async (input: unknown, { index: n = 0, signal, alsoCommit, log }: TaskContext): Promise<unknown> => {
+    const item = items[n] as (typeof items)[number]
+    const isFirst = ++item.runs === 1
+    const quirk = plan.quirks[n]
+    item.input = input
+    lastRunAt = tabs.server.now
+    log(`item ${n}`)
+    if (plan.isTimed && (quirk === 'hangs' || (quirk === 'hangs once' && isFirst))) await sleep(tab.clock, 1e6, signal)
+    const duration = quirk === 'is slow' ? 0.85 * TIMEOUT : plan.duration
+    if (duration > 0) await sleep(tab.clock, duration, signal)
+    if (quirk === 'throws' || (quirk === 'throws once' && isFirst)) throw new TypeError(`bad ${n}`)
+    if (quirk === 'is final') throw new NonRetryable(`hopeless ${n}`)
+    if (quirk === 'declines') throw new NotOnThisDevice('too large')
+    if (quirk === 'asks for later' && isFirst) throw new RetryAfter(200)
+    if (quirk === 'commits') alsoCommit([{ op: 'create', path: `/commits/${n}` }])
+    if (quirk === 'commits badly') alsoCommit([{ op: 'delete', path: '/none' }])
+    if (quirk === 'returns a function') return { work }
+    if (quirk === 'returns a Map') return new Map([[n, 1n]])
+    if (quirk === 'returns too many files') return numbers(300).map(() => new Blob([]))
+    return make(plan.results, n)
+  }
+  const inThread = () => {
+    let runs = 0
+    const counted: typeof work = (input, context) => {
+      mostInThread = Math.max(mostInThread, ++runs)
+      return work(input, context)
+    }
+    return { work: counted }
+  }
+  await tabs.work(place, inThread, { ...plan, release })
+  const decline = () => Promise.reject(new NotOnThisDevice('no GPU'))
+  if (plan.broken !== null) await tabs.work(plan.broken, () => ({ work: decline }), { release })
+  const retry = plan.retry > 0 ? { max: plan.retry, backoff: 50 } : 0
+  const inputs = items.map(({ n }) => make(plan.inputs, n))
+  const job = await tabs.until(
+    queue.map('work', inputs, { batches, retry, ...(plan.isTimed && { timeout: TIMEOUT }) }),
+  )
+  await tabs.until(job.added)
+  // Declined items never end, and a retry may avoid its worker for ten seconds.
+  while ((await tabs.until(job.progress())).open > 0 && tabs.server.now < lastRunAt + 14_000) await tabs.pass(2000)
+  const { done } = await tabs.until(job.progress())
+  const results = job.results()
+  for (let read = 0; read < done; read++) {
+    const { index, value } = (await tabs.until(results.next())).value ?? { index: -1 }
+    Object.assign(items[index] ?? {}, { end: { value: await comparable(value) } })
+  }
+  await tabs.until(results.return())
+  for (const { index, task, failure } of await tabs.until(job.failures())) {
+    const { fails, log } = await tabs.until(queue.handle('work', task).report())
+    Object.assign(items[index] ?? {}, { end: { name: failure.name, code: failure.code, fails, log } })
+  }
+  for (const item of items) item.input = await comparable(item.input)
+  const commits = [...(await tabs.until(childrenOf(tab.client, '/commits')))].sort()
+  const dropped = (await tabs.until(queue.guests())).flatMap(({ ended }) => ended ?? [])
+  await tabs.close()
+  const isRenewed = place !== 'Web Worker' || mostInThread <= plan.renewAfter
+  return { items, commits, dropped, isRenewed, problems: tabs.problems }
+}
+
+/**
+ * True if a guest's page refuses what an item has done in its Web Worker. Other items of the batch
+ * have run by then, and run again.
+ */
+const mayRerun = (place: Place, { quirks }: Job): boolean =>
+  place === 'Web Worker of a guest' && Object.values(quirks).some((quirk) => /Map|commits/.test(quirk))
+
+const isSame = (place: Place, release?: Release) =>
+  fc.asyncProperty(jobs, async (plan) => {
+    const single = await outcomeOf(place, plan, false, release)
+    const batched = await outcomeOf(place, plan, true, release)
+    expect(single.items.filter(({ n, end }) => end === 'open' && !(n in plan.quirks))).toEqual([])
+    if (mayRerun(place, plan)) for (const item of [...single.items, ...batched.items]) item.runs = 0
+    expect(batched, 'with batches').toEqual(single)
+  })
+
+const EVERY_QUIRK: Job = {
+  size: 80,
+  inputs: ['number'],
+  results: ['text'],
+  quirks: Object.fromEntries(QUIRKS.map((quirk, at) => [21 + 4 * at, quirk])),
+  duration: 100,
+  isTimed: true,
+  retry: 0,
+  slots: 2,
+  renewAfter: 3,
+  resultBytesMax: 12_000,
+  broken: null,
+}
+const examples: [Job][] = [[EVERY_QUIRK], [{ ...EVERY_QUIRK, duration: 0, isTimed: false, retry: 1 }]]
+const numRuns = Number(process.env['BATCH_JOBS'] ?? 6)
+
+test.each(PLACES)(
+  'a job has the same outcome with and without batches, in a %s',
+  { timeout: numRuns * 30_000 },
+  (place) => fc.assert(isSame(place), { seed: PLACES.indexOf(place), numRuns, examples, endOnFailure: true }),
+)
+
+test('the comparison finds the differences of release 0.4', async () => {
+  const { errorInstance } = await fc.check(isSame('page', RELEASE_0_4), { seed: 0, numRuns, endOnFailure: true })
+  expect(String(errorInstance)).toContain('with batches')
+}, 120_000)

@@ -1,0 +1,72 @@
+import type { FramePipe } from '../../../src/base/frame-pipe.ts'
+import type { Clock } from '../../../src/client/clock.ts'
+import { memoryPipe } from '../../../src/client/memory-pipe.ts'
+import { createLink } from '../../../src/tasks/guests/guest-links.ts'
+import { GuestRunner } from '../../../src/tasks/guests/guest-runner.ts'
+import type { GuestNetwork, ServeGuestsOptions } from '../../../src/tasks/guests/guest-types.ts'
+import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import type { AnyTasks, Handlers, WorkerOptions } from '../../../src/tasks/task-types.ts'
+import { PageExecutor } from '../../../src/tasks/worker/page-executor.ts'
+import type { PoolScope } from '../../../src/tasks/worker/pool-message.ts'
+import { serveTasksIn } from '../../../src/tasks/worker/serve-tasks.ts'
+import { WorkerPool } from '../../../src/tasks/worker/worker-pool.ts'
+import type { Release } from '../../simulation/tasks/releases.ts'
+import { FileQueueTabs } from './file-queue-tabs.ts'
+
+export const PLACES = ['page', 'Web Worker', 'guest', 'Web Worker of a guest'] as const
+export type Place = (typeof PLACES)[number]
+
+export const numbers = (length: number): number[] => Array.from({ length }, (_, at) => at)
+
+/** Runs `serveTasks` in this thread and in virtual time, behind messages that are cloned. */
+function webWorker(clock: Clock, handlers: Handlers<AnyTasks>): Worker {
+  const inside = new EventTarget()
+  const outside = new EventTarget()
+  let isAlive = true
+  const terminate = (): void => {
+    isAlive = false
+  }
+  const postTo = (target: EventTarget) => (message: unknown) => {
+    const data = structuredClone(message)
+    queueMicrotask(() => isAlive && target.dispatchEvent(new MessageEvent('message', { data })))
+  }
+  const scope = Object.assign(inside, {
+    postMessage: postTo(outside),
+    close: terminate,
+    performance: clock,
+    setTimeout: (act: () => void, ms: number) => clock.after(ms, act),
+    clearTimeout: (stop: () => void) => stop(),
+  })
+  serveTasksIn(scope as unknown as PoolScope, handlers)
+  return Object.assign(outside, { postMessage: postTo(inside), terminate }) as unknown as Worker
+}
+
+interface Terms extends Pick<WorkerOptions, 'renewAfter'>, Pick<ServeGuestsOptions, 'resultBytesMax'> {
+  readonly slots?: number
+  readonly linkTimeout?: number
+  readonly release?: Release | undefined
+}
+
+/** Pages whose handlers run in any of the possible places. */
+export class ExecutorTabs extends FileQueueTabs {
+  /** Opens a page with a worker. `handlers` is called once for each thread. */
+  async work(place: Place, handlers: () => Handlers<AnyTasks>, terms: Terms = {}): Promise<void> {
+    const { slots = 1, renewAfter = 1e6, resultBytesMax = 1e7, linkTimeout = 300_000, release } = terms
+    const { tab, queue } = await this.page({}, this.browser, release)
+    const { clock } = tab
+    const module = (): Worker => webWorker(clock, handlers())
+    if (place === 'page') return void (await this.until(queue.worker(handlers(), { slots })))
+    if (place === 'Web Worker') return void (await this.until(queue.worker(module, { slots, renewAfter })))
+    const executor = place === 'guest' ? new PageExecutor(handlers(), clock) : await WorkerPool.open(module, clock)
+    const listeners = new Map<string, (pipe: FramePipe) => void>()
+    const network: GuestNetwork = { ensemble: 'e', listen: ({ id }, accept) => void listeners.set(id, accept) }
+    const context = { ...tab, files: tab.host, guestNetwork: async () => network }
+    const link = await this.until(createLink(context, { queue: 'q', tasks: executor.names, timeout: linkTimeout }, 'e'))
+    await this.until(new (release?.TaskQueue ?? TaskQueue)(context, 'q').serveGuests({ resultBytesMax }))
+    const [near, far] = memoryPipe()
+    listeners.get(link.id)?.(far)
+    const ignore = (): void => undefined
+    new GuestRunner(near, { clock, executor, slots, nextTurn: queueMicrotask, welcomed: ignore, ran: ignore })
+    await this.pass(100)
+  }
+}
