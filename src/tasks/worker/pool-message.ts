@@ -57,7 +57,7 @@ export type ToPool =
       readonly checkpoint: unknown
       readonly job?: PoolJob | undefined
       readonly paths?: FilePaths
-      /** Set if the page accepts `items`. Otherwise a batch's results are the list in `output`. */
+      /** Set if the page accepts `results`. Otherwise they are the list in `output`. */
       readonly knowsItems?: true
     }
   | { readonly kind: 'forget'; readonly job: string }
@@ -99,8 +99,8 @@ export type FromPool =
       readonly knowsJobs?: boolean
       readonly knowsItems?: boolean
     }
-  /** Further results of a batch. With `hasNext`, the next item begins now. */
-  | { readonly kind: 'items'; readonly results: readonly ItemOutput[]; readonly hasNext: boolean }
+  /** Further results of a batch. The next item begins now. */
+  | { readonly kind: 'items'; readonly results: readonly ItemOutput[] }
   /** A wait in `context.setup` begins or ends. `limit` is in milliseconds. */
   | { readonly kind: 'setupBegins'; readonly wait: number; readonly limit: number }
   | { readonly kind: 'setupEnds'; readonly wait: number }
@@ -116,6 +116,8 @@ export type FromPool =
       readonly also: readonly Op[]
       /** The binary values of the output. The encoded `output` refers to them by number. */
       readonly files?: readonly unknown[]
+      /** The results of a batch that no `items` message has had. */
+      readonly results?: readonly ItemOutput[]
       /** Set if a failing item ended the batch. */
       readonly failed?: PoolFailure & Omit<FailedItem, 'error'>
       readonly paths?: FilePaths

@@ -9,7 +9,7 @@ import { pathsIn, restorePaths } from '../values/binary.ts'
 import { fromText } from '../values/value-text.ts'
 import type { Call, CallContext } from './executor.ts'
 import type { FromPool, PoolJob, ToPool } from './pool-message.ts'
-import type { ItemSink, Items } from './run-items.ts'
+import type { ItemOutput, ItemSink, Items } from './run-items.ts'
 import { breaksWorker, GivenBackError, RunnerLostError, UnfitError } from './unfit-error.ts'
 
 /**
@@ -198,14 +198,12 @@ export class PoolWorker {
     const post = (message: ToPool): void => this.#worker.postMessage(message)
     if (this.isDead) throw new GivenBackError()
     const job = this.#jobOf(call.job, context, items)
-    // The number of tasks and items that have ended in this Web Worker.
-    let ended = this.runs++
+    this.runs++
     const setupEnds = new Map<number, () => void>()
-    const takeResults = ({ results, hasNext }: Extract<FromPool, { readonly kind: 'items' }>): void => {
-      ended += results.length
-      this.runs = ended + Number(hasNext)
+    // `hasNext` is true if another item has begun after these. The first of them is already counted.
+    const takeResults = (results: readonly ItemOutput[], hasNext: boolean): void => {
+      this.runs += Math.max(0, results.length - 1 + Number(hasNext))
       for (const result of results) sink?.add(result)
-      if (hasNext) void sink?.next()
     }
     return new Promise<RunDone>((resolve, reject) => {
       // These cancel the timers for ABORT_GRACE and SILENT_MAX.
@@ -239,12 +237,14 @@ export class PoolWorker {
         if (message.kind === 'done' || message.kind === 'failed') {
           cleanUp()
           this.#fail = () => {}
-          if (message.kind === 'done' && message.failed) this.runs = ended + 1
+          if (message.kind === 'done') takeResults(message.results ?? [], message.failed !== undefined)
           this.#endIfBroken((message.kind === 'done' ? message.failed : message)?.failure)
         }
         if (message.kind === 'done') resolve(message)
-        else if (message.kind === 'items') takeResults(message)
-        else if (message.kind === 'setupBegins') setupEnds.set(message.wait, call.beginSetup(message.limit))
+        else if (message.kind === 'items') {
+          takeResults(message.results, true)
+          void sink?.next()
+        } else if (message.kind === 'setupBegins') setupEnds.set(message.wait, call.beginSetup(message.limit))
         else if (message.kind === 'setupEnds') setupEnds.get(message.wait)?.()
         else if (message.kind === 'failed') reject(errorOf(message.failure, message.isFinal))
         else if (message.kind === 'save')

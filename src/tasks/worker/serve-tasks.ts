@@ -117,11 +117,8 @@ export function serveTasksIn(scope: PoolScope, handlers: unknown): void {
     const call = { name, job: job?.key, beginSetup }
     // The results of a batch that the page does not have yet.
     const results: ItemOutput[] = []
-    const postResults = (hasNext: boolean): void => {
-      if (request.knowsItems && results.length > 0) post({ kind: 'items', results: results.splice(0), hasNext })
-    }
     const sink: ItemSink = {
-      next: () => void (job?.items?.isTimed && postResults(true)),
+      next: () => void (job?.items?.isTimed && post({ kind: 'items', results: results.splice(0) })),
       add: (result) => results.push(result) > 0,
     }
     const finish = (message: FromPool): void => {
@@ -182,7 +179,8 @@ export function serveTasksIn(scope: PoolScope, handlers: unknown): void {
       if (handler === undefined) throw new Error(`this Worker has no handler for ${name}`)
       const runOne = (one: unknown, own: CallContext): Promise<unknown> => setups.run(handler, call, one, own)
       const item = job?.items && (await runItems(runOne, job.items, context, sink, { clock }))
-      postResults(false)
+      // The last result and its operations share a message, so that neither arrives alone.
+      const last = request.knowsItems ? results.splice(0) : []
       // COMPAT(0.4): The results that are left go into `output`. Remove when 0.4 is refused.
       const output = job?.items ? results.map((one) => decodeItem(one)) : await runOne(input, context)
       const failed = item && { failed: { ...poolFailure(item.error), checkpoint: item.checkpoint, log: item.log } }
@@ -194,6 +192,7 @@ export function serveTasksIn(scope: PoolScope, handlers: unknown): void {
         isText,
         files,
         paths: pathsIn(files),
+        results: last,
         also,
         ...failed,
       })

@@ -48,6 +48,16 @@ export const BATCH_MUTANTS: readonly Mutant[] = [
     edit('worker/task-run', 'executor.isInPage &&', 'false &&'),
   ),
   tested(
+    'result-without-operations',
+    'a Web Worker sends a result before the operations that belong to it',
+    'tasks/batch-runs',
+    edit(
+      'worker/serve-tasks',
+      'const last =',
+      "if (request.knowsItems && job?.items) post({ kind: 'items', results: results.splice(0) }); const last =",
+    ),
+  ),
+  tested(
     'timeout-hits-first-item',
     'a Web Worker does not report when the next item begins',
     'tasks/batches-differential',

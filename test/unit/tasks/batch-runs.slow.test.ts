@@ -71,6 +71,15 @@ test('an item sees what the item before it has committed', async () => {
   expect(await resultOf('work', numbers(50))).toEqual(numbers(50))
 })
 
+test('an item whose operations cannot leave its Web Worker has no result', async () => {
+  const work = (n: number, { alsoCommit }: TaskContext): void =>
+    alsoCommit(n === 43 ? [{ op: 'create', path: '/a', data: work as never }] : [])
+  await tabs.work('Web Worker', () => ({ work }))
+  const job = await tabs.until(here.queue.map('work', numbers(50)))
+  await tabs.pass(2000)
+  expect(await tabs.until(job.progress())).toMatchObject({ done: 49, failed: 1 })
+})
+
 test('the items of a batch whose worker freezes do not wait for the backoff', async () => {
   const { tab } = await tabs.page()
   const work = (n: number): unknown => (n === 40 ? new Promise(() => tab.freeze()) : n)

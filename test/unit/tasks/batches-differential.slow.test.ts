@@ -104,9 +104,7 @@ async function outcomeOf(place: Place, plan: Job, batches: boolean, release?: Re
   if (plan.broken !== null) await tabs.work(plan.broken, () => ({ work: decline }), { release })
   const retry = plan.retry > 0 ? { max: plan.retry, backoff: 50 } : 0
   const inputs = items.map(({ n }) => make(plan.inputs, n))
-  const job = await tabs.until(
-    queue.map('work', inputs, { batches, retry, ...(plan.isTimed && { timeout: TIMEOUT }) }),
-  )
+  const job = await tabs.until(queue.map('work', inputs, { batches, retry, ...(plan.isTimed && { timeout: TIMEOUT }) }))
   await tabs.until(job.added)
   // Declined items never end, and a retry may avoid its worker for ten seconds.
   while ((await tabs.until(job.progress())).open > 0 && tabs.server.now < lastRunAt + 14_000) await tabs.pass(2000)
