@@ -3,7 +3,7 @@ import { Hub } from '../server/hub.ts'
 import { IceIssuer } from '../server/ice.ts'
 import { DEFAULT_LIMITS } from '../server/limits.ts'
 import { CLOSE } from '../server/line.ts'
-import { ALL_KEYS, firstKey } from '../server/store.ts'
+import { DAY_MS } from '../server/log/uptime-days.ts'
 import { type Attachment, ObjectConnection, type ObjectServices } from './object-connection.ts'
 import { autoResponse, type ObjectSocket, type ObjectState, upgrade, type WorkerEnvironment } from './platform.ts'
 import { type Settings, settingsOf } from './settings.ts'
@@ -11,12 +11,8 @@ import { SqlStore } from './sql-store.ts'
 import { ATTACHMENT_HEADER, dismiss } from './worker.ts'
 
 const CLOSING = 2
-const DAY = 24 * 3_600_000
-/**
- * The days between two sweeps for expired data if `keepDays` is not set. Logs never expire then.
- * Only the marks that record which ensembles exist do, and deleting those is not urgent.
- */
-const SWEEP_DAYS = 30
+/** The runtime refuses an alarm that is centuries away. */
+const ALARM_DAYS_MAX = 3650
 /**
  * A page's keepalive message. Cloudflare's runtime answers it without waking the object, and
  * without charge.
@@ -36,7 +32,8 @@ export class Ensemble {
   readonly #hub: Hub
   readonly #store: SqlStore
   readonly #connections = new Map<ObjectSocket, ObjectConnection>()
-  #hasAlarm = false
+  /** True if the alarm is known to be at most a day away. */
+  #sweepsSoon = false
 
   /**
    * Only Cloudflare's runtime calls this.
@@ -48,7 +45,7 @@ export class Ensemble {
     const limits = settingsOf(env, () => undefined)
     this.#state = state as ObjectState
     this.#limits = limits
-    this.#store = new SqlStore(this.#state.storage, () => this.#scheduleSweep())
+    this.#store = new SqlStore(this.#state.storage, (isFirst) => this.#sweepSoon(isFirst))
     const notice = (message: string): void => console.warn(message)
     this.#store.onfailure = (error) => notice(error === null ? 'The store works again.' : `StorageFailed: ${error}`)
     const founding = { ...GRANT_TERMS, topicsMax: limits.foundingTopicsMax }
@@ -108,12 +105,18 @@ export class Ensemble {
 
   /** @internal */
   async alarm(): Promise<void> {
-    this.#hasAlarm = false
     // Delete the expired marks, which record that an ensemble exists, and then the expired logs.
     await this.#hub.bootstrap.sweep(0)
     await this.#hub.maintain()
-    if ((await firstKey(this.#store, ALL_KEYS)) === null) await this.#store.purge()
-    else await this.#scheduleSweep()
+    await this.#store.purge()
+    // Each alarm is billed, so the object sleeps until something can expire.
+    const { bootstrap, logs } = this.#hub
+    const day = (await logs?.nextSweepDay(this.#limits.keepDays)) ?? Number.POSITIVE_INFINITY
+    const wait = Math.min(day * DAY_MS, await bootstrap.nextExpiry()) - Date.now()
+    const { storage } = this.#state
+    this.#sweepsSoon = false
+    if (wait === Number.POSITIVE_INFINITY) await storage.deleteAlarm()
+    else await storage.setAlarm(Date.now() + Math.min(ALARM_DAYS_MAX, Math.max(1, Math.ceil(wait / DAY_MS))) * DAY_MS)
   }
 
   /**
@@ -155,11 +158,12 @@ export class Ensemble {
     return reason
   }
 
-  async #scheduleSweep(): Promise<void> {
-    if (this.#hasAlarm) return
-    this.#hasAlarm = true
+  /** Sets the alarm after a write. Deleting the database has removed any alarm before the first. */
+  async #sweepSoon(isFirst: boolean): Promise<void> {
+    if (this.#sweepsSoon && !isFirst) return
+    this.#sweepsSoon = true
     const { storage } = this.#state
-    const time = Date.now() + (Number.isFinite(this.#limits.keepDays) ? 1 : SWEEP_DAYS) * DAY
+    const time = Date.now() + DAY_MS
     const planned = await storage.getAlarm()
     if (planned === null || planned > time) await storage.setAlarm(time)
   }

@@ -28,6 +28,7 @@ export interface ObjectStorage {
   sync(): Promise<void>
   getAlarm(): Promise<number | null>
   setAlarm(time: number): Promise<void>
+  deleteAlarm(): Promise<void>
   deleteAll(): Promise<void>
 }
 

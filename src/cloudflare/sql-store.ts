@@ -1,4 +1,4 @@
-import { BatchingStore, isWrite, writesOf } from '../server/batching-store.ts'
+import { BatchingStore, isWrite, SQL_PROBE_BYTES, writesOf } from '../server/batching-store.ts'
 import { type KeyRange, type StoreEntry, type Swap, textOf } from '../server/store.ts'
 import type { ObjectStorage, SqlValue } from './platform.ts'
 
@@ -14,11 +14,12 @@ const PAGE = { first: 4, most: 64 } as const
  */
 export class SqlStore extends BatchingStore {
   readonly #storage: ObjectStorage
-  readonly #onwrite: () => Promise<void>
+  readonly #onwrite: (isFirst: boolean) => Promise<void>
+  protected override readonly probeBytes: number = SQL_PROBE_BYTES
   #hasTable = true
 
-  /** `onwrite` is called after each write. */
-  constructor(storage: ObjectStorage, onwrite: () => Promise<void>) {
+  /** `onwrite` is called after each write. `isFirst` is true if the database was empty. */
+  constructor(storage: ObjectStorage, onwrite: (isFirst: boolean) => Promise<void>) {
     super()
     this.#storage = storage
     this.#onwrite = onwrite
@@ -66,8 +67,9 @@ export class SqlStore extends BatchingStore {
         else sql.exec('INSERT OR REPLACE INTO tabkeeper VALUES (?, ?)', key, value.slice().buffer)
       }
     })
+    const isFirst = !this.#hasTable
     this.#hasTable = true
-    await this.#onwrite()
+    await this.#onwrite(isFirst)
     await this.#storage.sync()
     return outcomes
   }

@@ -114,7 +114,7 @@ export function signalWorker<Env extends WorkerEnvironment = WorkerEnvironment>(
       // runs the signaling server for it.
       const route = routeIn(url)
       if (route === null) return dismiss(request, 400, 'it is of an older release, and names no route; reload it')
-      const failed = (message: string): void => refusals.report('unauthorized', message)
+      const failed = (message: string): void => refusals.report('authorizeFailed', message)
       const access = await decideAccess(() => authorize(request, route, env), route, failed)
       if (access === null) return dismiss(request, 401, UNAUTHORIZED)
       const servers = ice && (await callIce(() => ice(request, route, env), refusals))

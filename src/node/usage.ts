@@ -130,7 +130,7 @@ ${FILTERS}`
 
 const BACKUP = `tabkeeper backup STORE TARGET
 
-  Copies a consistent snapshot into TARGET, an empty folder or database that a server can start from.
+  Copies a consistent snapshot into TARGET, an unused folder or database that a server can start from.
 
 ${STORE}  The server may be running; for a folder, on the same machine.
 

@@ -19,6 +19,10 @@ interface Chain extends Swap {
 const BATCH_BYTES = 8 * 1024 * 1024
 /** The key that `check` probes the store with. It never exists. */
 const PROBE = 'probe'
+/** The key that `check` writes. */
+export const PROBE_ROW = 'probe/written'
+/** The size of a log's largest block. A full database may still have room for a small row. */
+export const SQL_PROBE_BYTES: number = 64 * 1024
 
 export const isWrite = ({ expected, value, changes }: Swap): boolean => expected !== value || Boolean(changes?.size)
 
@@ -38,11 +42,13 @@ export abstract class BatchingStore implements Store {
   #draining: Promise<void> | null = null
   /**
    * The error of the last failed transaction, or null if the store works. Only a successful write
-   * resets it to null.
+   * of at least `probeBytes` resets it to null.
    */
   failure: unknown = null
   /** Called with the error when the store starts to fail, and with null when it works again. */
   onfailure: (error: unknown) => void = () => undefined
+  /** The size of a write that proves a recovery. It is 0 if even a deletion needs new space. */
+  protected readonly probeBytes: number = 0
 
   abstract get(key: string): Promise<Uint8Array | undefined>
   abstract entries(range: KeyRange): AsyncIterable<StoreEntry>
@@ -66,12 +72,11 @@ export abstract class BatchingStore implements Store {
     return chain.outcome
   }
 
-  /**
-   * A health check that updates `failure`. It normally only reads. After a failure it also writes,
-   * because a read would succeed even on a disk that is still full.
-   */
+  /** A health check that updates `failure`. It writes, because a full store can still be read. */
   async check(): Promise<void> {
-    const changes = new Map(this.failure === null ? [] : [[`${PROBE}/written`, null]])
+    // The bytes are random, so that the database cannot compress them.
+    const size = this.failure === null ? 8 : this.probeBytes
+    const changes = new Map([[PROBE_ROW, this.probeBytes === 0 ? null : crypto.getRandomValues(new Uint8Array(size))]])
     // The outcome is recorded in `failure`.
     await this.swap({ key: PROBE, expected: null, value: null, changes }).catch(swallow())
   }
@@ -87,7 +92,8 @@ export abstract class BatchingStore implements Store {
       const committed = this.commit(batch)
       try {
         const outcomes = await committed
-        if (batch.some((swap, i) => outcomes[i] && isWrite(swap))) this.#setFailure(null)
+        if (batch.some((swap, i) => outcomes[i] && isWrite(swap) && swap.bytes >= this.probeBytes))
+          this.#setFailure(null)
         for (const [i, { settle }] of batch.entries()) settle(outcomes[i] === true)
       } catch (error) {
         this.#setFailure(error)

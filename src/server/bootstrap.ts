@@ -79,7 +79,8 @@ export const WHOLE = 'whole'
 
 const RETRY_AFTER = 5000
 const RETIRED_FOR = 366 * 24 * 3_600_000
-const SWEEP_EVERY = 3_600_000
+/** A sweep reads every record, and only frees space. The first is early, for short-lived processes. */
+const SWEEP_AFTER = { start: 3_600_000, sweep: 24 * 3_600_000 } as const
 /**
  * To save writes, a member's report rewrites the record only if the record is older than this
  * fraction of `keep`.
@@ -125,6 +126,7 @@ export class Bootstrap {
   /** Members' reports that could not be stored yet: the ensemble of each topic. */
   readonly #unrecorded = new Map<string, string>()
   #sweptAt = performance.now()
+  #sweepAfter: number = SWEEP_AFTER.start
   /**
    * The number of records. If other processes share the store, it can be off until the next
    * `sweep`.
@@ -191,7 +193,8 @@ export class Bootstrap {
     const answer = await this.#decide<Confirmation | null>(topic, REFUSED, null, (mark, now) => {
       if (mark !== null && 'ensemble' in mark) {
         if (mark.ensemble !== ensemble) return [{ type: 'refused', ensemble: mark.ensemble }]
-        if (Math.abs(now - mark.heard) < this.#terms.keep * RENEW_AFTER) return [{ type: 'confirmed' }]
+        if (Math.abs(now - mark.heard) < this.#terms.keep * RENEW_AFTER)
+          return claim === null ? [{ type: 'confirmed' }] : [{ type: 'confirmed' }, mark]
       } else if (claim !== null && ((mark !== null && mark.claim !== claim) || this.#unrecorded.has(topic)))
         // Another page has the grant, or a member has reported an ensemble that is not stored yet.
         return [REFUSED]
@@ -210,7 +213,7 @@ export class Bootstrap {
    */
   retire(topic: string, next: string): Promise<string | null> {
     return this.#decide<string | null>(topic, null, null, (mark, now) =>
-      mark !== null && 'next' in mark ? [mark.next as string] : [next, { ensemble: 'retired', heard: now, next }],
+      mark !== null && 'next' in mark ? [mark.next as string, mark] : [next, { ensemble: 'retired', heard: now, next }],
     )
   }
 
@@ -241,10 +244,11 @@ export class Bootstrap {
   }
 
   /** Deletes the records that have expired, unless that was done within `interval` milliseconds. */
-  async sweep(interval = SWEEP_EVERY): Promise<void> {
+  async sweep(interval = this.#sweepAfter): Promise<void> {
     const store = this.#store
     if (store === null || performance.now() - this.#sweptAt < interval) return
     this.#sweptAt = performance.now()
+    this.#sweepAfter = SWEEP_AFTER.sweep
     let size = 0
     const deletions: Promise<boolean>[] = []
     for await (const [key, value] of store.entries(MARKS)) {
@@ -258,10 +262,21 @@ export class Bootstrap {
     this.size = size
   }
 
+  /** Resolves with the time at which the next record expires, or with Infinity. */
+  async nextExpiry(): Promise<number> {
+    let next = Number.POSITIVE_INFINITY
+    for await (const [, value] of this.#store?.entries(MARKS) ?? [])
+      next = Math.min(next, this.#expiryOf(JSON.parse(fromUtf8(value)) as Mark))
+    return next
+  }
+
   /**
    * Reads the topic's record and applies `rule`, which returns the answer and optionally a new
    * record. Retries if the compare-and-swap loses a race. Resolves with `full` if there is no room
    * for a new record, and with `failed` if the store fails.
+   *
+   * A rule that acknowledges a retry returns the unchanged record, because only a swap proves that
+   * the record is durable.
    */
   async #decide<Answer>(
     topic: string,
@@ -300,13 +315,17 @@ export class Bootstrap {
   #unlessExpired(stored: string | null, now: number): Mark | null {
     if (stored === null) return null
     const mark = JSON.parse(stored) as Mark
-    const { lease, keep } = this.#terms
     // A lease that ends far in the future was granted before the clock was set back.
-    if ('claim' in mark) return mark.until > now && mark.until < now + 2 * lease ? mark : null
-    if (mark.next !== undefined) return now - mark.heard < RETIRED_FOR ? mark : null
+    if ('claim' in mark && mark.until >= now + 2 * this.#terms.lease) return null
+    return now < this.#expiryOf(mark) ? mark : null
+  }
+
+  #expiryOf(mark: Mark): number {
+    if ('claim' in mark) return mark.until
+    if (mark.next !== undefined) return mark.heard + RETIRED_FOR
     const { newest, duration } = this.#downtime
     // Not every report rewrites the record, so `heard` may lag behind the last report by `keep *
     // RENEW_AFTER`. Allow that much more time.
-    return now - mark.heard - (mark.heard <= newest ? duration : 0) < keep * (1 + RENEW_AFTER) ? mark : null
+    return mark.heard + (mark.heard <= newest ? duration : 0) + this.#terms.keep * (1 + RENEW_AFTER)
   }
 }

@@ -1,10 +1,10 @@
 // The STUN and TURN servers that a signaling server announces to its pages.
 import { utf8 } from '../base/bytes.ts'
-import { KeeperError } from '../base/errors.ts'
 import { RatesByAddress } from './rate-limit.ts'
 import type { Refusals } from './refusals.ts'
 import { readList } from './settings/readers.ts'
 import { type Given, refuseSetting } from './settings/sources.ts'
+import { within } from './within.ts'
 
 /** A STUN or TURN server, like WebRTC's `RTCIceServer`. */
 export interface IceServer {
@@ -76,19 +76,13 @@ export async function callIce(
   ice: () => IceResult | Promise<IceResult>,
   refusals: Refusals,
 ): Promise<readonly IceServer[] | null> {
-  let timer: ReturnType<typeof setTimeout> | undefined
-  const late = new Promise<never>((_, reject) => {
-    timer = setTimeout(() => reject(new KeeperError('Timeout', `it took over ${FUNCTION_WITHIN} ms`)), FUNCTION_WITHIN)
-  })
   try {
-    const result = await Promise.race([ice(), late])
+    const result = await within(FUNCTION_WITHIN, ice())
     const value = result && 'iceServers' in result ? [result.iceServers].flat() : result
     return readIceServers({ name: 'its result', value, isText: false })
   } catch (error) {
     refusals.note('iceFailed', `The function ice has failed, so a page got no servers from it: ${String(error)}`)
     return null
-  } finally {
-    clearTimeout(timer)
   }
 }
 

@@ -1,3 +1,5 @@
+import type { UsageChange } from './log/usage.ts'
+
 /** A message between signaling server processes that share a store. */
 export type PeerMessage =
   | { readonly type: 'publish'; readonly topic: string; readonly text: string }
@@ -10,6 +12,12 @@ export type PeerMessage =
    * reply of a process at which the other end waits.
    */
   | { readonly type: 'linkWaits' | 'linkSplit'; readonly id: string }
+  /** A process sends `hello` when it starts to listen, and the others answer `here`. */
+  | { readonly type: 'hello' | 'here' }
+  /** What the sender has stored and deleted since its last such message. */
+  | { readonly type: 'usage'; readonly changes: readonly UsageChange[] }
+  /** The stored logs have changed by an unknown amount. */
+  | { readonly type: 'recount' }
 
 /** A broadcast to the other processes. Messages may be lost, so safety never depends on them. */
 export interface Peers {

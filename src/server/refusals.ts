@@ -33,7 +33,7 @@ const REPORT_EVERY = 60_000
  */
 export class Refusals {
   readonly counts: Partial<Record<RefusalReason, number>> = {}
-  readonly #reportedAt = new Map<RefusalReason, number>()
+  readonly #reportedAt = new Map<string, number>()
   readonly #notice: (message: string) => void
 
   constructor(notice: (message: string) => void) {
@@ -44,7 +44,7 @@ export class Refusals {
     this.counts[reason] = (this.counts[reason] ?? 0) + 1
   }
 
-  report(reason: RefusalReason, message: string): void {
+  report(reason: RefusalReason | 'authorizeFailed', message: string): void {
     const now = performance.now()
     if (now - (this.#reportedAt.get(reason) ?? Number.NEGATIVE_INFINITY) < REPORT_EVERY) return
     this.#reportedAt.set(reason, now)

@@ -30,12 +30,13 @@ export interface Swap {
  * no NUL.
  */
 export interface Store {
-  /** Reads see every swap that has resolved, in any process. */
+  /** Reads see every swap that has resolved, in any process, and perhaps one that has rejected. */
   get(key: string): Promise<Uint8Array | undefined>
   entries(range: KeyRange): AsyncIterable<StoreEntry>
   /**
    * Resolves with true when the swap is durable, or with false if the key's value is not
-   * `expected`. A swap whose `value` equals `expected` only verifies that value.
+   * `expected`. A swap whose `value` equals `expected` only verifies that value. With either
+   * result, all that was read before the call is durable, too.
    *
    * Swaps of one key take effect in the order of the calls, so a caller may pipeline them. If one
    * is refused, the later ones that expect its value may be refused, too. Rejects if the store

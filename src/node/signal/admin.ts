@@ -26,6 +26,7 @@ export const localAdmin = (hub: Hub, stores: ServerStores): Admin => ({
   },
   async *delete(filter) {
     yield* await hub.delete((log) => matches(filter, log))
+    await stores.peers?.announce({ type: 'recount' })
   },
   dump: () => stores.dump(),
 })

@@ -36,20 +36,24 @@ export interface SignalHealth {
   readonly refusals: { readonly [cause: string]: number | undefined }
 }
 
-/** Answers `/health` and `/metrics` under this prefix. Returns false for any other request. */
+/** Answers `/health` and `/metrics` under these prefixes. Returns false for any other request. */
 export function answerStatus(
   request: IncomingMessage,
   response: ServerResponse,
-  prefix: string,
-  healthNow: () => SignalHealth,
+  prefixes: readonly string[],
+  healthNow: () => Promise<SignalHealth>,
 ): boolean {
-  const under = (name: string): boolean => pathOf(request) === `${prefix.replace(/\/$/, '')}/${name}`
+  const under = (name: string): boolean =>
+    prefixes.some((prefix) => pathOf(request) === `${prefix.replace(/\/$/, '')}/${name}`)
   if (!under('health') && !under('metrics')) return false
-  const health = healthNow()
-  const [status, type, body] = under('health')
-    ? [health.status === 'ok' ? 200 : 503, 'application/json', JSON.stringify(health)]
-    : [200, 'text/plain; version=0.0.4', metricsOf(health)]
-  response.writeHead(status, { 'content-type': type, 'cache-control': 'no-store' }).end(`${body}\n`)
+  void healthNow().then((health) => {
+    const [status, type, body] = under('health')
+      ? [health.status === 'ok' ? 200 : 503, 'application/json', JSON.stringify(health)]
+      : [200, 'text/plain; version=0.0.4', metricsOf(health)]
+    // The application may have answered meanwhile.
+    if (!response.headersSent)
+      response.writeHead(status, { 'content-type': type, 'cache-control': 'no-store' }).end(`${body}\n`)
+  })
   return true
 }
 

@@ -12,11 +12,14 @@ import { answerStatus, type SignalHealth } from './health.ts'
 import { readSignalOptions, type SignalOptions } from './options.ts'
 import { PageIce } from './page-ice.ts'
 import { SignalSockets } from './sockets.ts'
-import { SignalStorage } from './storage.ts'
+import { type Pages, SignalStorage } from './storage.ts'
 
 /** A signaling server that {@link attachSignal} has added to your HTTP server. */
 export interface AttachedSignal {
-  /** The server's current state and counters, as `GET /health` returns them. */
+  /**
+   * The server's state and counters, as `GET /health` returns them. Reading it starts a check of the
+   * store. While no page is connected, `status` is the result of the previous check.
+   */
   readonly health: SignalHealth
   /**
    * Resolves once the store of `keep` or `data` is open. Rejects with a `KeeperError`:
@@ -78,10 +81,11 @@ function attach(server: Server, options: SignalOptions, listen: Address | null):
     keepsLogs: keep !== undefined,
     notice,
   })
-  const storage = new SignalStorage(hub, options, notice, listen === null)
+  const pages: Pages = { count: () => sockets.size, release: () => sockets.release('the database is unreachable') }
+  const storage = new SignalStorage(hub, pages, options, notice, listen === null)
   const ice = new PageIce(options, limits, hub.refusals, notice)
   if (listen !== null) ice.warnIfMissing(listen.host)
-  const sockets = new SignalSockets(hub, ice, { ...options, limits, admit, attempted: storage.attempted })
+  const sockets = new SignalSockets(hub, ice, { ...options, limits, admit, isAvailable: () => storage.acceptsPages() })
   const upgrade = (request: IncomingMessage, socket: Duplex, head: Buffer): void => {
     if (isAt(request, path)) sockets.upgrade(request, socket, head).catch(() => socket.destroy())
     // A standalone server has no other listener, so the socket would stay open.
@@ -101,9 +105,11 @@ function attach(server: Server, options: SignalOptions, listen: Address | null):
     refused: sockets.refused,
     refusals: { ...hub.refusals.counts },
   })
+  const prefixes = listen === null ? [path ?? ''] : [path ?? '', '']
   server.on('upgrade', upgrade)
   return {
     get health() {
+      void storage.check()
       return health()
     },
     ready: storage.ready,
@@ -111,7 +117,7 @@ function attach(server: Server, options: SignalOptions, listen: Address | null):
       return hub.bootstrap.pause
     },
     closed: storage.closed,
-    handle: (request, response) => answerStatus(request, response, path ?? '', health),
+    handle: (request, response) => answerStatus(request, response, prefixes, () => storage.check().then(health)),
     close: () => {
       server.off('upgrade', upgrade)
       sockets.close()
@@ -162,8 +168,7 @@ export class SignalServer {
   private constructor(options: SignalOptions & { readonly listen: Address }) {
     this.#address = options.listen
     this.#http = createServer((request, response) => {
-      if (!this.#attached.handle(request, response) && !answerStatus(request, response, '', () => this.health))
-        refuseRequest(request, response, options.path)
+      if (!this.#attached.handle(request, response)) refuseRequest(request, response, options.path)
     })
     this.#attached = attach(this.#http, options, options.listen)
   }

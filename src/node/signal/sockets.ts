@@ -15,11 +15,8 @@ export interface SocketOptions extends Pick<SignalOptions, 'authorize' | 'addres
   readonly limits: Limits
   /** Checks the origin and the token. */
   readonly admit: (request: IncomingMessage) => HttpRefusal | null
-  /**
-   * Resolves after the first attempt to open the store. Connections wait for it, so that the first
-   * pages do not find the store still closed.
-   */
-  readonly attempted: Promise<unknown>
+  /** Resolves with false if the load balancer should try another process. */
+  readonly isAvailable: () => Promise<boolean>
 }
 
 const HEARTBEAT = 30_000
@@ -78,7 +75,7 @@ export class SignalSockets {
 
   /** Takes over an HTTP upgrade: accepts the connection or refuses it. */
   async upgrade(request: IncomingMessage, socket: Duplex, head: Buffer): Promise<void> {
-    const { admit, addressOf, authorize = () => true, attempted } = this.#options
+    const { admit, addressOf, authorize = () => true, isAvailable } = this.#options
     const { refusals } = this.#hub
     const upgrade = { request, socket, head }
     socket.on('error', () => socket.destroy())
@@ -102,11 +99,16 @@ export class SignalSockets {
     const url = request.url ?? '/'
     // The route is the hash of the ensemble's name, from the URL. `authorize` may decide by it.
     const route = URL.canParse(url, 'http://server') ? routeIn(new URL(url, 'http://server')) : null
-    const failed = (message: string): void => refusals.report('unauthorized', message)
-    const access = await decideAccess(() => authorize(request, route), route, failed)
-    await attempted
+    const failed = (message: string): void => refusals.report('authorizeFailed', message)
+    // `authorize` comes second, because it may need the same database.
+    const serves = await isAvailable()
+    const access = serves ? await decideAccess(() => authorize(request, route), route, failed) : null
     this.#waiting.delete(socket)
     if (!this.#isOpen || socket.destroyed) return void socket.destroy()
+    if (!serves) {
+      refusals.count('storeFailed')
+      return this.#refuse(upgrade, '503 Service Unavailable', null)
+    }
     if (access === null) {
       refusals.count('unauthorized')
       return this.#refuse(upgrade, '401 Unauthorized', UNAUTHORIZED)
@@ -115,15 +117,20 @@ export class SignalSockets {
     this.#server.handleUpgrade(request, socket, head, (webSocket) => this.#connected(webSocket, access, ice))
   }
 
+  /** Closes the open connections. Their pages reconnect. */
+  release(reason: string): void {
+    for (const socket of this.#clients.keys()) {
+      socket.close(1001, reason)
+      setTimeout(() => socket.terminate(), 500).unref()
+    }
+  }
+
   /** Closes all connections, and accepts no more. Idempotent. */
   close(): void {
     if (!this.#isOpen) return
     this.#isOpen = false
     clearInterval(this.#heartbeat)
-    for (const socket of this.#clients.keys()) {
-      socket.close(1001, 'the server ends')
-      setTimeout(() => socket.terminate(), 500).unref()
-    }
+    this.release('the server ends')
     // An HTTP server does not close the sockets of upgrade requests, but waits for them when it
     // shuts down.
     for (const socket of this.#waiting) socket.destroy()

@@ -2,9 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
 import type { Hub } from '../../server/hub.ts'
-import { reasonOf, storageFailed } from '../leveldb/store.ts'
+import { within } from '../../server/within.ts'
+import { storageFailed } from '../leveldb/store.ts'
+import { explain, isTransient } from '../stores/failures.ts'
 import { isPostgresUrl } from '../stores/node-store.ts'
-import { isTransient, ServerStores } from '../stores/server-stores.ts'
+import { ServerStores } from '../stores/server-stores.ts'
 import { localAdmin } from './admin.ts'
 import { serveAdmin } from './admin-port.ts'
 import type { SignalOptions } from './options.ts'
@@ -12,10 +14,36 @@ import type { SignalOptions } from './options.ts'
 // Times are in milliseconds.
 const RETRY_EVERY = 1000
 const CHECK_EVERY = 2000
+/** How long a request waits for a check. After that, it gets the last known state. */
+const CHECK_WAIT = 500
+const FLUSH_WITHIN = 3000
+
+/** The pages of this process. */
+export interface Pages {
+  /** The number of open connections. */
+  count(): number
+  /** Closes them, so that the pages connect to another process. */
+  release(): void
+}
+
+/** Returns a function that runs `check`, unless it is running or has just finished. */
+function throttled(check: () => Promise<unknown>): () => Promise<unknown> {
+  let last: Promise<unknown> = Promise.resolve()
+  let dueAt = 0
+  return () => {
+    if (performance.now() < dueAt) return last
+    dueAt = Number.POSITIVE_INFINITY
+    last = check().finally(() => {
+      dueAt = performance.now() + CHECK_EVERY / 2
+    })
+    return last
+  }
+}
 
 /**
  * Manages the stores of a signaling server: opens them for the hub (the server's logic), retries if
- * that fails, and then runs health checks and maintenance until `close`.
+ * that fails, and then runs health checks and maintenance until `close`. Without pages, a healthy
+ * store is checked only on request, so that an idle database can suspend itself.
  */
 export class SignalStorage {
   readonly #hub: Hub
@@ -24,7 +52,20 @@ export class SignalStorage {
   readonly #ended = new AbortController()
   #stores: ServerStores | null = null
   /** Resolves when the first attempt to open the stores has finished, whatever its outcome. */
-  readonly attempted: Promise<unknown>
+  readonly #attempted: Promise<unknown>
+  readonly #pages: Pages
+  readonly #checkWrites = throttled(async () => this.#stores?.check())
+  readonly #checkPeers = throttled(async () => this.#stores?.peers?.flush())
+  readonly #checkReach = throttled(async () => {
+    const wasCutOff = this.#isCutOff
+    await this.#stores?.ping()
+    if (!this.#isCutOff || this.#ended.signal.aborted) return
+    if (!wasCutOff)
+      this.#notice(
+        `The database cannot be reached, so pages are left to the other processes: ${explain(this.#stores?.outage)}`,
+      )
+    this.#pages.release()
+  })
   /**
    * Resolves once the stores are open. Transient errors are retried until `openTimeout`; after
    * that, or on any other error, it rejects.
@@ -34,13 +75,14 @@ export class SignalStorage {
   readonly closed: Promise<void>
 
   /** If `keepsTrying` is true, attempts to open the stores continue after `ready` has rejected. */
-  constructor(hub: Hub, options: SignalOptions, notice: (message: string) => void, keepsTrying: boolean) {
+  constructor(hub: Hub, pages: Pages, options: SignalOptions, notice: (message: string) => void, keepsTrying: boolean) {
     this.#hub = hub
+    this.#pages = pages
     this.#options = options
     this.#notice = notice
     const first = this.#open()
     const deadline = performance.now() + Number(options.openTimeout ?? 0)
-    this.attempted = first.catch(swallow())
+    this.#attempted = first.catch(swallow())
     this.ready = this.#retry(first, (error) => isTransient(error) && performance.now() < deadline, true)
     const opened = keepsTrying ? this.#retry(this.ready, () => true, false) : this.ready
     this.closed = opened.then(
@@ -54,6 +96,29 @@ export class SignalStorage {
     return this.#stores?.works === true
   }
 
+  /** Brings `works` up to date. Never rejects. */
+  async check(): Promise<void> {
+    if (this.#ended.signal.aborted) return
+    await within(CHECK_WAIT, Promise.all([this.#checkReach(), this.#checkPeers(), this.#checkWrites()])).catch(
+      swallow(),
+    )
+  }
+
+  /**
+   * Resolves with whether this process should accept a page. It waits for the first attempt to open
+   * the stores, so that the first pages do not find them still closed.
+   */
+  async acceptsPages(): Promise<boolean> {
+    await this.#attempted
+    if (this.#stores?.peers && this.#pages.count() === 0) await this.check()
+    return !this.#isCutOff
+  }
+
+  /** True if another process may serve the pages better. A single one can still pass signals. */
+  get #isCutOff(): boolean {
+    return this.#stores?.peers?.hasSeenOthers === true && this.#stores.outage !== null
+  }
+
   close(): void {
     this.#ended.abort()
   }
@@ -64,10 +129,11 @@ export class SignalStorage {
     const { firstStart } = this.#options
     const stores = await ServerStores.open(this.#options, firstStart ? 'create' : 'serve', this.#notice)
     try {
+      await stores.peers?.connect()
       await this.#hub.open(stores)
     } catch (error) {
       await stores.close()
-      throw error instanceof KeeperError ? error : storageFailed(`the store cannot be read: ${reasonOf(error)}`, error)
+      throw error instanceof KeeperError ? error : storageFailed(`the store cannot be used: ${explain(error)}`, error)
     }
     this.#stores = stores
     // Members report which ensembles exist, so that no ensemble is created twice. Write the reports
@@ -118,9 +184,11 @@ export class SignalStorage {
       }
     }
     // Maintenance may take minutes. It must delay neither the health check nor the shutdown.
-    void repeat(async () => stores.works && hub.maintain())
-    await repeat(() => stores.check().then(() => hub.bootstrap.flush()))
-    await hub.bootstrap.flush().catch(swallow())
+    void repeat(async () => stores.isWritable && hub.maintain())
+    void repeat(() => hub.bootstrap.flush())
+    void repeat(async () => (this.#pages.count() > 0 || !stores.isWritable) && this.check())
+    await this.#pause(null)
+    await within(FLUSH_WITHIN, hub.bootstrap.flush()).catch(swallow())
     await stopAdmin?.()
     await stores.close()
   }

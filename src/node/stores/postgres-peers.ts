@@ -1,8 +1,11 @@
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Client } from 'pg'
+import { swallow } from '../../base/debug.ts'
 import type { PeerMessage, Peers } from '../../server/peers.ts'
-import { dialFailure } from '../net/address.ts'
+import { within } from '../../server/within.ts'
+import { explain } from './failures.ts'
+import { type PostgresConnections, VOLATILE } from './postgres-connections.ts'
 
 /** PostgreSQL limits the payload of a notification to 8000 bytes. */
 const PART_LENGTH = 7900
@@ -10,8 +13,11 @@ const PART_LENGTH = 7900
 const WAITING_MAX = 8 * 1024 * 1024
 /** The time within which another process usually replies to a broadcast, in milliseconds. */
 const ROUND_TRIP_MS = 100
-/** How often, in milliseconds, an idle connection is tested and a broken one is replaced. */
-const CHECK_EVERY = 1000
+/** The time within which a process must hear its own `hello`, in milliseconds. */
+const ECHO_WITHIN = 1500
+
+const DEAF =
+  'NOTIFY does not arrive, as with a pooler in transaction mode. One process works, but several cannot pass signals to each other. For those, set a direct URL of the same database for LISTEN (keepDirect, --keep-direct).'
 
 const NOTIFY = 'SELECT pg_notify($1, part) FROM unnest($2::text[]) AS part'
 
@@ -24,37 +30,37 @@ const NOTIFY = 'SELECT pg_notify($1, part) FROM unnest($2::text[]) AS part'
  * statement arrive together and in order.
  */
 export class PostgresPeers implements Peers {
-  readonly #newClient: () => Client
+  readonly #connections: PostgresConnections
+  readonly #directUrl: string | undefined
   readonly #channel: string
   readonly #notice: (message: string) => void
   readonly #self = randomBytes(8).toString('hex')
   readonly #listeners: ((message: PeerMessage) => void)[] = []
   /** Null while the connection is broken. */
   #client: Client | null = null
-  #waiting: PeerMessage[] = []
+  readonly #waiting: PeerMessage[] = []
   #waitingLength = 0
   #isBusy = false
   #isClosed = false
   /** The parts received so far of a batch that is still incomplete. */
   #parts = ''
-  #timer: NodeJS.Timeout | undefined
+  /** True if this process has not heard its own `hello`. It then sends nothing. */
+  #isDeaf = false
+  #onecho: () => void = () => undefined
+  /** True once another process has been heard. */
+  hasSeenOthers = false
 
-  private constructor(newClient: () => Client, channel: string, notice: (message: string) => void) {
-    this.#newClient = newClient
-    this.#channel = channel
-    this.#notice = notice
-  }
-
-  /** Connects and starts listening. `channel` must be a valid SQL identifier. */
-  static async open(
-    newClient: () => Client,
-    channel: string,
+  /** `id` is the store's id. `directUrl` replaces the URL of `connections` for listening. */
+  constructor(
+    connections: PostgresConnections,
+    id: string,
+    directUrl: string | undefined,
     notice: (message: string) => void,
-  ): Promise<PostgresPeers> {
-    const peers = new PostgresPeers(newClient, channel, notice)
-    await peers.#connect()
-    peers.#timer = setInterval(() => void peers.#flush(), CHECK_EVERY).unref()
-    return peers
+  ) {
+    this.#connections = connections
+    this.#channel = `tabkeeper_${id}`
+    this.#directUrl = directUrl
+    this.#notice = notice
   }
 
   get isConnected(): boolean {
@@ -62,9 +68,14 @@ export class PostgresPeers implements Peers {
   }
 
   send(message: PeerMessage): void {
-    if (this.#client === null || this.#waitingLength > WAITING_MAX) return
+    if (this.#client === null || this.#isDeaf || this.#waitingLength > WAITING_MAX) return
     this.#waitingLength += 'text' in message ? message.text.length : JSON.stringify(message).length
-    if (this.#waiting.push(message) === 1) setImmediate(() => void this.#flush())
+    if (this.#waiting.push(message) === 1) setImmediate(() => void this.flush())
+  }
+
+  /** Sends a message through the pool, which needs no `connect`. */
+  async announce(message: PeerMessage): Promise<void> {
+    await this.#connections.query(NOTIFY, [this.#channel, this.#partsOf([message])], VOLATILE)
   }
 
   listen(listener: (message: PeerMessage) => void): void {
@@ -75,50 +86,65 @@ export class PostgresPeers implements Peers {
     return sleep(ROUND_TRIP_MS)
   }
 
-  async close(): Promise<void> {
+  close(): void {
     this.#isClosed = true
-    clearInterval(this.#timer)
-    await this.#client?.end()
+    void this.#client?.end()
   }
 
-  async #connect(): Promise<void> {
-    const client = this.#newClient()
+  /** Starts listening, and tests whether notifications arrive. */
+  async connect(): Promise<void> {
+    const client = await this.#connections.connect(this.#directUrl)
     client.on('error', (error) => this.#lost(client, error))
     client.on('notification', ({ payload = '' }) => this.#received(payload))
+    this.#parts = ''
     try {
-      await client.connect()
-      // Notifications need not be durable.
-      await client.query(`SET synchronous_commit = off; LISTEN ${client.escapeIdentifier(this.#channel)}`)
+      await this.#connections.run(client, `LISTEN ${client.escapeIdentifier(this.#channel)}`, [], VOLATILE)
+      await this.#greet()
     } catch (error) {
-      await client.end()
+      void client.end()
       throw error
     }
-    this.#parts = ''
-    if (this.#isClosed) await client.end()
+    if (this.#isClosed) void client.end()
     else this.#client = client
+  }
+
+  /**
+   * Sends `hello` from another connection, while the listening one is idle. During a statement of
+   * its own, it could get notifications even through a pooler.
+   */
+  async #greet(): Promise<void> {
+    const echo = new Promise<boolean>((resolve) => {
+      this.#onecho = () => resolve(true)
+    })
+    await this.announce({ type: 'hello' })
+    if (await within(ECHO_WITHIN, echo).catch(swallow(false))) return
+    if (!this.#isDeaf) this.#notice(DEAF)
+    this.#isDeaf = true
   }
 
   #lost(client: Client, error: unknown): void {
     if (this.#client !== client) return
     this.#client = null
     void client.end()
-    if (!this.#isClosed) this.#notice(`Signals do not reach the other processes now: ${dialFailure(error)}`)
+    if (!this.#isClosed) this.#notice(`Signals do not reach the other processes now: ${explain(error)}`)
   }
 
   /**
    * Sends the waiting messages, or reconnects if the connection is broken. Without messages it
    * still runs the statement, which tests the connection.
    */
-  async #flush(): Promise<void> {
+  async flush(): Promise<void> {
     if (this.#isBusy || this.#isClosed) return
     this.#isBusy = true
     const client = this.#client
     try {
       if (client === null) {
-        await this.#connect()
+        await this.connect()
+        // Reports of what the others have stored may have been missed.
+        if (this.hasSeenOthers) this.#deliver({ type: 'recount' })
         this.#notice('Signals reach the other processes again.')
       } else {
-        do await client.query(NOTIFY, [this.#channel, this.#takeParts()])
+        do await this.#connections.run(client, NOTIFY, [this.#channel, this.#takeParts()], VOLATILE)
         while (this.#waiting.length > 0)
       }
     } catch (error) {
@@ -128,10 +154,12 @@ export class PostgresPeers implements Peers {
   }
 
   #takeParts(): string[] {
-    if (this.#waiting.length === 0) return []
-    const text = Buffer.from(JSON.stringify(this.#waiting)).toString('base64')
-    this.#waiting = []
     this.#waitingLength = 0
+    return this.#waiting.length === 0 ? [] : this.#partsOf(this.#waiting.splice(0))
+  }
+
+  #partsOf(messages: readonly PeerMessage[]): string[] {
+    const text = Buffer.from(JSON.stringify(messages)).toString('base64')
     const count = Math.ceil(text.length / PART_LENGTH)
     return Array.from(
       { length: count },
@@ -141,12 +169,25 @@ export class PostgresPeers implements Peers {
 
   #received(payload: string): void {
     const [sender, left, part = ''] = payload.split(' ')
-    if (sender === this.#self) return
+    if (sender === this.#self) {
+      if (this.#isDeaf) this.#notice('NOTIFY arrives now.')
+      this.#isDeaf = false
+      return this.#onecho()
+    }
     this.#parts += part
     if (left !== '0') return
     const text = Buffer.from(this.#parts, 'base64').toString()
     this.#parts = ''
-    for (const message of parse(text)) for (const listener of this.#listeners) listener(message)
+    for (const message of parse(text)) {
+      // `recount` comes from a command, which serves no pages.
+      if (message.type !== 'recount') this.hasSeenOthers = true
+      if (message.type === 'hello') this.announce({ type: 'here' }).catch(swallow())
+      this.#deliver(message)
+    }
+  }
+
+  #deliver(message: PeerMessage): void {
+    for (const listener of this.#listeners) listener(message)
   }
 }
 

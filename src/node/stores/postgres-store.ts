@@ -1,17 +1,17 @@
-import type { ClientBase, ClientConfig, Pool } from 'pg'
+import { randomInt } from 'node:crypto'
+import { swallow } from '../../base/debug.ts'
 import { KeeperError } from '../../base/errors.ts'
-import { BatchingStore } from '../../server/batching-store.ts'
+import { BatchingStore, SQL_PROBE_BYTES } from '../../server/batching-store.ts'
 import { ALL_KEYS, type KeyRange, type StoreEntry, type Swap } from '../../server/store.ts'
+import { within } from '../../server/within.ts'
+import { codeOf } from './failures.ts'
 import type { NodeStore } from './node-store.ts'
-import { PostgresPeers } from './postgres-peers.ts'
+import { CLOSE_WITHIN, type Driver, PostgresConnections, type Row } from './postgres-connections.ts'
 
 /** An optional peer dependency. The name is a variable, so that no bundler follows the import. */
 const PACKAGE = 'pg'
-type Driver = typeof import('pg').default
 
-const CONNECT_WITHIN = 5000
-const ANSWER_WITHIN = 15_000
-const CONNECTIONS = 4
+const VACUUM_WITHIN = 3_600_000
 /** A key range is read in pages of `first` to `most` rows, sized to hold about `bytes` each. */
 const PAGE = { first: 16, most: 1024, bytes: 1024 * 1024 } as const
 
@@ -21,12 +21,6 @@ const NO_TABLE = '42P01'
 const CREATED_MEANWHILE: readonly unknown[] = ['23505', '42P07', '42710']
 
 const CREATE = 'CREATE TABLE IF NOT EXISTS tabkeeper (key text COLLATE "C" PRIMARY KEY, value bytea NOT NULL)'
-/**
- * Turns `synchronous_commit` on if it is off. The signaling server stores ensembles' logs here, and
- * its acknowledgement of a write counts towards a quorum. So PostgreSQL must not report a commit
- * before it is on disk.
- */
-const DURABLE = `SELECT set_config('synchronous_commit', 'on', false) WHERE current_setting('synchronous_commit') = 'off'`
 
 /**
  * Runs a batch of compare-and-swaps, and returns the keys of those that succeeded (`won`). $1 to $3
@@ -36,9 +30,19 @@ const DURABLE = `SELECT set_config('synchronous_commit', 'on', false) WHERE curr
  * It is a single statement, so it takes one transaction and one round trip, and a process that
  * stalls halfway holds no lock. An UPDATE or DELETE that has waited for a row lock checks its
  * condition again, which makes it a compare-and-swap.
+ *
+ * No timeout of PostgreSQL ends a commit's wait for a synchronous standby, nor does a disconnect.
+ * Such a commit keeps the writer's lock $7, so the writer's next batches time out before they
+ * commit, and leave no further backends behind.
+ *
+ * If that wait is cancelled, or the database restarts, all processes see rows that no standby has.
+ * So a batch that changes nothing locks a row (`barrier`). The lock is written to the write-ahead
+ * log, and the commit then waits until the standby has all that came before it.
  */
 const SWAP = `
-  WITH s AS (SELECT * FROM unnest($1::text[], $2::bytea[], $3::bytea[]) AS s(key, expected, value)),
+  WITH s AS (
+    SELECT s.* FROM pg_advisory_xact_lock($7::bigint),
+    unnest($1::text[], $2::bytea[], $3::bytea[]) AS s(key, expected, value)),
   updated AS (
     UPDATE tabkeeper t SET value = s.value FROM s
     WHERE t.key = ANY($1) AND t.key = s.key AND t.value = s.expected AND s.value <> s.expected RETURNING t.key),
@@ -58,17 +62,17 @@ const SWAP = `
   put AS (
     INSERT INTO tabkeeper SELECT * FROM changes WHERE value IS NOT NULL
     ON CONFLICT (key) DO UPDATE SET value = excluded.value),
-  removed AS (DELETE FROM tabkeeper WHERE key = ANY(ARRAY(SELECT key FROM changes WHERE value IS NULL)))
-  TABLE won`
+  removed AS (DELETE FROM tabkeeper WHERE key = ANY(ARRAY(SELECT key FROM changes WHERE value IS NULL))),
+  barrier AS (
+    SELECT FROM tabkeeper WHERE current_setting('synchronous_standby_names') <> '' AND NOT EXISTS (TABLE updated)
+    ORDER BY key DESC LIMIT 1 FOR KEY SHARE)
+  TABLE won UNION ALL SELECT NULL FROM barrier`
 
-const codeOf = (error: unknown): unknown => (error as { readonly code?: unknown }).code
+/** Generates the key of a writer's advisory lock. */
+export const newWriter = (): number => randomInt(2 ** 48 - 1)
+
 const bufferOf = (value: string | Uint8Array | null): Buffer | null =>
   typeof value === 'string' ? Buffer.from(value) : value && Buffer.from(value.buffer, value.byteOffset, value.length)
-
-interface Row {
-  readonly key: string
-  readonly value: Buffer
-}
 
 /**
  * The key-value store of a signaling server, in one PostgreSQL table. Any number of processes may
@@ -76,35 +80,24 @@ interface Row {
  */
 export class PostgresStore extends BatchingStore implements NodeStore {
   readonly name: string
-  readonly #driver: Driver
-  readonly #config: ClientConfig
-  readonly #pool: Pool
-  /** The connections on which `DURABLE` has run. */
-  readonly #prepared = new WeakSet<ClientBase>()
+  readonly connections: PostgresConnections
+  protected override readonly probeBytes: number = SQL_PROBE_BYTES
+  readonly #writer: number
+  #purging: Promise<unknown> = Promise.resolve()
 
-  private constructor(driver: Driver, url: string) {
+  private constructor(driver: Driver, url: string, writer: number) {
     super()
     this.name = nameOfDatabase(url)
-    this.#driver = driver
-    this.#config = {
-      connectionString: url,
-      connectionTimeoutMillis: CONNECT_WITHIN,
-      query_timeout: ANSWER_WITHIN,
-      keepAlive: true,
-      fallback_application_name: 'tabkeeper',
-    }
-    this.#pool = new driver.Pool({ ...this.#config, max: CONNECTIONS })
-    // Ignore these errors. The pool replaces a connection that breaks, and a query that was using
-    // it reports the cause.
-    this.#pool.on('error', () => undefined).on('connect', (client) => client.on('error', () => undefined))
+    this.connections = new PostgresConnections(driver, url)
+    this.#writer = writer
   }
 
   /** Loads the driver, but does not connect. Rejects with Unsupported if `pg` is not installed. */
-  static async open(url: string): Promise<PostgresStore> {
+  static async open(url: string, writer = newWriter()): Promise<PostgresStore> {
     const { default: driver } = await import(PACKAGE).catch((cause: unknown) => {
       throw new KeeperError('Unsupported', `PostgreSQL needs its driver: npm install ${PACKAGE}`, { cause })
     })
-    return new PostgresStore(driver, url)
+    return new PostgresStore(driver, url, writer)
   }
 
   async hasTable(): Promise<boolean> {
@@ -118,55 +111,48 @@ export class PostgresStore extends BatchingStore implements NodeStore {
   }
 
   async createTable(): Promise<void> {
-    await this.#query(CREATE).catch((error: unknown) => {
+    await this.connections.query(CREATE).catch((error: unknown) => {
       if (!CREATED_MEANWHILE.includes(codeOf(error))) throw error
     })
   }
 
-  /**
-   * Opens messaging with the other signaling server processes that share this store. `id` is the
-   * store's id.
-   */
-  peers(id: string, directUrl: string | undefined, notice: (message: string) => void): Promise<PostgresPeers> {
-    return PostgresPeers.open(
-      () => new this.#driver.Client({ ...this.#config, connectionString: directUrl ?? this.#config.connectionString }),
-      `tabkeeper_${id}`,
-      notice,
-    )
-  }
-
   async get(key: string): Promise<Uint8Array | undefined> {
-    return (await this.#query('SELECT value FROM tabkeeper WHERE key = $1', [key]))[0]?.value
+    return (await this.connections.query('SELECT value FROM tabkeeper WHERE key = $1', [key]))[0]?.value
   }
 
   entries(range: KeyRange): AsyncIterable<StoreEntry> {
-    return pages(range, (text, values) => this.#query(text, values))
+    return pages(range, (text, values) => this.connections.query(text, values))
   }
 
   async *snapshot(): AsyncGenerator<StoreEntry> {
-    const client = await this.#pool.connect()
+    const { connections } = this
+    const client = await connections.borrow()
     try {
-      await client.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
-      yield* pages(ALL_KEYS, async (text, values) => (await client.query<Row>(text, values)).rows)
+      const begin = 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY'
+      await connections.run(client, "SET LOCAL idle_in_transaction_session_timeout = '5min'", [], begin)
+      yield* pages(ALL_KEYS, (text, values) => connections.run(client, text, values))
     } finally {
       client.release(true)
     }
   }
 
   /**
-   * Runs VACUUM, which removes deleted rows without blocking writers. It gets its own connection,
-   * because it may need a much longer timeout than other queries.
+   * Runs VACUUM, which removes deleted rows without blocking writers. It cannot be part of a
+   * transaction, and so cannot have a local deadline. Instead it never waits for the table's lock.
    */
-  async purge(): Promise<void> {
-    const client = new this.#driver.Client({ ...this.#config, query_timeout: 3_600_000 })
-    client.on('error', () => undefined)
-    await client.connect()
-    await client.query('VACUUM tabkeeper').finally(() => client.end())
+  purge(): Promise<void> {
+    const purged = this.#purging.then(async () => {
+      const client = await this.connections.borrow()
+      await within(VACUUM_WITHIN, client.query('VACUUM (SKIP_LOCKED) tabkeeper')).finally(() => client.release(true))
+    })
+    this.#purging = purged.catch(swallow())
+    return purged
   }
 
   async close(): Promise<void> {
-    await this.drained()
-    if (!this.#pool.ending) await this.#pool.end()
+    // A write that is cut off here has not been acknowledged.
+    await within(CLOSE_WITHIN, this.drained()).catch(swallow())
+    await this.connections.close()
   }
 
   protected async commit(swaps: readonly Swap[]): Promise<readonly boolean[]> {
@@ -178,10 +164,11 @@ export class PostgresStore extends BatchingStore implements NodeStore {
       changes.map(([guard]) => guard),
       changes.map(([, key]) => key),
       changes.map(([, , value]) => bufferOf(value)),
+      this.#writer,
     ]
     for (;;) {
       try {
-        const won = new Set((await this.#query(SWAP, values)).map(({ key }) => key))
+        const won = new Set((await this.connections.query(SWAP, values)).map(({ key }) => key))
         return swaps.map(({ key }) => won.has(key))
       } catch (error) {
         // Retry after a deadlock: two processes locked two keys in opposite order, and this
@@ -190,26 +177,12 @@ export class PostgresStore extends BatchingStore implements NodeStore {
       }
     }
   }
-
-  async #query(text: string, values: unknown[] = []): Promise<readonly Row[]> {
-    const client = await this.#pool.connect()
-    try {
-      if (!this.#prepared.has(client)) await client.query(DURABLE)
-      this.#prepared.add(client)
-      const { rows } = await client.query<Row>(text, values)
-      client.release()
-      return rows
-    } catch (error) {
-      // Discard the connection: it may be dead, or lead to a server that has become a standby.
-      client.release(true)
-      throw error
-    }
-  }
 }
 
 /** Returns a name for the database that is safe to log: without user, password and parameters. */
 export function nameOfDatabase(url: string): string {
-  if (!URL.canParse(url)) return 'the database'
+  // With an unescaped delimiter, a part of the password would be taken for the host.
+  if (!URL.canParse(url) || /\/\/.*[/?#].*@/.test(url)) return 'the database'
   const { host, pathname } = new URL(url)
   return `the database ${host}${pathname}`
 }

@@ -2,16 +2,17 @@ import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { KeeperError } from '../../base/errors.ts'
+import { PROBE_ROW } from '../../server/batching-store.ts'
 import { MARKS, WHOLE } from '../../server/bootstrap.ts'
 import type { HubStores } from '../../server/hub.ts'
 import { MemoryStore } from '../../server/memory-store.ts'
 import { ALL_KEYS, firstKey, type Store, type StoreEntry, textOf } from '../../server/store.ts'
-import { reasonOf, storageFailed } from '../leveldb/store.ts'
-import { dialFailure } from '../net/address.ts'
+import { storageFailed } from '../leveldb/store.ts'
+import { explain } from './failures.ts'
 import { FolderStore } from './folder-store.ts'
 import { isPostgresUrl, type NodeStore } from './node-store.ts'
-import type { PostgresPeers } from './postgres-peers.ts'
-import { nameOfDatabase, PostgresStore } from './postgres-store.ts'
+import { PostgresPeers } from './postgres-peers.ts'
+import { nameOfDatabase, newWriter, PostgresStore } from './postgres-store.ts'
 
 /** The locations of the stores: the signaling server's options of these names. */
 export interface StorePlaces {
@@ -25,7 +26,7 @@ export interface StorePlaces {
  * - `serve`: it must be initialized already. An empty store may mean that its disk is not mounted.
  * - `create`: it is initialized if it is empty.
  * - `inspect`: like `serve`, for an admin command that serves no pages.
- * - `fill`: it must be empty. `ServerStores.fill` then writes a backup into it and initializes it.
+ * - `fill`: it must be unused. `ServerStores.fill` then writes a backup into it and initializes it.
  */
 export type OpenMode = 'serve' | 'create' | 'inspect' | 'fill'
 
@@ -43,15 +44,8 @@ const FILL_BYTES = 4 * 1024 * 1024
  */
 const isMark = (key: string): boolean => key === WHOLE || (key >= MARKS.gte && key < MARKS.lt)
 
-/** Returns true if the store failed to open for a reason that a retry will probably overcome. */
-export function isTransient(error: unknown): boolean {
-  for (let cause = error; cause instanceof Error; cause = cause.cause) {
-    const code = String((cause as { readonly code?: unknown }).code)
-    if (/^(LEVEL_LOCKED|ECONN.*|ETIMEDOUT|EAI_AGAIN|E.*UNREACH|57P0.|53300|08...)$/.test(code)) return true
-    if (/open in this process|^Connection terminated|timeout/.test(cause.message)) return true
-  }
-  return false
-}
+/** All attempts to open a database use one lock, so that they leave at most one waiting commit. */
+const WRITER = newWriter()
 
 /**
  * Opens and owns the two stores of a signaling server. `logs` holds the encrypted logs of the
@@ -84,7 +78,7 @@ export class ServerStores implements HubStores {
     try {
       if (keep !== undefined) await stores.#openLogs(keep, mode, notice)
       if (stores.logs instanceof PostgresStore && stores.id !== null)
-        stores.peers = await stores.logs.peers(stores.id, keepDirect, notice)
+        stores.peers = new PostgresPeers(stores.logs.connections, stores.id, keepDirect, notice)
       if (stores.logs instanceof PostgresStore) stores.marks = stores.logs
       else if (data !== undefined || keep !== undefined)
         await stores.#openMarks(data ?? join(keep as string, 'founded'))
@@ -92,20 +86,35 @@ export class ServerStores implements HubStores {
       await stores.close()
       if (error instanceof KeeperError) throw error
       const place = keep !== undefined && isPostgresUrl(keep) ? nameOfDatabase(keep) : (keep ?? data)
-      throw storageFailed(`${place} cannot be opened: ${reasonOf(error) || dialFailure(error)}`, error)
+      throw storageFailed(`${place} cannot be opened: ${explain(error)}`, error)
     }
     for (const store of stores.#opened)
       store.onfailure = (error) =>
         notice(
           error === null
             ? `The store works again: ${store.name}.`
-            : `StorageFailed: ${store.name} cannot be written, and is tried again: ${reasonOf(error) || dialFailure(error)}`,
+            : `StorageFailed: ${store.name} cannot be written, and is tried again: ${explain(error)}`,
         )
     return stores
   }
 
+  /** True if the last write to each store has succeeded. */
+  get isWritable(): boolean {
+    return this.#opened.every(({ failure }) => failure === null)
+  }
+
+  /** Why the database cannot be reached, or null. */
+  get outage(): unknown {
+    return this.logs instanceof PostgresStore ? this.logs.connections.outage : null
+  }
+
   get works(): boolean {
-    return this.#opened.every(({ failure }) => failure === null) && this.peers?.isConnected !== false
+    return this.isWritable && this.outage === null && this.peers?.isConnected !== false
+  }
+
+  /** Updates `outage`. */
+  async ping(): Promise<void> {
+    if (this.logs instanceof PostgresStore) await this.logs.connections.check()
   }
 
   /** Probes the stores. This updates `works`, and lets a failed store recover. */
@@ -116,7 +125,7 @@ export class ServerStores implements HubStores {
   /** Yields the entries for a backup. Each log is read from a consistent snapshot. */
   async *dump(): AsyncGenerator<StoreEntry> {
     for (const store of this.#opened)
-      for await (const entry of store.snapshot()) if (![MADE, ID, PLACE].includes(entry[0])) yield entry
+      for await (const entry of store.snapshot()) if (![MADE, ID, PLACE, PROBE_ROW].includes(entry[0])) yield entry
   }
 
   /**
@@ -125,6 +134,9 @@ export class ServerStores implements HubStores {
    */
   async fill(entries: AsyncIterable<StoreEntry>): Promise<void> {
     const logs = this.logs as NodeStore
+    // Undo `tabkeeper init`.
+    await logs.swap({ key: MADE, expected: '1', value: null })
+    await this.marks.swap({ key: WHOLE, expected: '1', value: null })
     const write = async (store: Store, changes: Map<string, Uint8Array>): Promise<void> => {
       // This compare-and-swap does not change the key MADE. It only serves to write `changes` in
       // one transaction.
@@ -150,7 +162,8 @@ export class ServerStores implements HubStores {
   /** Closes the stores once all pending writes have settled. */
   async close(): Promise<void> {
     for (const store of this.#opened) store.onfailure = () => undefined
-    await Promise.all([this.peers?.close(), ...this.#opened.map((store) => store.close())])
+    this.peers?.close()
+    await Promise.all(this.#opened.map((store) => store.close()))
   }
 
   async #openLogs(keep: string, mode: OpenMode, notice: (message: string) => void): Promise<void> {
@@ -162,7 +175,7 @@ export class ServerStores implements HubStores {
     // Check before opening, so that nothing is created on the mount point of a missing disk.
     if (!mayCreate && !isPostgresUrl(keep) && !existsSync(join(keep, 'logs'))) throw isEmpty()
     const logs = isPostgresUrl(keep)
-      ? await PostgresStore.open(keep)
+      ? await PostgresStore.open(keep, WRITER)
       : await FolderStore.open(join(keep, 'logs'), (message) => {
           this.wasDamaged = true
           notice(message)
@@ -176,13 +189,17 @@ export class ServerStores implements HubStores {
     const first = await firstKey(logs, ALL_KEYS)
     if (first === null && !mayCreate) throw isEmpty()
     if (mode === 'fill') {
-      if (first !== null) throw storageFailed(`${logs.name} is not empty: a backup needs a new place`)
+      // These are the keys of `tabkeeper init`. A server adds another one when it starts.
+      for await (const [key] of logs.entries(ALL_KEYS))
+        if (![MADE, ID, PLACE, WHOLE].includes(key))
+          throw storageFailed(`${logs.name} is not empty: a backup needs a new place`)
       return
     }
     if (first === null) this.isNew = await logs.swap({ key: MADE, expected: null, value: '1' })
     else if ((await logs.get(MADE)) === undefined)
       throw storageFailed(`${logs.name} is no store of a signaling server, or an unfinished backup`)
-    if (mode !== 'inspect') await this.#identify(logs, notice)
+    if (mode === 'inspect') this.id = textOf(await logs.get(ID))
+    else await this.#identify(logs, notice)
   }
 
   /** Loads the store's id, or generates it for a new or copied store. */

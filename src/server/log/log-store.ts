@@ -100,10 +100,11 @@ const RETAINED_SHARE = 1 / 8
 const RETAINED_MAX = 2 * 1024 * 1024
 
 /**
- * If several processes share the store, each learns how much the others have written only by
- * scanning it. Scans run at most once a minute, and take at most a hundredth of the time.
+ * Processes that share a store report their writes to each other. A report can be lost, so a scan
+ * corrects the totals: hourly while logs are in use, and after a minute if the totals are known to
+ * be wrong or keep a page from writing. Scans take at most a hundredth of the time.
  */
-const RECOUNT = { everyMs: 60_000, share: 1 / 100 } as const
+const RECOUNT = { inUseMs: 3_600_000, urgentMs: 60_000, share: 1 / 100 } as const
 /**
  * How many times `#force` attempts its edit. An attempt fails if a page writes to the log through
  * another process at the same moment.
@@ -163,7 +164,10 @@ export class LogStore {
   readonly #now: () => number
   readonly #open = new Map<string, OpenLog>()
   #usage = new Usage()
-  #recountAt = 0
+  readonly #peers: Peers | null
+  /** When the last scan began, and how long it took. */
+  #scan = { began: 0, took: 0 }
+  #recountAt = Number.POSITIVE_INFINITY
   readonly #leases: WriteLeases
   readonly #days: UptimeDays
   /** The day on which the logs were last swept. */
@@ -180,6 +184,14 @@ export class LogStore {
     this.#now = now
     this.#days = new UptimeDays(parts.alwaysOn ? null : store)
     this.#leases = new WriteLeases(now, peers)
+    this.#peers = peers
+    peers?.listen((message) => {
+      if (message.type === 'recount') this.#planRecount(RECOUNT.urgentMs)
+      if (message.type !== 'usage' || !Array.isArray(message.changes)) return
+      for (const change of message.changes)
+        if (Number.isFinite(change?.bytes + change?.logs)) this.#usage.add(change, change.logs)
+      this.#planRecount(RECOUNT.inUseMs)
+    })
   }
 
   /** Opens the logs in this store. */
@@ -215,6 +227,7 @@ export class LogStore {
    */
   async use(id: string, by: LogUser): Promise<void> {
     const open = await this.#load(id, by, true)
+    this.#planRecount(RECOUNT.inUseMs)
     if (open.log !== null) this.#note(open, { day: this.#days.today, ...termsOf(open.log, by.access) })
   }
 
@@ -251,6 +264,9 @@ export class LogStore {
     const { first, next, snapshot, bytes, boundary = first } = log
     const quota = this.#quotaOf(log, by)
     const room = Math.floor(Math.min(quota, this.#limits.inAll * FULL - this.bytes + footprint(log) - bytes))
+    // If other logs leave little room, make sure that they have not been deleted meanwhile.
+    const whole = termsOf(log, by?.access).quota ?? this.#limits.perEnsemble
+    if (room < whole && room < Math.max(whole * (1 - FULL), bytes / FULL)) this.#planRecount(RECOUNT.urgentMs)
     return { first, next, snapshot, bytes, version: 2, boundary, oldest: oldestOf(log), quota, room }
   }
 
@@ -285,7 +301,10 @@ export class LogStore {
    * (null).
    */
   shortage(id: string): 'one' | 'all' | null {
-    if (this.bytes > this.#limits.inAll * FULL) return 'all'
+    if (this.bytes > this.#limits.inAll * FULL) {
+      this.#planRecount(RECOUNT.urgentMs)
+      return 'all'
+    }
     const log = this.get(id)
     return log !== null && log.bytes > this.#quotaOf(log) * FULL ? 'one' : null
   }
@@ -477,16 +496,44 @@ export class LogStore {
     this.#notice(`Ensembles that no page has visited for ${days} days were deleted: ${deleted.length}.`)
   }
 
-  /** Rescans a shared store if that is due, so that the totals include other processes' writes. */
+  /** Resolves with the first day on which `deleteUnvisited` may have work, or with Infinity. */
+  async nextSweepDay(days: number): Promise<number> {
+    const { today } = this.#days
+    let next = Number.POSITIVE_INFINITY
+    for await (const [, { day = 0, upload, begun, successor }] of this.#heads()) {
+      next = Math.min(next, day + 1 + ((upload ?? begun) ? 0 : Math.floor(days)))
+      // The successor of a retired log may never arrive, so the intervals double.
+      if (successor !== undefined) next = Math.min(next, today + (today - day))
+    }
+    return next
+  }
+
+  /** Reports this process's writes to the others, and rescans a shared store if that is due. */
   async recount(): Promise<void> {
+    this.#report()
     if (this.#isShared && this.#now() >= this.#recountAt) await this.#count()
+  }
+
+  #report(): void {
+    const changes = this.#usage.takeChanges()
+    if (changes.length === 0) return
+    this.#peers?.send({ type: 'usage', changes })
+    this.#planRecount(RECOUNT.inUseMs)
+  }
+
+  /** Plans a scan for this many milliseconds after the last one, unless one is due earlier. */
+  #planRecount(after: number): void {
+    const { began, took } = this.#scan
+    this.#recountAt = Math.min(this.#recountAt, began + Math.max(after, took / RECOUNT.share))
   }
 
   async #count(): Promise<void> {
     const [usage, began] = [new Usage(), this.#now()]
     for await (const [, log] of this.#heads()) usage.add(weightOf(log))
+    this.#report()
     this.#usage = usage
-    this.#recountAt = began + Math.max(RECOUNT.everyMs, (this.#now() - began) / RECOUNT.share)
+    this.#scan = { began, took: this.#now() - began }
+    this.#recountAt = Number.POSITIVE_INFINITY
   }
 
   async *#heads(prefix = ''): AsyncGenerator<readonly [id: string, log: StoredLog]> {
@@ -549,6 +596,7 @@ export class LogStore {
     if (this.bytes + added > inAll * (votes ? 1 : FULL)) {
       const what = `Storage is full: the logs have ${this.bytes} bytes, and this server's limit is ${inAll}`
       this.#refusals.atLimit('keepBytes', what)
+      this.#planRecount(RECOUNT.urgentMs)
       return false
     }
     // The reserve starts at the quota, or at the log's size if the operator has lowered the quota
@@ -595,7 +643,7 @@ export class LogStore {
    */
   async #load(id: string, by: LogUser, asksPeers: boolean): Promise<OpenLog> {
     const known = this.#open.get(id)
-    const open = known ?? new OpenLog(id, this.#store, () => this.#usage)
+    const open = known ?? new OpenLog(id, this.#store, () => this.#usage, this.#isShared)
     this.#open.set(id, open)
     open.users.add(by)
     if (this.#isShared && asksPeers) await this.#leases.askPeers(id)
@@ -612,7 +660,7 @@ export class LogStore {
 
   /** Keeps the log open during `act`, for the server's own work and without a connection. */
   async #with<T>(id: string, act: (open: OpenLog) => Promise<T>): Promise<T> {
-    const user: LogUser = { browser: null }
+    const user: LogUser = { browser: null, isInternal: true }
     try {
       return await act(await this.#load(id, user, false))
     } finally {

@@ -9,6 +9,8 @@ export interface LogUser {
   /** The fingerprint of its browser, or null. */
   readonly browser: string | null
   readonly access?: Access
+  /** True for the server's own work, which has no page. */
+  readonly isInternal?: true
   /**
    * Set when blocks of the log are deleted or replaced, which makes the page's view of the log
    * outdated. The reads of this connection are then refused.
@@ -51,6 +53,7 @@ export class OpenLog {
   readonly id: string
   readonly users = new Set<LogUser>()
   readonly #store: Store
+  readonly #isShared: boolean
   /** Returns the server's totals of stored bytes, against which quotas are checked. */
   readonly #usage: () => Usage
   /**
@@ -67,7 +70,8 @@ export class OpenLog {
    */
   written: Promise<Refusal | null> = Promise.resolve(null)
 
-  constructor(id: string, store: Store, usage: () => Usage) {
+  constructor(id: string, store: Store, usage: () => Usage, isShared: boolean) {
+    this.#isShared = isShared
     this.id = id
     this.#store = store
     this.#usage = usage
@@ -144,6 +148,10 @@ export class OpenLog {
       // `begun` marks an unfinished record. Its first block starts with the tag of the block before
       // it, which is needed to discard the record.
       const first = log?.begun && (await this.#store.get(blockKey(this.id, log.begun.at)))
+      // A page takes the head as proof that its blocks are stored. A database can show a commit
+      // that its standby lacks, so no page gets the head before a swap has made it durable.
+      if (this.#isShared && head !== null && [...this.users].some(({ isInternal }) => !isInternal))
+        await this.#store.swap({ key: headKey(this.id), expected: head, value: head })
       const [was, is] = [this.#log ?? emptyLog(), log ?? emptyLog()]
       // Mark the connections as stale if blocks that they know may be gone: an unfinished record
       // may have been discarded, the log truncated, or old blocks replaced by a snapshot.

@@ -1,7 +1,7 @@
 import { type Store, textOf } from '../store.ts'
 
 const DAYS = 'days'
-const DAY_MS = 24 * 3_600_000
+export const DAY_MS: number = 24 * 3_600_000
 
 /**
  * Counts the days on which a server ran, across restarts. Logs expire by this count, because pages

@@ -15,29 +15,46 @@ export const weightOf = (log: StoredLog): Weight => ({
   owner: log.successor === undefined ? log.owner : undefined,
 })
 
+/** By how many bytes and logs an owner's usage has changed. */
+export interface UsageChange extends Weight {
+  readonly logs: number
+}
+
 /** The total size of the stored logs, overall and by owner, against which quotas are checked. */
 export class Usage {
   bytes = 0
   /** The number of logs. */
   size = 0
   readonly #byOwner = new Map<string, number>()
+  /** The changes by `replace` since the last `takeChanges`, by owner. */
+  readonly #changes = new Map<string | undefined, UsageChange>()
 
   of(owner: string): number {
     return this.#byOwner.get(owner) ?? 0
   }
 
-  add({ bytes, owner }: Weight, sign: 1 | -1 = 1): void {
-    if (bytes === 0) return
-    this.bytes += sign * bytes
-    this.size += sign
+  add({ bytes, owner }: Weight, logs = Math.sign(bytes)): void {
+    this.bytes += bytes
+    this.size += logs
     if (owner === undefined) return
-    const owned = this.of(owner) + sign * bytes
+    const owned = this.of(owner) + bytes
     if (owned === 0) this.#byOwner.delete(owner)
     else this.#byOwner.set(owner, owned)
   }
 
+  /** Counts a write of this process. */
   replace(before: Weight, after: Weight): void {
-    this.add(before, -1)
-    this.add(after)
+    for (const weight of [{ ...before, bytes: -before.bytes }, after]) {
+      this.add(weight)
+      const { owner } = weight
+      const { bytes = 0, logs = 0 } = this.#changes.get(owner) ?? {}
+      this.#changes.set(owner, { owner, bytes: bytes + weight.bytes, logs: logs + Math.sign(weight.bytes) })
+    }
+  }
+
+  takeChanges(): readonly UsageChange[] {
+    const changes = [...this.#changes.values()]
+    this.#changes.clear()
+    return changes
   }
 }

@@ -34,7 +34,9 @@ async function inAnApplication(install: string, folder: string): Promise<void> {
   }
   try {
     await type(`${install}\necho installed`).prints(/^installed/m)
-    await type(signal.replace('0.0.0.0:8787', `${HOST}:${signalPort}`)).prints(/introducing pages at/)
+    await type(signal.replace('0.0.0.0:8787', `${HOST}:${signalPort}`).replace('3478', `${HOST}:0`)).prints(
+      /introducing pages at/,
+    )
 
     await type(admin).prints(/copied [\s\S]*no log matches/)
     // Neither systemd nor Docker runs here, so only their commands and variables are tried.
@@ -44,7 +46,12 @@ async function inAnApplication(install: string, folder: string): Promise<void> {
       `${lineOf(unit, 'Environment=')} ${lineOf(unit, 'ExecStart=/usr/bin/')}`,
       `${lineOf(image, 'ENV ')} ${entry}`,
     ]) {
-      const restored = type(start.replace(/KEEP=\S+/, 'KEEP=./backup').replace('8787', '0'))
+      const restored = type(
+        start
+          .replace(/KEEP=\S+/, 'KEEP=./backup')
+          .replace('3478', `${HOST}:0`)
+          .replace('8787', '0'),
+      )
       await restored.prints(/introducing pages at/)
       await restored.close()
     }
