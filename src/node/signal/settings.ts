@@ -13,7 +13,7 @@ import type { SignalOptions } from './options.ts'
 /** The longest delay that a timer supports, in milliseconds. */
 const TIMER_MAX = 2 ** 31 - 1
 /** Matches a URL, a connection string, or a variable that was not expanded. */
-const NO_FOLDER = /\w{2}:\/\/|^postgres(ql)?:|^[^/\\]{2,}:.*@|(^|[\s;])(host|password|dbname) *=|^\$[{(A-Z]|^["']/i
+const NO_FOLDER = /\w{2}:\/\/|^postgres(ql)?:|^[^/\\]+:[^/\\].*@|(^|[\s;])(host|password|dbname) *=|^\$[{(A-Z]|^["']/i
 
 /** Reads the location of a store: a folder, or a PostgreSQL URL in a form that providers show. */
 export function readPlace(given: Given, warn: Warn): string {

@@ -1,4 +1,4 @@
-// `npm run test:nemesis -- [--seeds A-B] [--seconds S] [--store leveldb|postgres|cloudflare]
+// `npm run test:nemesis -- [--seeds A-B] [--seconds S] [--store leveldb|postgres|pgbouncer|cloudflare]
 // [--only FAULT,…] [--mutant NAME] [--workload tree|jobs]`
 // A black-box test of three browsers and a signaling server under faults: see docs/testing.md.
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -28,7 +28,7 @@ const store = values.store as keyof typeof HOSTS
 const hasJobs = values.workload === 'jobs'
 const possible = hasJobs
   ? Object.keys(JOB_FAULTS)
-  : Object.keys(FAULTS).filter((name) => !FAULTS[name]?.needsPostgres || store === 'postgres')
+  : Object.keys(FAULTS).filter((name) => !FAULTS[name]?.needsPostgres || store === 'postgres' || store === 'pgbouncer')
 const names = values.only?.split(',') ?? possible
 const mutant = MUTANTS.find(({ name }) => name === values.mutant)
 

@@ -1,12 +1,16 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Random } from '../../simulation/random.ts'
+import { PooledHost } from '../servers/hosts.ts'
 import { check } from './checks.ts'
 import { type Cluster, type Device, within } from './cluster.ts'
 import { FAULTS, type Fault } from './faults.ts'
+import { silenceBusiest } from './silence.ts'
 import type { Dump } from './workload.ts'
 
 /** After the faults of an episode, every page writes within this many milliseconds. */
 const RECOVERY_MS = 60_000
+/** The hosting guide promises this for the ensembles of a silent machine. */
+const FAILOVER_MS = 15_000
 
 export interface Report {
   /** The violations of each promise. */
@@ -77,6 +81,22 @@ class Run {
     return calls?.every(({ outcome }) => outcome === 'ok') === true
   }
 
+  /** Silences the machine that serves the pages, and measures how long they cannot write. */
+  async failOver(host: PooledHost): Promise<Report['violations']> {
+    const { cluster } = this
+    const isAtServer = await until(RECOVERY_MS, async () => (await cluster.states()).every((state) => state?.atServer))
+    if (!isAtServer) return { 'the server gets the vote': ['it does not'] }
+    const revive = await silenceBusiest(host)
+    cluster.log('FAULT silence one machine')
+    this.faults += 1
+    const writes = await this.recover().finally(revive)
+    const ms = Math.round(this.recoveries.at(-1) as number)
+    return {
+      [`every page writes within ${FAILOVER_MS / 1000} s while its machine is silent`]:
+        writes && ms <= FAILOVER_MS ? [] : [`${ms} ms`],
+    }
+  }
+
   /** Ends the work, and checks the history against the tree of each page and of a new device. */
   async judge(): Promise<Report['violations']> {
     const { cluster } = this
@@ -124,12 +144,14 @@ export async function run(cluster: Cluster, seed: number, seconds: number, names
   try {
     await cluster.start()
     let recovered = await one.recover()
+    const failover = cluster.server instanceof PooledHost ? await one.failOver(cluster.server) : {}
     for (const end = performance.now() + 1000 * seconds; recovered && performance.now() < end; ) {
       await one.episode()
       recovered = await one.recover()
       await sleep(1500)
     }
     const violations = {
+      ...failover,
       [`every page writes within ${RECOVERY_MS / 1000} s after the faults`]: recovered ? [] : ['one does not'],
       ...(recovered && (await one.judge())),
       'no page has an uncaught error, or reports damage': cluster.alarms,

@@ -13,6 +13,7 @@ const host = new WorkerdHost('test/integration/servers/users-worker.ts')
 beforeAll(() =>
   host.start(
     ...['--origin', `${origin}/, https://other.example`, '--token', 'open', '--keep-days', '30'],
+    ...['--ice', 'turn:own.invalid', '--turn-secret', 'a-secret'],
     ...['--connections-per-address', '5', '--connections-per-minute', '60', '--messages-per-second', '5'],
   ),
 )
@@ -93,6 +94,33 @@ test('logs are deleted on request, and when no page has visited them', async () 
   await visitor.close()
   await call('alarm?user=eve&days=70')
   for (const user of ['dan', 'eve']) expect(await (await log(user)).append(SNAPSHOT)).toMatchObject({ next: 1 })
+})
+
+test('a visit causes three alarms, also right after a deletion', async () => {
+  const route = await routeOf('fay')
+  for (const isDeleted of [true, false]) {
+    const writer = await log('fay')
+    await writer.append(SNAPSHOT)
+    await writer.close()
+    if (isDeleted) await call('delete?user=fay')
+  }
+  await (await page('fay')).ask({ type: 'founded', topic: route, ensemble: route })
+  // The record that the ensemble exists expires first, and then the log.
+  expect(await call('alarm?user=fay&days=all')).toEqual([1, expect.closeTo(8, -1), expect.closeTo(31, -1)])
+  expect((await log('fay')).kept).toMatchObject({ next: 0 })
+})
+
+test('a page gets the ICE servers of the variables and the function, and reconnects for new ones', async () => {
+  const one = await page('gus')
+  expect((await one.ask({ type: 'ice' }))['iceServers']).toEqual([
+    {
+      urls: ['turn:own.invalid'],
+      username: expect.stringMatching(/^\d+:/),
+      credential: expect.stringMatching(/^.{27}=$/),
+    },
+    { urls: ['turn:turn.invalid'], username: await routeOf('gus'), credential: 'fetched' },
+  ])
+  expect(await one.ask({ type: 'ice' })).toMatchObject({ type: 'closed', code: 1000 })
 })
 
 test('an address may open only so many connections a minute, whatever their routes', async () => {

@@ -95,6 +95,8 @@ describe.each<[string, CommandHost]>([
     expect(await command('init', keep)).toEqual({ code: 0, output: 'initialized\n' })
     expect(await command('init', keep)).toMatchObject({ code: 0, output: expect.stringContaining('already') })
     expect(await listed(keep)).toEqual([])
+    expect(await command('backup', host.keep, keep)).toMatchObject({ code: 0 })
+    expect(await listed(keep)).toHaveLength(2)
   })
 
   if (!(host instanceof LevelHost)) return

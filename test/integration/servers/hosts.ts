@@ -33,13 +33,14 @@ export abstract class CommandHost implements ServerHost {
   protected readonly ports: number[] = []
   readonly programs: Program[] = []
   readonly #count: number
-  readonly #cli: readonly string[]
+  /** The build that the next process runs. */
+  cli: readonly string[]
   #flags: readonly string[] = []
   abstract readonly keep: string
 
   constructor(count: number, cli = SOURCE_CLI) {
     this.#count = count
-    this.#cli = cli
+    this.cli = cli
   }
 
   get url(): string {
@@ -62,7 +63,7 @@ export abstract class CommandHost implements ServerHost {
 
   async startOne(i: number): Promise<void> {
     const args = ['signal', '--listen', `127.0.0.1:${this.ports[i]}`, '--keep', this.keep, ...this.#flags]
-    this.programs[i] = tabkeeper(args, {}, this.#cli)
+    this.programs[i] = tabkeeper(args, {}, this.cli)
     await this.programs[i].prints(/introducing pages/)
   }
 
@@ -96,6 +97,7 @@ export class LevelHost extends CommandHost {
 
 /** Several processes on one database, behind nginx with round robin. */
 export class PostgresHost extends CommandHost {
+  protected readonly balance: 'hash' | 'round robin' = 'round robin'
   #database: Postgres | null = null
   #balancer: Balancer | null = null
 
@@ -113,8 +115,13 @@ export class PostgresHost extends CommandHost {
 
   override async start(...flags: string[]): Promise<void> {
     this.#database ??= await Postgres.start()
-    await super.start(...flags)
-    this.#balancer ??= await this.balancer('round robin')
+    await super.start(...flags, ...(await this.prepare()))
+    this.#balancer ??= await this.balancer(this.balance)
+  }
+
+  /** Runs when the database is up, and resolves with further flags. */
+  protected async prepare(): Promise<readonly string[]> {
+    return []
   }
 
   balancer(balance: 'hash' | 'round robin'): Promise<Balancer> {
@@ -127,8 +134,24 @@ export class PostgresHost extends CommandHost {
   }
 }
 
+/** The guide's setup for a hosted database: a pooler, a direct URL for LISTEN, and a hashed route. */
+export class PooledHost extends PostgresHost {
+  protected override readonly balance = 'hash'
+  #pooled = ''
+
+  override get keep(): string {
+    return this.#pooled
+  }
+
+  protected override async prepare(): Promise<readonly string[]> {
+    this.#pooled ||= await this.database.pooler()
+    return ['--keep-direct', this.database.urlOf()]
+  }
+}
+
 export const HOSTS = {
   leveldb: (): ServerHost => new LevelHost(),
   postgres: (): ServerHost => new PostgresHost(3),
+  pgbouncer: (): ServerHost => new PooledHost(2),
   cloudflare: (): ServerHost => new WorkerdHost(),
 } as const

@@ -59,15 +59,16 @@ test('members and the operator learn why a link fails whose ends reach different
   }
 })
 
-test('the processes are unhealthy and grant nothing while the database is away, and recover by themselves', async () => {
+test('the processes are unhealthy and let their pages go while the database is away, and recover by themselves', async () => {
   const topic = hex()
-  const [a, b] = (await Promise.all(host.urls.map((url) => Client.to(url, topic)))) as [Client, Client]
-  b.say({ type: 'subscribe', topics: [topic] })
+  const page = await Client.to(host.url, topic)
   const writer = await Client.log(host.url, topic)
   await writer.append(SNAPSHOT)
   await host.database.crash()
-  expect(await writer.hold()).toMatchObject({ type: 'refused', reason: 'failed' })
-  expect(await a.ask({ type: 'found', topic, claim: hex() })).toMatchObject({ type: 'deny' })
+  expect((await writer.hold()).type).toMatch(/refused|closed/)
+  expect(await page.next()).toMatchObject({ type: 'closed', code: 1001 })
+  for (const url of host.urls)
+    await expect.poll(() => Client.to(url, topic).catch(String)).toEqual(expect.stringContaining('503'))
   await expect.poll(statuses).toEqual(['failing', 'failing', 'failing'])
   await host.programs[2]?.stop()
   const starting = host.startOne(2)
@@ -75,10 +76,13 @@ test('the processes are unhealthy and grant nothing while the database is away, 
   await host.database.start()
   await starting
   await expect.poll(statuses).toEqual(['ok', 'ok', 'ok'])
+  const [a, b] = (await Promise.all(host.urls.map((url) => Client.to(url, topic)))) as [Client, Client]
+  b.say({ type: 'subscribe', topics: [topic] })
+  await b.ask({ type: 'ping' })
   expect(await a.ask({ type: 'found', topic, claim: hex() })).toMatchObject({ type: 'grant' })
   a.say({ type: 'publish', topic })
   expect(await b.next()).toEqual({ type: 'publish', topic })
-  expect(await (await Client.log(host.url, topic)).read()).toHaveLength(1)
+  expect(await (await Client.log(host.urls[2] as string, topic)).read()).toHaveLength(1)
   expect(host.output).not.toContain('a-password')
 })
 

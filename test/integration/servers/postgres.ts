@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process'
-import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
+import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pg from 'pg'
@@ -21,6 +21,7 @@ export class Postgres {
   readonly #user = { cwd: this.#folder, ...(process.getuid?.() === 0 && { uid: NOBODY, gid: NOBODY }) }
   #port = 0
   #program: Program | null = null
+  readonly #helpers: Program[] = []
 
   static async start(): Promise<Postgres> {
     const server = new Postgres()
@@ -49,7 +50,52 @@ export class Postgres {
   async start(): Promise<void> {
     const args = ['-D', 'data', '-h', '127.0.0.1', '-p', String(this.#port), '-k', '']
     this.#program = new Program(programOf('postgres'), args, this.#user)
-    await this.#program.prints(/ready to accept connections/)
+    await this.#program.prints(/ready to accept (read.only )?connections/)
+  }
+
+  /** Starts PgBouncer in transaction mode before the database, and resolves with its URL. */
+  async pooler(): Promise<string> {
+    const port = await freePort()
+    const settings = [
+      ...['[databases]', `* = host=127.0.0.1 port=${this.#port}`, '[pgbouncer]', 'pool_mode = transaction'],
+      ...['listen_addr = 127.0.0.1', `listen_port = ${port}`, 'unix_socket_dir =', 'auth_type = trust'],
+      // With round robin, consecutive transactions of a client get different backends.
+      ...['auth_file = users', 'server_login_retry = 1', 'server_round_robin = 1'],
+    ]
+    writeFileSync(join(this.#folder, 'users'), '"tabkeeper" ""\n')
+    writeFileSync(join(this.#folder, 'pooler.ini'), `${settings.join('\n')}\n`)
+    const pooler = new Program(
+      existsSync('/usr/sbin/pgbouncer') ? '/usr/sbin/pgbouncer' : 'pgbouncer',
+      ['pooler.ini'],
+      this.#user,
+    )
+    this.#helpers.push(pooler)
+    await pooler.prints(/process up/)
+    return this.urlOf().replace(`:${this.#port}/`, `:${port}/`)
+  }
+
+  /** Starts a synchronous standby that only stores the write-ahead log. */
+  async standby(): Promise<Program> {
+    const standby = new Program(
+      programOf('pg_receivewal'),
+      ['-D', '.', '--synchronous', '-v', '-d', this.urlOf()],
+      this.#user,
+    )
+    this.#helpers.push(standby)
+    await this.set('synchronous_standby_names', '*')
+    return standby.prints(/starting log streaming/)
+  }
+
+  /** Restarts the server as a standby that waits for its promotion. */
+  async demote(): Promise<void> {
+    await this.crash()
+    writeFileSync(join(this.#folder, 'data', 'standby.signal'), '')
+    await this.start()
+  }
+
+  async set(name: string, value: string): Promise<void> {
+    await this.query(`ALTER SYSTEM SET ${name} = '${value}'`)
+    await this.query('SELECT pg_reload_conf()')
   }
 
   /** An immediate shutdown, after which the server needs crash recovery. */
@@ -58,7 +104,7 @@ export class Postgres {
   }
 
   async end(): Promise<void> {
-    await this.crash()
+    await Promise.all([this.crash(), ...this.#helpers.map((one) => one.stop())])
     rmSync(this.#folder, { recursive: true, force: true, maxRetries: 5 })
   }
 }

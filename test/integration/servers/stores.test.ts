@@ -21,6 +21,14 @@ const here = (a: Store, b: Store, end: Subject['end']): Subject => ({
   end,
 })
 
+async function inPostgres(urlOf: (database: Postgres) => Promise<string>): Promise<Subject> {
+  const database = await Postgres.start()
+  const url = await urlOf(database)
+  const [a, b] = await Promise.all([PostgresStore.open(url), PostgresStore.open(url)])
+  await Promise.all([a.createTable(), b.createTable()])
+  return here(a, b, () => Promise.all([a.close(), b.close()]).then(() => database.end()))
+}
+
 const SUBJECTS: Readonly<Record<string, () => Promise<Subject>>> = {
   async memory() {
     const store = new MemoryStore()
@@ -31,12 +39,9 @@ const SUBJECTS: Readonly<Record<string, () => Promise<Subject>>> = {
     const store = await FolderStore.open(folder)
     return here(store, store, () => store.close().then(() => rmSync(folder, { recursive: true })))
   },
-  async PostgreSQL() {
-    const database = await Postgres.start()
-    const [a, b] = await Promise.all([PostgresStore.open(database.urlOf()), PostgresStore.open(database.urlOf())])
-    await Promise.all([a.createTable(), b.createTable()])
-    return here(a, b, () => Promise.all([a.close(), b.close()]).then(() => database.end()))
-  },
+  PostgreSQL: () => inPostgres(async (database) => database.urlOf()),
+  'PostgreSQL with a synchronous standby, behind PgBouncer': () =>
+    inPostgres((database) => database.standby().then(() => database.pooler())),
   async 'a Durable Object'() {
     const host = new WorkerdHost('test/integration/servers/contract-worker.ts')
     await host.start()

@@ -24,14 +24,15 @@ function installMiniflare(): string {
 export class WorkerdHost implements ServerHost {
   readonly #folder = mkdtempSync(join(tmpdir(), 'tabkeeper-workerd-'))
   readonly #entry: string
-  readonly #library: string
+  /** The module that the Worker imports as `tabkeeper/cloudflare` at its next start. */
+  library: string
+  #bundled = ''
   #program: Program | null = null
   url = ''
 
-  /** `library`: the module that the Worker imports as `tabkeeper/cloudflare`. */
   constructor(entry = 'examples/cloudflare/worker.ts', library = 'src/cloudflare/index.ts') {
     this.#entry = pathOf(entry)
-    this.#library = pathOf(library)
+    this.library = library
   }
 
   get urls(): readonly string[] {
@@ -42,13 +43,17 @@ export class WorkerdHost implements ServerHost {
     return this.#program?.output ?? ''
   }
 
-  /** Flags of `tabkeeper signal` become variables. */
+  /** Flags of `tabkeeper signal` become variables. The example's own name a third party, and are unused. */
   async start(...flags: string[]): Promise<void> {
     const scriptPath = join(this.#folder, 'worker.js')
-    if (this.url === '') {
-      const made = await rolldown({ input: this.#entry, resolve: { alias: { 'tabkeeper/cloudflare': this.#library } } })
+    if (this.#bundled !== this.library) {
+      const made = await rolldown({
+        input: this.#entry,
+        resolve: { alias: { 'tabkeeper/cloudflare': pathOf(this.library) } },
+      })
       await made.write({ file: scriptPath, format: 'es' })
-      this.url = `ws://127.0.0.1:${await freePort()}/`
+      this.#bundled = this.library
+      this.url ||= `ws://127.0.0.1:${await freePort()}/`
     }
     const config = JSON.parse(readFileSync(pathOf('examples/cloudflare/wrangler.json'), 'utf8'))
     const [{ name, class_name: className }] = config.durable_objects.bindings

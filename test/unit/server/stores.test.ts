@@ -1,9 +1,11 @@
 // Two processes over one store. test/integration/servers has the same with real ones.
-import { expect, test } from 'vitest'
+
+import { expect, test, vi } from 'vitest'
 import { concat } from '../../../src/base/bytes.ts'
 import { LogStore } from '../../../src/server/log/log-store.ts'
 import type { StoredBlock } from '../../../src/server/log/stored-log.ts'
 import { MemoryStore } from '../../../src/server/memory-store.ts'
+import type { PeerMessage } from '../../../src/server/peers.ts'
 
 const id = `${'a'.repeat(32)}/${'b'.repeat(32)}`
 const tag = (n: number): Uint8Array => new Uint8Array(16).fill(n)
@@ -52,4 +54,45 @@ test('blocks that another process has replaced are not mistaken for corruption',
   await a.append(block(1, true))
   expect(await b.logs.read(id, { number: 0, bytes: 1e6, backward: false }, b.user)).toBe('moved')
   expect([b.notices, (await start(store)).logs.get(id)?.damaged]).toEqual([[], undefined])
+})
+
+test('processes learn of writes without a scan, and scan only after logs were used', async () => {
+  const store = new MemoryStore()
+  const listeners: ((message: PeerMessage) => void)[][] = [[], []]
+  let now = 0
+  const open = (i: number): Promise<LogStore> =>
+    LogStore.over(
+      store,
+      { perEnsemble: 1e4, inAll: 1e5 },
+      {
+        notice: () => undefined,
+        now: () => now,
+        peers: {
+          send: (message) => listeners[1 - i]?.map((listener) => listener(JSON.parse(JSON.stringify(message)))),
+          listen: (listener) => listeners[i]?.push(listener),
+          roundTrip: async () => undefined,
+        },
+      },
+    )
+  const [a, b] = await Promise.all([open(0), open(1)])
+  const scans = vi.spyOn(store, 'entries')
+  const scansAfter = async (minutes: number): Promise<number> => {
+    now += minutes * 60_000
+    scans.mockClear()
+    for (const logs of [a, b]) await logs.recount()
+    return scans.mock.calls.length
+  }
+  const user = { browser: null, access: { owner: 'ann', quota: 100 } }
+  await a.use(id, user)
+  for (const n of [0, 1]) await a.append(id, block(n), user)
+  expect([await scansAfter(5), b.bytes, b.size, b.summary(null, user).quota]).toEqual([0, 64, 1, 36])
+  expect([await scansAfter(60), b.bytes, b.size]).toEqual([2, 64, 1])
+  await a.append(id, block(2), user)
+  expect([await scansAfter(60), await scansAfter(600)]).toEqual([2, 0])
+  // A deletion that was not reported is found once it matters.
+  await (await start(store)).logs.delete(
+    () => true,
+    async () => undefined,
+  )
+  expect([b.summary(null, user).quota, await scansAfter(1), b.summary(null, user).quota]).toEqual([4, 1, 100])
 })
