@@ -17,6 +17,7 @@ export class RateLimit {
 
   /** Takes `amount` from the bucket. Returns false, and takes nothing, if the bucket holds less. */
   take(amount: number, now: number): boolean {
+    if (this.#perSecond === Number.POSITIVE_INFINITY) return true
     this.#left = Math.min(this.#burst, this.#left + ((now - this.#filledAt) / 1000) * this.#perSecond)
     this.#filledAt = now
     if (amount > this.#left) return false

@@ -74,7 +74,7 @@ const READERS: Readers<Omit<Settings, 'founding'>> = {
 }
 const FOUNDING_READERS: Readers<GrantTerms> = {
   youth: amountReader(MILLISECONDS, 'accepted'),
-  lease: amountReader(MILLISECONDS, 'warns'),
+  lease: amountReader(MILLISECONDS, 'accepted', Number.MAX_SAFE_INTEGER),
   keep: amountReader(MILLISECONDS, 'warns'),
   topicsMax: amountReader(COUNT, 'warns'),
 }

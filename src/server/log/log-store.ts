@@ -262,10 +262,17 @@ export class LogStore {
   summary(id: string | null, by?: LogUser): Omit<LogSummary, 'ensemble'> {
     const log = (id === null ? null : this.get(id)) ?? emptyLog()
     const { first, next, snapshot, bytes, boundary = first } = log
-    const quota = this.#quotaOf(log, by)
+    // JSON would turn Infinity into null.
+    const quota = Math.min(this.#quotaOf(log, by), Number.MAX_SAFE_INTEGER)
     const room = Math.floor(Math.min(quota, this.#limits.inAll * FULL - this.bytes + footprint(log) - bytes))
     // If other logs leave little room, make sure that they have not been deleted meanwhile.
-    const whole = termsOf(log, by?.access).quota ?? this.#limits.perEnsemble
+    const whole = Math.floor(
+      Math.min(
+        termsOf(log, by?.access).quota ?? this.#limits.perEnsemble,
+        this.#limits.inAll * FULL,
+        Number.MAX_SAFE_INTEGER,
+      ),
+    )
     if (room < whole && room < Math.max(whole * (1 - FULL), bytes / FULL)) this.#planRecount(RECOUNT.urgentMs)
     return { first, next, snapshot, bytes, version: 2, boundary, oldest: oldestOf(log), quota, room }
   }

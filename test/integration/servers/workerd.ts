@@ -47,10 +47,9 @@ export class WorkerdHost implements ServerHost {
   async start(...flags: string[]): Promise<void> {
     const scriptPath = join(this.#folder, 'worker.js')
     if (this.#bundled !== this.library) {
-      const made = await rolldown({
-        input: this.#entry,
-        resolve: { alias: { 'tabkeeper/cloudflare': pathOf(this.library) } },
-      })
+      // An alias would lose against the paths in tsconfig.json.
+      const resolveId = (id: string): string | null => (id === 'tabkeeper/cloudflare' ? pathOf(this.library) : null)
+      const made = await rolldown({ input: this.#entry, plugins: [{ name: 'library', resolveId }] })
       await made.write({ file: scriptPath, format: 'es' })
       this.#bundled = this.library
       this.url ||= `ws://127.0.0.1:${await freePort()}/`

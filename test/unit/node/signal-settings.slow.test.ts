@@ -13,7 +13,7 @@ import { SETTING_NAMES } from '../../../src/node/signal/settings.ts'
 import { flagOf, LIMIT_NAMES, variableOf } from '../../../src/server/limits.ts'
 import { COMMON_READERS } from '../../../src/server/settings/settings.ts'
 import { fromOptions, type Warn } from '../../../src/server/settings/sources.ts'
-import { Client, hex } from '../../integration/servers/client.ts'
+import { Client, hex, SNAPSHOT } from '../../integration/servers/client.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-settings-'))
 afterAll(() => rmSync(folder, { recursive: true }))
@@ -46,6 +46,7 @@ const ROWS: readonly Row[] = [
     [name, ['30000', '30s', '0.5 min'], 30_000],
     [name, ['soon'], REFUSED],
   ]),
+  ['founding.lease', ['never'], REFUSED],
   ['founding.topicsMax', ['1_000'], 1000],
   ['origins', [APP, `${APP}/`, `${APP}/notes/`, `${APP}:443`, APP.toUpperCase(), `${APP},`], [APP]],
   ['origins', [`${APP}, http://b:81`, `${APP} http://b:81`, `["${APP}","http://b:81"]`], [APP, 'http://b:81']],
@@ -235,4 +236,15 @@ test.each(['kept\r', `"${DATABASE}"`])('a folder that has data under the mistype
   const notice = vi.fn()
   expect(readSignalOptions({ keep, notice }, true).keep).toBe(keep)
   expect(notice.mock.calls).toEqual([[expect.stringMatching(/^(?!.*hunter2)keep looks mistyped/)]])
+})
+
+test('a server whose limits are all unlimited stores logs, and reports their room as a number', async () => {
+  const unlimited = variablesOf(Object.fromEntries(LIMIT_NAMES.map((name) => [name, 'unlimited'])))
+  const server = await SignalServer.start(
+    signalOptionsOf([...LISTEN, '--first-start', '--keep', join(folder, 'all')], unlimited),
+  )
+  onTestFinished(() => server.close())
+  const writer = await Client.log(`ws://127.0.0.1:${server.address.port}`, hex())
+  expect(writer.kept).toMatchObject({ quota: Number.MAX_SAFE_INTEGER, room: Number.MAX_SAFE_INTEGER })
+  expect([await writer.append(SNAPSHOT), await writer.append()]).toMatchObject([{ next: 1 }, { next: 2 }])
 })
