@@ -119,8 +119,9 @@ export function useJob<Out = unknown>(queue: string, id: string | null, options:
     const find = () => acrossSessions(keeper, signal, () => jobs.job<Out>(known))
     let deletions = 0
     const concerns = (path: string, type: string): boolean => {
-      if (type === 'NodeDeleted' && path.endsWith(`/${known}`)) deletions += 1
-      return path.includes(known)
+      const name = path.slice(path.lastIndexOf('/') + 1)
+      if (type === 'NodeDeleted' && name === known) deletions += 1
+      return name === known || name.startsWith(`${known}:`) || name === `${queue}~${known}`
     }
     const changes = new Changes(keeper, [`${QUEUES}/${queue}`, WRITERS], concerns, signal)
     while (!signal.aborted) {

@@ -1,7 +1,7 @@
 import type { TaskReport } from '../index.ts'
 import { Changes, hasEnded, QUEUES, READ_EVERY } from './changes.ts'
 import { keepEqual } from './keep-equal.ts'
-import { acrossSessions } from './reading.ts'
+import { acrossSessions, hasCode } from './reading.ts'
 import { asError, type Standing } from './source.ts'
 import { sharedSources, useFollowed } from './use-source.ts'
 
@@ -19,8 +19,8 @@ const UNKNOWN: TaskStatus<never> = Object.freeze({ report: null, result: undefin
  * Returns the state of a task in the queue, whichever page has added it or runs it. `id` comes from
  * the handle that `queue.add` returns; while it is null, the hook stays pending. `error` is a
  * `TaskFailedError` or `TaskCancelledError` if the task has failed or was cancelled, and has the
- * code `NoNode` if the task does not exist, or no longer does. The hook follows the id for as long
- * as it is mounted, also when the task is added later or retried.
+ * code `NoNode` if the task does not exist. The hook follows the id for as long as it is mounted,
+ * also when the task is added later or retried. It keeps a result that retention deletes.
  */
 export function useTask<Out = unknown>(queue: string, id: string | null): TaskStatus<Out> {
   const unknown: TaskStatus<Out> = UNKNOWN
@@ -48,7 +48,9 @@ export function useTask<Out = unknown>(queue: string, id: string | null): TaskSt
           downloadedAt = generation
         }
       } catch (error) {
-        show({ report, result: undefined, isPending: false, error: asError(error) })
+        // A result stays when the queue's retention deletes its task.
+        if (report === null && shown?.state === 'done' && hasCode(error, 'NoNode')) report = shown
+        else show({ report, result: undefined, isPending: false, error: asError(error) })
       }
       shown = report
       await changes.next(report === null || hasEnded(report) ? null : READ_EVERY)

@@ -42,7 +42,7 @@ const STEPS = [
   'cancel',
   'delete',
   'replace',
-  'forget',
+  'reuse',
   'pause',
   'resume',
   'expire',
@@ -87,10 +87,12 @@ async function play(steps: readonly (typeof STEPS)[number][]): Promise<void> {
     cancel: async () => (await queue.job('import'))?.cancel(),
     delete: remove,
     replace: () => remove().then(() => start()),
-    // This does what the queue's retention does.
-    forget: async () =>
-      (await queue.handle('work', 'single').report()).state === 'done' &&
-      owner.delete(new QueuePaths('q').record('single')),
+    async reuse() {
+      if ((await queue.handle('work', 'single').report()).state !== 'done') return
+      // This does what the queue's retention does.
+      await owner.delete(new QueuePaths('q').record('single'))
+      await queue.add('work', 2, { id: 'single' })
+    },
     pause: () => queue.pause(),
     resume: () => queue.resume(),
     expire: async () => mounted[0]?.keeper.tab.expire(),
@@ -116,7 +118,7 @@ test('after any steps, a mounted hook shows what a fresh one would', async () =>
       [['start', 'add', 'repair', 'retry']],
       [['start', 'add', 'pause', 'retry']],
       [['repair', 'startHalf', 'start', 'replace']],
-      [['repair', 'add', 'forget', 'add']],
+      [['repair', 'add', 'reuse']],
     ],
   })
 })

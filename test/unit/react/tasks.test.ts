@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { useTask } from '../../../src/react/index.ts'
+import { QueuePaths } from '../../../src/tasks/queue-paths.ts'
 import { Stage } from './stage.ts'
 
 let stage: Stage
@@ -29,6 +30,10 @@ test('a task shows its progress on a page that knows only its id, and then its r
   go()
   await stage.pass(2000)
   expect(page.now).toMatchObject({ report: { state: 'done' }, result: 'hello world', isPending: false, error: null })
+  // The result stays when retention deletes the task.
+  await stage.until(a.delete(new QueuePaths('jobs').record(task.id)))
+  await stage.pass()
+  expect(page.now).toMatchObject({ result: 'hello world', error: null })
 })
 
 test('`error` reports why a task failed, or that it does not exist', async () => {
