@@ -45,7 +45,8 @@ function shortText(bytes: Uint8Array, start: number, end: number): string | null
     if (i === known.length) return known
     if (known.charCodeAt(i) !== bytes[start + i]) break
   }
-  remembered[hash] = String.fromCharCode(...bytes.subarray(start, end))
+  // A spread would run the array's iterator, which is several times slower.
+  remembered[hash] = Reflect.apply(String.fromCharCode, null, bytes.subarray(start, end))
   return remembered[hash] as string
 }
 
