@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { type Plugin, rolldown } from 'rolldown'
 import { bundleDeclarations } from './declarations.ts'
 import { bundleLevelDb, LEVELDB } from './leveldb.ts'
-import { pageChunks } from './page-chunks.ts'
+import { lazyServeTasks, pageChunks } from './page-chunks.ts'
 import { slimPeer } from './slim-peer.ts'
 import { stampBuild } from './stamp-build.ts'
 import { bundleWorker, NO_HINTS, TARGET, workerTexts } from './worker-texts.ts'
@@ -185,7 +185,7 @@ const inlineWorkerOfLib: Plugin = {
 }
 await bundle(
   { ...sourcesOf({ index: PAGE.index }), errors: ERRORS },
-  [inlineWorkerOfLib, workerTexts([stamp]), workerFiles('..'), slimPeer()],
+  [inlineWorkerOfLib, lazyServeTasks, workerTexts([stamp]), workerFiles('..'), slimPeer()],
   true,
 )
 for (const name of ['react', 'inspector'] as const)

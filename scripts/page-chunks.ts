@@ -7,8 +7,26 @@ import type { Plugin } from 'rolldown'
 const WITH_QUEUE = ['queue-chunk', 'page-dispatcher', 'schedule-times']
 /** Several lazy chunks need each of these, and they are too small for a file each. */
 const TINY = /base\/witness-id|member\/changes-database/
-/** `serveTasks` imports these, but does not use them. */
-const READS_VALUES = /value-text|devalue\/src\/parse/
+
+/**
+ * Makes `serveTasks` load its code on the call, for a build that no bundler will trim. Pages never
+ * call it, and a page sends its Web Worker nothing until the Web Worker reports that it is ready.
+ */
+export const lazyServeTasks: Plugin = {
+  name: 'tabkeeper:lazy-serve-tasks',
+  transform: {
+    filter: { id: /src\/index\.ts$/ },
+    handler: (code) =>
+      code.replace(
+        /export \{ serveTasks \} from (.*)/,
+        `import { handlersOf } from './tasks/worker/handlers.ts'
+        export function serveTasks(handlers) {
+          handlersOf(handlers)
+          import($1).then(({ serveTasks }) => serveTasks(handlers)).catch(reportError)
+        }`,
+      ),
+  },
+}
 
 /**
  * Returns a plugin that follows the imports, and a function that then names a module's file. It
@@ -25,7 +43,10 @@ export function pageChunks(
     name: 'tabkeeper:page-chunks',
     buildEnd() {
       // A set's iterator also visits what is added meanwhile.
-      const entries = new Set([join(top, 'src/keeper/keeper.ts'), join(top, 'src/tasks/worker/serve-tasks.ts')])
+      const entries = new Set([
+        join(top, forBundlers ? 'src/keeper/keeper.ts' : 'src/index.ts'),
+        join(top, 'src/tasks/worker/serve-tasks.ts'),
+      ])
       for (const entry of entries) {
         const modules = new Set([entry])
         for (const id of modules) {
@@ -39,12 +60,10 @@ export function pageChunks(
   }
   const fileOf = (id: string): string | null => {
     const users = importers.get(id) ?? []
+    if (users.includes('index')) return 'keeper'
     // A Worker that imports only `serveTasks` must not need the keeper's file. Bundlers would keep
     // its lazy chunks, and Vite, which wants one file there, would refuse.
-    if (users.includes('serve-tasks') && !READS_VALUES.test(id)) {
-      if (!forBundlers) return 'keeper'
-      return users.includes('keeper') ? 'shared' : 'task-workers'
-    }
+    if (users.includes('serve-tasks')) return users.includes('keeper') ? 'shared' : 'task-workers'
     if (users.includes('keeper')) return 'keeper'
     if (users.includes('startup-chunk') || TINY.test(id)) return 'startup-chunk'
     if (!users.includes('queue-chunk')) return null

@@ -8,6 +8,7 @@ import { gzipSync } from 'node:zlib'
 import { type OutputChunk, type Plugin, rolldown } from 'rolldown'
 import { buildPackage } from '../test/fixtures/prebuilt.ts'
 import { type Application, downloadsOf } from './downloads.ts'
+import { lazyServeTasks, pageChunks } from './page-chunks.ts'
 import { slimPeer } from './slim-peer.ts'
 import { NO_HINTS, TARGET, workerTexts } from './worker-texts.ts'
 
@@ -17,6 +18,7 @@ const top = join(dirname(fileURLToPath(import.meta.url)), '..')
 const PARTS = [
   { name: 'page: { Keeper }', code: "export { Keeper } from './src/index.ts'", limit: 61 },
   { name: 'page: all exports', code: "export * from './src/index.ts'", limit: 68 },
+  { name: 'page: all exports, without a bundler', code: "export * from './src/index.ts'", unbundled: true, limit: 68 },
   { name: 'worker', worker: 'replica', limit: 154 },
   { name: 'shared worker', worker: 'exchange', limit: 1 },
 ]
@@ -25,13 +27,18 @@ const LOCK = "await keeper.locks.request('one', () => keeper.cell('theme').set('
 const QUEUE = `const queue = keeper.queue('math')
 await queue.worker({ double: (n) => 2 * n })
 await (await queue.add('double', 21)).result()`
+const IN_WEB_WORKER = `const queue = keeper.queue('math')
+const code = 'import { serveTasks } from "' + import.meta.resolve('tabkeeper') + '"; serveTasks({ double: (n) => 2 * n })'
+const url = URL.createObjectURL(new Blob([code], { type: 'text/javascript' }))
+await queue.worker(() => new Worker(url, { type: 'module' }))
+await (await queue.add('double', 21)).result()`
 
 /** `limit`: kB of all scripts that the page fetches until it is idle, gzipped. */
 const PAGES: readonly (Application & { readonly name: string; readonly limit: number })[] = [
   { name: 'a lock, preload: []', code: LOCK, preload: [], limit: 230 },
   { name: "a queue, preload: ['queues']", code: QUEUE, preload: ['queues'], limit: 280 },
   { name: 'the default', code: QUEUE, limit: 320 },
-  { name: 'the default, without a bundler', code: QUEUE, unbundled: true, limit: 320 },
+  { name: 'the default, without a bundler', code: IN_WEB_WORKER, unbundled: true, limit: 320 },
 ]
 
 /**
@@ -41,15 +48,13 @@ const PAGES: readonly (Application & { readonly name: string; readonly limit: nu
 const splitting = (needed: ReadonlySet<string>, ofTaskWorkers: ReadonlySet<string>) => ({
   includeDependenciesRecursively: false,
   groups: [
-    // Only queues and channels read values.
-    { name: 'values', test: /devalue\/src\/parse|value-text/, priority: 2 },
     // Queues, channels and `serveTasks` need it, and a keeper does not.
     { name: 'task-workers', test: (id: string) => ofTaskWorkers.has(id), priority: 1 },
     { name: 'keeper', test: (id: string) => needed.has(id) },
   ],
 })
 
-async function chunksOf(code = '', worker = ''): Promise<readonly OutputChunk[]> {
+async function chunksOf(code = '', worker = '', unbundled = false): Promise<readonly OutputChunk[]> {
   const path = join(top, worker === '' ? 'entry.ts' : `workers/${worker}.ts`)
   const needed = new Set([path])
   const [ofKeeper, ofTaskWorkers] = ['keeper/keeper', 'tasks/worker/serve-tasks'].map(
@@ -65,19 +70,22 @@ async function chunksOf(code = '', worker = ''): Promise<readonly OutputChunk[]>
       for (const id of ofKeeper) ofTaskWorkers.delete(id)
     },
   }
+  const ofMinified = unbundled ? pageChunks(top, false) : null
   const bundle = await rolldown({
     cwd: top,
     input: path,
     platform: 'browser',
     transform: TARGET,
     preserveEntrySignatures: 'allow-extension',
-    plugins: [entry, slimPeer(), workerTexts()],
+    plugins: [entry, slimPeer(), workerTexts(), ofMinified && [lazyServeTasks, ofMinified.plugin]],
   })
   const { output } = await bundle.generate({
     format: 'es',
     minify: true,
     comments: NO_HINTS,
-    codeSplitting: splitting(needed, ofTaskWorkers),
+    codeSplitting: ofMinified
+      ? { includeDependenciesRecursively: false, groups: [{ name: ofMinified.fileOf, debugName: 'page' }] }
+      : splitting(needed, ofTaskWorkers),
   })
   await bundle.close()
   return output.filter((one) => one.type === 'chunk')
@@ -117,8 +125,8 @@ function sharesOf(chunks: readonly OutputChunk[]): string {
     .join(', ')
 }
 
-for (const { name, code, worker, limit } of PARTS) {
-  const chunks = await chunksOf(code, worker)
+for (const { name, code, worker, unbundled, limit } of PARTS) {
+  const chunks = await chunksOf(code, worker, unbundled)
   const first = [...firstLoad(chunks)]
   const weight = gzipped(first)
   const minified = kilobytes(sum(first.map((chunk) => Buffer.byteLength(chunk.code))))
