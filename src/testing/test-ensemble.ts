@@ -73,7 +73,14 @@ export class TestEnsemble {
     }
     // The constructor is private, because applications open a keeper with `Keeper.open`.
     const keeper: Keeper = Reflect.construct(Keeper, [
-      { options: { ensemble: 'test' }, backend: page, sessions, context, notices: [] } as unknown as KeeperParts,
+      {
+        options: { ensemble: 'test' },
+        backend: page,
+        sessions,
+        context,
+        notices: [],
+        retired: new AbortController(),
+      } as unknown as KeeperParts,
     ])
     this.#pages.set(keeper, { page, sessions })
     // Preload the lazy chunks of queues, channels and leases, because a test with fake timers may

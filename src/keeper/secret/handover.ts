@@ -86,6 +86,12 @@ export async function finishChange(
   let unfinished: SecretChange | undefined
   for (const change of stored) {
     if (change.secrets === null) continue
+    // All changes of one parent have the same old secret, so failed attempts need no further slow
+    // key derivations. A committed change decides the advice.
+    if (change.parent === unfinished?.parent) {
+      if (change.needs === undefined) unfinished = change
+      continue
+    }
     if (await isOwn(change.secrets.next)) {
       const handover = await Handover.prepare(setup, change, options, notice)
       return handover.finish(start).catch((error: unknown) => Promise.reject(withAdvice(error, handover.change)))

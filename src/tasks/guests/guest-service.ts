@@ -11,6 +11,7 @@ import { sessionIsOver, untilAnswered } from '../../recipes/retry.ts'
 import type { QueueContext } from '../queue-context.ts'
 import { type GuestLink, guestsPath, LINK, linkPath, REPORT, readLink } from './guest-links.ts'
 import type { GuestNetwork } from './guest-types.ts'
+import { unchainedClock } from './heartbeat.ts'
 import { ServedGuest, type ServedGuestParts } from './served-guest.ts'
 import { GOODBYES, ServedLink } from './served-link.ts'
 
@@ -142,7 +143,7 @@ export class GuestService extends Opaque implements AsyncDisposable {
   /** Accepts the guests of a link until it is revoked or expires, or the service stops. */
   #open(link: GuestLink): void {
     const { context, network, queue } = this.#parts
-    const { clock } = context
+    const clock = unchainedClock(context)
     const closed = new AbortController()
     const served = new ServedLink(context, link, linkPath(queue, link.id), ({ reason, ends }) => {
       clock.after(LINGER, () => closed.abort())

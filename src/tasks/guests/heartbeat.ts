@@ -1,10 +1,31 @@
 import type { Clock } from '../../client/clock.ts'
+import type { QueueContext } from '../queue-context.ts'
 import type { GuestChannel } from './guest-channel.ts'
 
 /** In milliseconds. */
 const PING_EVERY = 1000
 /** A guest is silent when it has sent nothing after this many consecutive pings. */
 const SILENT_AFTER = 3
+
+/**
+ * Returns a clock whose timers call back in a turn of their own, so that they never form a chain.
+ * Chromium runs chained timers only once a minute in a hidden page without a data channel, as when
+ * all guests are relayed. Those guests would take the page for gone.
+ */
+export const unchainedClock = ({
+  clock,
+  nextTurn = (act) => act(),
+}: Pick<QueueContext, 'clock' | 'nextTurn'>): Clock => ({
+  now: () => clock.now(),
+  after(ms, then) {
+    let isCancelled = false
+    const cancel = clock.after(ms, () => nextTurn(() => isCancelled || then()))
+    return () => {
+      isCancelled = true
+      cancel()
+    }
+  },
+})
 
 /**
  * Pings a guest, and detects when it stops answering. It counts pings instead of time, so that a

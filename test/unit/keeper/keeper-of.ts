@@ -8,5 +8,5 @@ export function keeperOf(tab: QueueContext & { readonly sessions: Sessions }): K
   const backend = { id: 'page', close: async () => undefined }
   const parts = { options: { ensemble: 'e' }, backend, sessions: tab.sessions, context: tab, notices: [] }
   // Its constructor is private: applications use `Keeper.open`.
-  return Reflect.construct(Keeper, [parts as unknown as KeeperParts])
+  return Reflect.construct(Keeper, [{ ...parts, retired: new AbortController() } as unknown as KeeperParts])
 }
