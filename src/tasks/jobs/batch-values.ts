@@ -5,7 +5,7 @@ import { useOp } from '../../files/records.ts'
 import { QueueFacts } from '../queue/task-report.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
-import { hasPacksLabel } from '../records/capabilities.ts'
+import { hasFilesLabel, hasPacksLabel } from '../records/capabilities.ts'
 import type { TaskRecord } from '../records/task-record.ts'
 import { partsOf } from '../values/files.ts'
 import { decodeItem, type EncodedItem, isFileKind, itemOf, RESULTS_METADATA_BYTES } from '../values/item.ts'
@@ -80,14 +80,17 @@ const answers = new WeakMap<QueuePaths, { readonly at: number; readonly answer: 
  * Resolves with true if all workers of the queue, and all tabs that are linked to this one, can
  * read packs. Never rejects.
  *
- * COMPAT(0.4): Its tabs cannot read packs. Remove when 0.4 is refused.
+ * COMPAT(0.4): Only its tabs fail the checks other than `hasFilesLabel`. Remove when 0.4 is refused.
  */
 export function mayPack(context: QueueContext, paths: QueuePaths): Promise<boolean> {
   const at = context.clock.now()
   const known = answers.get(paths)
   if (known !== undefined && at - known.at < ASK_EVERY) return known.answer
   const answer = Promise.all([new QueueFacts(context, paths).workers(), context.files?.hasOlderTab?.()])
-    .then(([workers, hasOlderTab]) => !hasOlderTab && workers.every(({ labels }) => hasPacksLabel(labels)))
+    .then(
+      ([workers, hasOlderTab]) =>
+        !hasOlderTab && workers.every(({ labels }) => hasFilesLabel(labels) && hasPacksLabel(labels)),
+    )
     .catch(swallow(false))
   answers.set(paths, { at, answer })
   return answer

@@ -2,16 +2,20 @@
 // reads their results.
 
 import { hasCode } from '../../base/errors.ts'
-import { readNodes } from '../../recipes/nodes.ts'
+import { type NodeData, readNodes } from '../../recipes/nodes.ts'
+import { readNode } from '../nodes.ts'
 import { QueuedTask } from '../queue/task-handle.ts'
 import type { QueueContext } from '../queue-context.ts'
 import type { QueuePaths } from '../queue-paths.ts'
+import { hasRevisionLabel } from '../records/capabilities.ts'
 import { readRecord, type TaskFailure, type TaskRecord } from '../records/task-record.ts'
-import { JobIncompleteError, TaskError } from '../task-error.ts'
+import { JobIncompleteError, TaskCancelledError, TaskError } from '../task-error.ts'
 import { StoredJob } from './job.ts'
 import { type JobKey, taskIds } from './job-nodes.ts'
-import { idOfRange, JOB_OPEN, parseRange } from './job-records.ts'
+import { DELETED, headOf, idOfRange, JOB_OPEN, parseRange } from './job-records.ts'
 import type { JobProgress } from './job-types.ts'
+
+const isBeingDeleted = (node: NodeData | null): boolean => headOf(readRecord(node?.data ?? null))?.ending === 'delete'
 
 /**
  * Resolves with the results of the tasks and jobs in `after`, in the same order. For a task or job
@@ -25,7 +29,9 @@ export function resultsOfAfter(
   signal: AbortSignal,
 ): Promise<unknown[]> {
   const resultOf = async (id: string): Promise<unknown> => {
-    const job = await StoredJob.find(queue, paths, id)
+    const node = await readNode(queue.client, paths.record(id))
+    if (isBeingDeleted(node)) return Object.assign(new TaskCancelledError(id, DELETED), { results: [] })
+    const job = StoredJob.of(queue, paths, id, node)
     // Each wait has a signal of its own, because thousands of listeners on one are slow.
     const options = { signal: AbortSignal.any([signal]) }
     const results: unknown[] = []
@@ -58,23 +64,25 @@ const LAST_TASKS = 8
 export async function checkJobs(
   queue: QueueContext,
   paths: QueuePaths,
-  { after, onDepFail, failure }: TaskRecord,
+  { after, onDepFail, failure, requires, waitsAt }: TaskRecord,
 ): Promise<TaskFailure | null> {
-  const jobs: (StoredJob<unknown> | null)[] = []
+  const jobs: (StoredJob<unknown> | 'deleted' | null)[] = []
+  // A queue keeps the dependencies of an open task, so a missing one is a deleted job. That does
+  // not hold after a manual retry.
+  const hadJobs = waitsAt === undefined && (hasRevisionLabel(requires) || failure?.name === JOB_OPEN)
   await readNodes(
     queue.client,
     after.map((id) => paths.record(id)),
     (at, node) => {
-      jobs[at] = StoredJob.of(queue, paths, after[at] as string, node)
+      const isDeleted = node === null ? hadJobs : isBeingDeleted(node)
+      jobs[at] = isDeleted ? 'deleted' : StoredJob.of(queue, paths, after[at] as string, node)
     },
   )
   for (const [at, job] of jobs.entries()) {
     const id = after[at] as string
-    const waits = { name: JOB_OPEN, message: `waits for the job ${id} to end` }
-    // A dependency without a head is a plain task, unless this task has waited for it as a job.
-    if (job === null && failure?.message !== waits.message) continue
-    const end = job === null ? 'deleted' : await endOf(queue, paths, job)
-    if (end === 'open') return waits
+    if (job === null) continue
+    const end = job === 'deleted' ? job : await endOf(queue, paths, job)
+    if (end === 'open') return { name: JOB_OPEN, message: `waits for the job ${id} to end` }
     const why = onDepFail === 'run' ? null : whyNoSuccess(end)
     if (why !== null) return { name: 'DependencyFailed', message: `the job ${id} did not succeed: ${why}` }
   }

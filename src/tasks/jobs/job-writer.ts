@@ -220,7 +220,7 @@ export class JobWriter {
       const { value, item } = input
       if (schemas.has(single.name)) await checkInput(schemas, single.name, value, this.#outgoing(index, item))
       const most = index < singles ? 1 : itemsMax
-      const batched = most > 1 && needsPack(item) ? await this.#forBatch(index, item) : item
+      const batched = most > 1 && needsPack(item) ? await this.#forBatch(index, item, workers.length > 0) : item
       this.#batcher.add(index, batched ?? item, batched === null ? 1 : most)
     }
   }
@@ -244,15 +244,17 @@ export class JobWriter {
   }
 
   /** Returns an input with binary content as a batch can hold it, or null if no batch can. */
-  async #forBatch(index: number, item: EncodedItem): Promise<EncodedItem | null> {
+  async #forBatch(index: number, item: EncodedItem, hasWorkers: boolean): Promise<EncodedItem | null> {
     const { context, paths, valueLimit } = this.#parts
     if (!fitsPack(item)) return null
     checkItem(`inputs[${index}]`, item, valueLimit)
-    if (requirePacksLabel(this.#plan.single.requires) !== null && (await mayPack(context, paths))) return item
-    // Without a pack, small binary data can still be in the text.
+    const canPack = requirePacksLabel(this.#plan.single.requires) !== null && (await mayPack(context, paths))
+    if (canPack && (hasWorkers || item.bytes > valueLimit.bytes)) return item
+    // Workers that start later may have no file store, so an input that needs no file gets none.
     const outgoing = this.#outgoing(index, item)
-    const plain = outgoing.files.length === 0 ? outgoing.value() : null
-    const text = plain?.kind === 'json' ? itemOf(fromUtf8(plain.bytes)) : null
+    if (outgoing.files.length > 0) return canPack ? item : null
+    const plain = outgoing.value()
+    const text = plain.kind === 'json' ? itemOf(fromUtf8(plain.bytes)) : null
     return text === null || needsPack(text) ? null : text
   }
 

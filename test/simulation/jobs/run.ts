@@ -24,7 +24,7 @@ interface Plan {
 type Item = string | Uint8Array
 
 const itemOf = ({ id, isBinary }: Plan, index: number): Item =>
-  isBinary ? new TextEncoder().encode(`${id} ${index}`.padEnd(1000)) : `${id} ${index}`
+  isBinary ? new TextEncoder().encode(`${id} ${index}`.padEnd(3000)) : `${id} ${index}`
 const textOf = (item: Item): string => (typeof item === 'string' ? item : new TextDecoder().decode(item).trimEnd())
 
 /** Virtual milliseconds. */
@@ -36,12 +36,14 @@ const SESSION = 4000
 /** One item in twenty fails in its first run, and one in 199 in all. */
 const failsOnce = (index: number): boolean => index % 20 === 7
 const failsAlways = (index: number): boolean => index % 199 === 100
+/** `alsoCommit` ends a batch, so only some short items use it. Otherwise no batch would be long. */
+const commits = ({ ms }: Plan, index: number): boolean => ms > 100 || index % 23 === 0
 
 /**
  * Pages add jobs and run their items, while adding pages, workers and dispatchers crash, and
  * replies are lost. Dispatchers and workers may run 0.3 or 0.4, and the file host 0.4. A new page
- * calls `map` again for each adding page that crashes. Each item commits a sequential node, so
- * every completion is counted.
+ * calls `map` again for each adding page that crashes. Completions are counted in the tasks'
+ * records, and by sequential nodes that items commit.
  */
 export class JobsRun {
   readonly #seed: number
@@ -83,6 +85,7 @@ export class JobsRun {
     await this.#dispatch()
     for (let i = 0; i < 3; i++) await this.#work()
     if (this.#is(0.2)) await this.#workAsPrevious()
+    await tabs.pass(STEP)
     tabs.lag = () => 30 * tabs.draw()
     tabs.fate = () => (this.#is(0.004) ? this.#pick(['cut before', 'cut after'] as const) : 'passes')
     const plans: Plan[] = []
@@ -94,7 +97,7 @@ export class JobsRun {
           [300, 50],
           [60, 700],
         ] as const)
-        const plan = { id: `job${plans.length}`, count, ms, isBinary: count < 1000 && this.#is(0.7) }
+        const plan = { id: `job${plans.length}`, count, ms, isBinary: count < 1000 && this.#is(0.8) }
         plans.push(plan)
         await this.#add(plan)
         const ending = this.#read(reader, plan).catch((error: unknown) => {
@@ -116,8 +119,10 @@ export class JobsRun {
     })
     if (this.#violation !== null) throw this.#violation
     const completions = (await tabs.until(childrenOf(reader.client, '/done'))).map((name) => name.slice(0, -10))
-    const expected = plans.flatMap(({ id, count }) =>
-      Array.from({ length: count }, (_, at) => (failsAlways(at) ? [] : `${id}-${at}-`)).flat(),
+    const expected = plans.flatMap((plan) =>
+      Array.from({ length: plan.count }, (_, at) =>
+        failsAlways(at) || !commits(plan, at) ? [] : `${plan.id}-${at}-`,
+      ).flat(),
     )
     if (completions.sort().join() !== expected.sort().join()) {
       throw new Violation('J1', `${completions.length} completions were committed for ${expected.length} items`)
@@ -203,7 +208,8 @@ export class JobsRun {
     const work = async (input: Item, { index = -1, shared, alsoCommit }: TaskContext): Promise<Item> => {
       const { id, ms } = shared as Plan
       if (ms > 0) await new Promise<void>((resolve) => void tab.clock.after(ms, resolve))
-      alsoCommit([{ op: 'create', path: `/done/${id}-${index}-`, mode: 'persistentSequential' }])
+      if (commits(shared, index))
+        alsoCommit([{ op: 'create', path: `/done/${id}-${index}-`, mode: 'persistentSequential' }])
       const isFirst = failsOnce(index) && !this.#failed.has(`${id} ${index}`)
       if (isFirst) this.#failed.add(`${id} ${index}`)
       if (isFirst || failsAlways(index)) throw new Error('bad item')
@@ -268,6 +274,9 @@ export class JobsRun {
     const expected = Array.from({ length: plan.count }, (_, at) => at).filter(failsAlways)
     if (failures.join() !== expected.join())
       throw new Violation('J2', `the items ${failures} of ${plan.id} have failed`)
+    const { done } = await job.progress()
+    if (done + failures.length !== plan.count)
+      throw new Violation('J1', `the tasks of ${plan.id} have completed ${done} items`)
     await following
     this.#count('items', plan.count)
   }

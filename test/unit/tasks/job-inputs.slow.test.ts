@@ -1,6 +1,6 @@
 // How a job takes its inputs, stores them in packs, ends, and reports on itself.
 import fc from 'fast-check'
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, expectTypeOf, test, vi } from 'vitest'
 import { limitConcurrency } from '../../../src/files/limit-concurrency.ts'
 import { noRoom } from '../../../src/files/store.ts'
 import { digestOf } from '../../../src/tasks/jobs/input-digest.ts'
@@ -51,6 +51,11 @@ async function* slowly(count: number): AsyncGenerator<number> {
 function* failing(inputs: readonly unknown[]): Generator<unknown> {
   yield* inputs
   throw new Error('no more')
+}
+
+function dieAfterOneWrite(page: FilePage): void {
+  const multi = page.tab.client.multi.bind(page.tab.client)
+  vi.spyOn(page.tab.client, 'multi').mockImplementation((ops) => multi(ops).finally(() => page.tab.expire()))
 }
 
 describe('packs', () => {
@@ -126,6 +131,16 @@ describe('packs', () => {
   test('a worker of 0.4 that is open completes a job of files alone', async () => {
     await work(await oldPage())
     expect(await numbersIn(await tabs.until((await map(photos(40))).result()))).toEqual(numbers(40))
+  })
+
+  test.each(['before', 'after'])('a worker without a file store that starts %s map gets small arrays', async (when) => {
+    const queue = new TaskQueue<AnyTasks>(await tabs.open(), 'q')
+    const start = () => tabs.until(queue.worker({ run: ([first]: Float32Array) => first }))
+    if (when === 'before') await start()
+    const job = await map(numbers(40).map((n) => new Float32Array(256).fill(n)))
+    await tabs.until(job.added)
+    if (when === 'after') await start()
+    expect(await tabs.until(job.result())).toEqual(numbers(40))
   })
 
   test('a tab of 0.4 can read the files that its own job returns', async () => {
@@ -261,8 +276,7 @@ describe('adding and ending', () => {
     const page = await tabs.page()
     const job = await map(numbers(100), { batches: false }, page)
     await tabs.until(job.added)
-    const multi = page.tab.client.multi.bind(page.tab.client)
-    vi.spyOn(page.tab.client, 'multi').mockImplementation((ops) => multi(ops).finally(() => page.tab.expire()))
+    dieAfterOneWrite(page)
     expect(await tabs.codeOf(job[end]())).toBe('SessionExpired')
     const run = vi.fn()
     if (end === 'cancel') await tabs.until(here.queue.worker({ run }))
@@ -344,12 +358,36 @@ describe('reports', () => {
     expect([await tabs.until(job.retry()), await tabs.until(job.result())]).toEqual([1, numbers(100)])
   })
 
-  test('a task fails if the job that it waits for is deleted', async () => {
-    await tabs.until(here.queue.worker({ next: () => 1 }))
-    const job = await map([1])
-    const task = await tabs.until(here.queue.add('next', 0, { after: [job] }))
-    await tabs.pass(1000)
-    await tabs.until(job.delete())
-    expect(await tabs.errorOf(task.result())).toMatchObject({ failure: { name: 'DependencyFailed' } })
+  test.each(['before', 'during', 'after'])(
+    'a task fails with a deleted job, if its worker starts %s the deletion',
+    async (when) => {
+      const start = () =>
+        tabs.until(here.queue.worker({ next: (_: unknown, context: TaskContext) => context.after().then(String) }))
+      const page = await tabs.page()
+      const job = await map([1], { shared: 'no result' }, page)
+      const task = await tabs.until(here.queue.add('next', 0, { after: [job] }))
+      const lenient = await tabs.until(here.queue.add('next', 0, { after: [job], onDepFail: 'run' }))
+      if (when === 'before') await start()
+      await tabs.pass(1000)
+      if (when === 'during') dieAfterOneWrite(page)
+      await tabs.errorOf(job.delete())
+      if (when !== 'before') await start()
+      expect(await tabs.errorOf(task.result())).toMatchObject({ failure: { name: 'DependencyFailed' } })
+      if (when === 'during') expect(await tabs.until(lenient.result())).toContain('the job was deleted')
+    },
+  )
+
+  test('shared has the type that its task declares', async () => {
+    interface Typed {
+      readonly scale: { readonly in: number; readonly out: number; readonly shared: { readonly factor: number } }
+      readonly plain: { readonly in: number; readonly out: number }
+    }
+    const queue = new TaskQueue<Typed>(here.tab, 'q')
+    await tabs.until(queue.worker({ scale: (n, { shared }) => n * shared.factor }))
+    const job = await tabs.until(queue.map('scale', [2], { shared: { factor: 3 } }))
+    expect(await tabs.until(job.result())).toEqual([6])
+    expectTypeOf<{ shared: string }>().not.toExtend<Parameters<typeof queue.map<'scale'>>[2]>()
+    type Checked = Parameters<NonNullable<NonNullable<Parameters<typeof queue.serveGuests>[0]>['check']>>[0]
+    expectTypeOf<Extract<Checked, { name: 'scale' }>['shared']>().toEqualTypeOf<Typed['scale']['shared']>()
   })
 })
