@@ -77,6 +77,7 @@ const CI: Readonly<Record<string, Work>> = {
   'nemesis-cloudflare': nemesis(15, '--store', 'cloudflare', '--only', 'kill the server,kill the browser'),
   'package-tutorial': npm('test:package', 'tutorial'),
   weigh: npm('weigh'),
+  devices: alone(npm('test:devices', 'homes')),
   'browser-alone': alone(browser('--grep', '@alone', '--grep-invert', '@slow')),
   'browser-whole': alone(inWholeBrowser(browser('--grep', '@whole-browser', '--grep-invert', '@slow'))),
   'sim-witness': seeds('witness', '1-30'),

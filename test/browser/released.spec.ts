@@ -54,13 +54,13 @@ const PROGRAMS: Readonly<Record<string, readonly [first: readonly string[], agai
     ['dark', '/theme has changed'],
     ['light', '/theme has changed'],
   ],
-  '0.2 data.md 2': [
-    ['executing /tasks/task-0000000000 print hello'],
-    ['executing /tasks/task-0000000001 print hello'],
-  ],
+  '0.2 data.md 2': [['executing /tasks/task-0000000000 print hello'], ['executing /tasks/task-0000000001 print hello']],
   '0.2 recipes.md 8': [['dark', 'put', 'put', 'ready']],
   '0.2 recipes.md 11': [['desk null', 'hello']],
   '0.2 thin-clients.md 1': [['hello']],
+  '0.2 thin-clients.md 2': [['/score-N can be read by all, and changed by this page']],
+  '0.3 thin-clients.md 1': [['hello']],
+  '0.4 jobs.md 3': [['eins zwei']],
 }
 
 const tested: string[] = []
@@ -70,20 +70,23 @@ function example(name: string): string {
   return exampleOf(name)
 }
 
-const JOBS = example('0.1 tasks.md 5')
+const MODULES = ['0.1 tasks.md 5', '0.4 jobs.md 2'].map(example)
 /** Fencing tokens vary, and after a reload the earlier page may still be given an attempt. */
 const comparable = (line: string): string =>
-  line.replace(/token is \d+/, 'token is 4').replace('attempt 2', 'attempt 1')
+  line
+    .replace(/token is \d+/, 'token is 4')
+    .replace('attempt 2', 'attempt 1')
+    .replace(/score-\d+/, 'score-N')
 
 for (const [name, [first, again = first]] of Object.entries(PROGRAMS)) {
   // A busy machine may take longer over a burst than half a second.
   const program = example(name).replace('delay: 500', 'delay: 3000')
   test(`the example ${name} prints what it did, also after a reload`, async ({ tabs }) => {
     const [page] = (await tabs(1)) as [Page]
-    expect((await run(page, program, [JOBS])).map(comparable)).toEqual(first)
+    expect((await run(page, program, MODULES)).map(comparable)).toEqual(first)
     await page.reload()
     await page.waitForFunction(() => window.tabkeeper !== undefined)
-    expect((await run(page, program, [JOBS])).map(comparable)).toEqual(again)
+    expect((await run(page, program, MODULES)).map(comparable)).toEqual(again)
   })
 }
 
@@ -96,12 +99,7 @@ const runFragment = (page: Page, code: string, signal = ''): Promise<string[]> =
       .replace('stun.example.org', '127.0.0.1:9'),
   )
 
-for (const name of [
-  '0.1 signaling.md 1',
-  '0.1 turn.md 4',
-  '0.2 signaling.md 1',
-  '0.2 signaling.md 4',
-]) {
+for (const name of ['0.1 signaling.md 1', '0.1 turn.md 4', '0.2 signaling.md 1', '0.2 signaling.md 4']) {
   const code = `const secret = 'correct horse battery staple'\n${example(name)}`
   test(`the example ${name} opens one ensemble in two browsers`, async ({ browsers, servers }) => {
     const signal = await servers.signal()
@@ -125,6 +123,16 @@ test('the own group of 0.3 opens, and another browser joins by its link', async 
   await guest.evaluate((hash) => location.replace(hash), new URL(link).hash)
   await runFragment(guest, OWN_GROUP, signal)
   expect(await childrenOf(guest, '/')).toContain('note')
+})
+
+const [SERVES = '', WORKS = ''] = ['0.4 guests.md 1', '0.4 guests.md 2'].map(example)
+test('the guest of 0.4 computes a job, and its link is revoked', async ({ browsers, servers }) => {
+  const [member, guest] = (await browsers(2)) as [Page, Page]
+  const served = runFragment(member, SERVES, await servers.signal())
+  const link = String(await (await member.waitForFunction(() => window.printed?.[0])).jsonValue())
+  await guest.evaluate((hash) => history.replaceState(null, '', hash), new URL(link).hash)
+  expect(await run(guest, WORKS)).toEqual(['revoked after 3 results'])
+  expect(await served).toEqual([link, '12,35,99'])
 })
 
 const [INVITE = '', JOIN = ''] = example('0.1 signaling.md 4').split('\n')
@@ -231,6 +239,8 @@ for (const [name, printed] of Object.entries(COMMANDS)) {
   })
 }
 
+// test/integration/servers/released.test.ts runs these.
+for (const block of [1, 2, 3, 4]) example(`0.4 hosting.md ${block}`)
 // CI itself runs this one: `npm install && npm test`.
 example('0.1 README.md 2')
 
