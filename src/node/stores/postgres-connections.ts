@@ -136,7 +136,9 @@ export class PostgresConnections {
    */
   #pipeline(client: ClientBase, setup: string, text: string, values: unknown[]): Promise<QueryResult<Row>> {
     return new Promise((resolve, reject) => {
-      const query = new this.#driver.Query<Row>(text, values)
+      const query = new this.#driver.Query<Row>(text, values, (error, result) =>
+        error ? reject(error) : resolve(result),
+      )
       const submit = query.submit.bind(query)
       query.submit = (connection) => {
         connection.stream.cork()
@@ -147,7 +149,7 @@ export class PostgresConnections {
         connection.execute({}, true)
         return submit(connection)
       }
-      client.query(query.on('end', resolve).on('error', reject))
+      client.query(query)
     })
   }
 }

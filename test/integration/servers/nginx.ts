@@ -11,9 +11,12 @@ export interface Balancer {
 }
 
 /** Runs nginx with the configuration of the guide, without TLS, before these ports. */
-export async function startNginx(ports: readonly number[], balance: 'hash' | 'round robin'): Promise<Balancer> {
+export async function startNginx(
+  ports: readonly number[],
+  balance: 'hash' | 'round robin',
+  guide = /```nginx\n(.*?)```/s.exec(readFileSync(GUIDE, 'utf8'))?.[1] ?? '',
+): Promise<Balancer> {
   const [folder, port] = [mkdtempSync(join(tmpdir(), 'tabkeeper-nginx-')), await freePort()]
-  const guide = /```nginx\n(.*?)```/s.exec(readFileSync(GUIDE, 'utf8'))?.[1] ?? ''
   const site = guide
     .replace(/( *server \S+:8787 (.*);\n)+/, (_, __, terms) =>
       ports.map((one) => `server 127.0.0.1:${one} ${terms};\n`).join(''),

@@ -5,7 +5,10 @@ import { APPEND, FLAGS } from '../../../src/base/server-log-protocol.ts'
 import { Client, hex, SNAPSHOT } from './client.ts'
 import { HOSTS, healthAt } from './hosts.ts'
 
-describe.each(Object.entries(HOSTS))('a server on %s', (_, make) => {
+// The pooler is covered by the store's contract and by the black-box test.
+const { pgbouncer: _pooled, ...DIRECT_HOSTS } = HOSTS
+
+describe.each(Object.entries(DIRECT_HOSTS))('a server on %s', (_, make) => {
   const host = make()
   const FLAGS_OF_HOST = ['--keep-bytes-per-ensemble', '5000000']
   beforeAll(() => host.start('--first-start', ...FLAGS_OF_HOST))

@@ -1,11 +1,14 @@
 // The stores and processes of the released build 0.4, with today's.
+
 import { randomBytes } from 'node:crypto'
 import { expect, onTestFinished, test } from 'vitest'
 import { APPEND } from '../../../src/base/server-log-protocol.ts'
+import { exampleOf } from '../../fixtures/releases/examples.ts'
 import { cliOf } from '../../fixtures/releases/releases.ts'
 import { Client, hex, SNAPSHOT } from './client.ts'
 import { healthAt, LevelHost, PostgresHost } from './hosts.ts'
-import { SOURCE_CLI } from './process.ts'
+import { startNginx } from './nginx.ts'
+import { SOURCE_CLI, tabkeeper } from './process.ts'
 import { WorkerdHost } from './workerd.ts'
 
 const CLI = [cliOf('0.4')]
@@ -74,4 +77,36 @@ test('a process of 0.4 and a new one share a database', async () => {
   const [old, today] = await atBoth(async (url) => (await Client.log(url, topic)).read())
   expect([old?.length, today]).toEqual([10, old])
   expect(await atBoth(healthAt)).toMatchObject([{ status: 'ok' }, { status: 'ok' }])
+})
+
+test('the commands, the unit, the image and the nginx configuration of its guide still serve pages', async () => {
+  const host = new LevelHost()
+  onTestFinished(() => host.end())
+  /** Returns the words after `start` in a block of the guide, with a temporary folder and any port. */
+  const words = (block: number, start: string): string[] =>
+    (new RegExp(`${start}(.*)`).exec(exampleOf(`0.4 hosting.md ${block}`))?.[1] ?? '')
+      .replace(/\S*:8787/, '127.0.0.1:0')
+      .replace('8787', '0')
+      .replace(/\.?\/kept|\/var\/lib\/tabkeeper/, host.keep)
+      .split(' ')
+  expect(await tabkeeper(words(1, 'tabkeeper (?=init)')).ended).toBe(0)
+  for (const [args = [], variables = []] of [
+    [words(1, 'tabkeeper (?=signal)')],
+    [words(2, 'cli.js '), words(2, 'Environment=')],
+    [JSON.parse(words(3, 'CMD ').join('')) as string[], words(3, 'ENV ')],
+  ]) {
+    const server = await tabkeeper(args, Object.fromEntries(variables.map((one) => one.split('=')))).prints(/ws:\S+\n/)
+    const nginx = await startNginx(
+      [Number(/ws:\S+:(\d+)/.exec(server.output)?.[1])],
+      'hash',
+      exampleOf('0.4 hosting.md 4'),
+    )
+    try {
+      expect(await (await Client.log(nginx.url, hex())).append(SNAPSHOT)).toMatchObject({ type: 'stored' })
+      // Only the image listens at a public address here, and none of them has STUN.
+      expect(server.output.includes('--stun 3478')).toBe(variables.includes('PORT=0'))
+    } finally {
+      await Promise.all([server.stop(), nginx.end()])
+    }
+  }
 })
