@@ -1,3 +1,8 @@
+import type { ReplicaId } from './ids.ts'
+
+/** Identifies one connection attempt, of which several to one member may run concurrently. */
+export const attemptKey = (peer: ReplicaId, attempt: number): string => `${peer} ${attempt}`
+
 /**
  * The optional ("further") channels of a link between two replicas, which the link carries without
  * reading them: `files` for the content of files, and `talk` for messages between pages. A link has

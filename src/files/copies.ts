@@ -118,6 +118,11 @@ export async function copyElsewhere(file: FileKey, has: readonly string[], parts
       return holder
     } catch (error) {
       if (signal.aborted) throw abortError(signal)
+      // The link was replaced, so continue over the new one. The pieces that have arrived are kept.
+      if (link?.over.aborted && links.all().some(({ peer }) => peer.replica === link.peer.replica)) {
+        asked.delete(browser)
+        continue
+      }
       // Treat the browser as gone for a while, so that the next copies skip it.
       if (hasCode(error, 'ConnectionLoss')) links.unanswered(browser)
       if (hasCode(error, 'QuotaExceeded')) refusal = error

@@ -147,7 +147,8 @@ export class FrameSender {
   constructor(channel: ByteChannel, uplink: Uplink) {
     this.#channel = channel
     this.#uplink = uplink
-    this.#out = new FrameQueue(channel.frameBytesMax)
+    // A port would take larger frames, but those are too coarse for the windows and the pacing.
+    this.#out = new FrameQueue(Math.min(channel.frameBytesMax, LIMITS.frameBytesMax))
     uplink.senders.add(this)
   }
 

@@ -25,7 +25,7 @@ interface Member {
  * Returns the members that this page knows: itself, the leader, the voters and its linked peers.
  */
 function membersOf(now: Inspection, nameOf: Scene['nameOf']): readonly Member[] {
-  const links = new Map(now.links.map((link) => [link.peer, link.state]))
+  const links = new Map(now.links.map((link) => [link.peer, link]))
   const own = now.replica === 0 ? [] : [now.replica]
   const ids = new Set([...own, ...(now.leader === null ? [] : [now.leader]), ...now.voters, ...links.keys()])
   // Only a voter is linked to every other voter, so only a voter can tell that one is away.
@@ -35,11 +35,19 @@ function membersOf(now: Inspection, nameOf: Scene['nameOf']): readonly Member[] 
       const isOwn = replica === now.replica
       const votes = now.voters.includes(replica)
       const link = links.get(replica)
-      const isAway = !isOwn && votes && knowsVoters && link !== 'open'
-      const where = isOwn ? 'this page' : isAway ? 'away' : link === 'connecting' ? 'connecting' : ''
+      const isAway = !isOwn && votes && knowsVoters && link?.state !== 'open'
+      const where = isOwn ? 'this page' : isAway ? 'away' : describeLink(link)
       return { replica, name: nameOf(replica), isOwn, leads: replica === now.leader, votes, where, isAway }
     })
     .sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1))
+}
+
+const ROUTES = { local: 'this browser', direct: 'direct', turn: 'through TURN', relayed: 'relayed' } as const
+
+function describeLink(link: Inspection['links'][number] | undefined): string {
+  if (link?.state === 'connecting') return 'connecting'
+  if (link?.route === undefined) return ''
+  return link.roundTrip === undefined ? ROUTES[link.route] : `${ROUTES[link.route]}, ${link.roundTrip} ms`
 }
 
 const rank = ({ leads, votes }: Member): number => (leads ? 0 : votes ? 1 : 2)

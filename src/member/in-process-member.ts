@@ -1,6 +1,6 @@
 import { type SessionId, sessionFromHex } from '../base/ids.ts'
 import type { OpenConnection } from '../mesh/connection.ts'
-import { type IceServers, IceSource } from '../mesh/ice-source.ts'
+import { chooseIceServers, type IceServers } from '../mesh/ice-source.ts'
 import type { ReplicaListener, RunningReplica } from '../replica/api.ts'
 import { ChannelRelay } from '../replica/channels/relay.ts'
 import { Introducer } from '../replica/links/introducer.ts'
@@ -29,7 +29,8 @@ export interface InProcessMemberOptions {
   readonly files: Pick<TaskFiles, 'linkOpened'> | null
   /** Null if this process has no WebRTC. */
   readonly openConnection: OpenConnection | null
-  readonly iceServers: IceServers
+  /** If undefined, those that the signaling servers announce are used. */
+  readonly iceServers: IceServers | undefined
   readonly notice: (message: string) => void
   /** Access to the replica's log, to copy it to signaling servers (the "server log"). */
   readonly serverLog: Pick<ServerLogSync, 'api'>
@@ -97,7 +98,6 @@ export class InProcessMember {
         entropy: (length) => crypto.getRandomValues(new Uint8Array(length)),
       },
     )
-    const ice = new IceSource(iceServers, (why) => notice(`LinkFailed: ${why}`))
     this.#sessions = sessions
     this.#relay = relay
     this.#introducer = introducer
@@ -105,7 +105,7 @@ export class InProcessMember {
       setup,
       identity: recovered,
       openConnection,
-      iceServers: () => ice.servers(),
+      iceServers: chooseIceServers(iceServers, setup.servers, (why) => notice(`LinkFailed: ${why}`)),
       notice: (code, message) => notice(`${code}: ${message}`),
       replica: {
         addLink: async (peer, attempt, ends) => links.add(peer, attempt, ends),

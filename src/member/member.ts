@@ -126,10 +126,10 @@ export class Member {
   /** Announces this replica to the other members. */
   async join(): Promise<void> {
     const { setup, identity, iceServers } = this.#options
-    // Fetch the ICE servers first, so that they are known when the first members connect.
-    await iceServers()
-    // If `leave` was called meanwhile, do not join: nothing would clean up afterwards.
+    // After `leave`, nothing would clean up.
     if (this.#left) return
+    // Prefetch the ICE servers. Only connections over the network wait for them.
+    void iceServers()
     await Promise.all([this.mesh.join(), this.#detector.enter()])
     // Tell the signaling servers that this ensemble exists, by a hash of its id.
     setup.servers?.report(setup.topic, await bootstrapMark(setup.topic, identity.ensemble))
@@ -140,7 +140,7 @@ export class Member {
     const { setup, identity, notice } = this.#options
     switch (event.kind) {
       case 'tick': {
-        this.#connections?.ticked()
+        this.#connections?.ticked(this.mesh.dialBeside)
         // The callback returns whether this replica is alone: it has no link, and is opening none.
         this.#replicator?.ticked(() => this.#links.size === 0 && this.mesh.status().connecting.length === 0)
         this.mesh.ticked()
@@ -156,12 +156,15 @@ export class Member {
       case 'linkOpened':
         this.#wasLinked = true
         this.#incompatible.linked(event.peer)
-        this.#connections?.opened(event.peer)
+        this.#connections?.opened(event.peer, event.attempt)
         this.mesh.linkOpened(event.peer, event.attempt)
         this.#links.add(`${event.peer} ${event.attempt}`)
         // With the first link, signals can reach other members without a signaling server.
         if (this.#links.size === 1) setup.introductions?.reached()
         return
+      case 'linkProbed':
+        this.#connections?.probed(event.peer, event.attempt, event.roundTrip === null)
+        return this.mesh.linkProbed(event.peer, event.attempt, event.roundTrip)
       case 'linkClosed':
         this.#links.delete(`${event.peer} ${event.attempt}`)
         return this.mesh.linkClosed(event.peer, event.attempt, event.refused)

@@ -16,12 +16,21 @@ export interface Connection {
   close(): void
 }
 
-/** The mesh's state of the link to one member. */
+/** How a connection reaches the other side. `Inspection` describes the values. */
+export type LinkRoute = 'local' | 'direct' | 'turn' | 'relayed'
+
+/** The mesh's state of one connection to a member. */
 export interface MemberLink {
-  readonly attempt: number
-  readonly connection: Connection
+  readonly peer: ReplicaId
+  /** Null while the attempt waits for its ICE servers. */
+  connection: Connection | null
+  /** The negotiation steps that arrive during that wait. */
+  readonly steps: Negotiation[]
+  route?: LinkRoute
+  /** The latest round-trip time, in milliseconds. */
+  roundTrip?: number
   /** Null for a link over MessagePorts within one browser, which has no WebRTC connection. */
-  readonly fingerprints: Fingerprints | null
+  fingerprints: Fingerprints | null
   /**
    * True if the data channels were transferred to the replica's worker. False if the browser cannot
    * do that, so that the page relays their traffic.
@@ -39,6 +48,8 @@ export interface ConnectionEvents<C = Channels> {
    */
   readonly onchannels: (channels: C) => void
   readonly onsignal: (data: Negotiation) => void
+  /** Called as soon as a network path is found, and again if its kind turns out to be another. */
+  readonly onroute?: (route: LinkRoute) => void
   /**
    * Called once when the connection ends, but not after `close`. `again` is true if the failure
    * should not be reported to the application, for example because the next attempt takes another
@@ -55,14 +66,18 @@ export type OpenConnection = (
 
 /**
  * Opens a connection to a member. Unlike `OpenConnection`, it may pass MessagePorts to `onchannels`
- * instead of data channels. This thread then relays their traffic to the other member.
+ * instead of data channels. This thread then relays their traffic to the other member. A fallback
+ * is the relayed attempt that races a WebRTC attempt.
  */
 export type OpenMemberConnection = (
   initiator: boolean,
   iceServers: readonly RTCIceServer[],
   events: ConnectionEvents<WorkerEnds>,
-  peer: ReplicaId,
+  dial: { readonly peer: ReplicaId; readonly attempt: number; readonly isFallback?: true },
 ) => Connection
+
+/** Makes the connections of thin clients or guests race WebRTC with a signaling server's relay. */
+export type RelayRace = (webRtc: OpenConnection) => OpenConnection
 
 /** True if WebRTC is available. Some browsers lack or disable it. */
 export const hasWebRtc = (): boolean => Reflect.get(globalThis, 'RTCPeerConnection') !== undefined

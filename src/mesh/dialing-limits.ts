@@ -22,6 +22,8 @@ export const DIALING = {
    * lost.
    */
   answerWithin: 2000,
+  /** Replaces `answerWithin` for a silent link's replacement, because a session is at stake. */
+  redialWithin: 500,
   /**
    * The backoff after the first failure. It doubles with each further one, up to `backoffMax`.
    * Jitter shortens it by up to half.

@@ -14,7 +14,7 @@ export type MeshOrder =
   /** Tell a member that wants a link that this one has too many. */
   | { readonly kind: 'full'; readonly to: ReplicaId }
   /** Open a connection, as its initiator (`dial`) or as the other side (`accept`). */
-  | { readonly kind: 'dial' | 'accept'; readonly peer: ReplicaId; readonly attempt: number }
+  | { readonly kind: 'dial' | 'accept'; readonly peer: ReplicaId; readonly attempt: number; readonly isFallback?: true }
   | { readonly kind: 'close'; readonly peer: ReplicaId; readonly attempt: number; readonly reason: string }
 
 /** The reason when an attempt took longer than `connectWithin`. */
@@ -25,7 +25,10 @@ interface Link {
   readonly attempt: number
   /** When it began; once it is open, when it opened. */
   since: number
-  open: boolean
+  /** A `silent` link is open, but nothing arrives on it. It stays in use until it is replaced. */
+  state: 'connecting' | 'open' | 'silent'
+  /** True for an attempt that has run beside another link. Its failure is not reported. */
+  isExtra: boolean
   /** True if this member has dialed, and no negotiation step has come back yet. */
   isUnanswered?: boolean
 }
@@ -46,7 +49,10 @@ interface Peer {
   mayAskAt: number
   /** When this member last answered its announcement. */
   answeredAt: number
-  link: Link | null
+  /** At most one link that has opened, one attempt, and that attempt's fallback. */
+  links: readonly Link[]
+  /** The number of the last attempt's fallback, or null if it can no longer start. */
+  fallback: number | null
   /** The highest attempt number used with this incarnation. Lower ones are obsolete. */
   lastAttempt: number
   failures: number
@@ -65,6 +71,10 @@ interface Peer {
  * other simultaneously. If only the other one needs the link, it asks to be dialed. Attempts are
  * numbered upwards from a random start, so that signals meant for an earlier page of the same
  * replica match none of them.
+ *
+ * Attempts may overlap with each other and with an open link. A link that opens closes those with
+ * lower numbers, so both members keep the same one, in whatever order they see them open. Each
+ * attempt reserves the number below its own for its *fallback*, which a signaling server relays.
  *
  * An incarnation is one run of a replica; its number grows with each restart. `stands` is a
  * member's role. A relay is an observer that serves other observers. A replica is `serving` while
@@ -128,7 +138,7 @@ export class Dialing {
     this.#announcesNow = true
     const orders: MeshOrder[] = []
     for (const [id, peer] of this.#peers) {
-      this.#dropIfUnanswered(id, peer, now - DIALING.answerWithin, orders)
+      this.#dropIfUnanswered(id, peer, isSilent(peer) ? now : now - DIALING.answerWithin, orders)
       peer.retryAt = Math.min(peer.retryAt, now)
       peer.mayAskAt = Math.min(peer.mayAskAt, now)
     }
@@ -140,11 +150,9 @@ export class Dialing {
    * on a dead connection to a signaling server.
    */
   #dropIfUnanswered(id: ReplicaId, peer: Peer, before: number, orders: MeshOrder[]): void {
-    const { link } = peer
-    if (link?.isUnanswered !== true || link.open || link.since > before) return
-    orders.push(closing(id, link, 'its offer was lost'))
-    peer.link = null
-    peer.failures += 1
+    const isLost = (link: Link): boolean => link.isUnanswered === true && isPending(link) && link.since <= before
+    if (peer.links.some(isLost)) peer.failures += 1
+    orders.push(...close(id, peer, 'its offer was lost', isLost))
   }
 
   /**
@@ -193,50 +201,99 @@ export class Dialing {
       // The peer would not ask to be dialed if it had received this member's offer, so a pending
       // offer was probably lost. But a hidden page needs seconds to create its offer. So the
       // attempt gets more time than `answerWithin`, and more after each failure.
-      const patience = backoff(DIALING.answerWithin, peer.failures + 1, DIALING.connectWithin)
+      const least = isSilent(peer) ? DIALING.redialWithin : DIALING.answerWithin
+      const patience = backoff(least, peer.failures + 1, DIALING.connectWithin)
       this.#dropIfUnanswered(from, peer, now - patience, orders)
     }
     const needed = this.#needed(now)
-    if (asked && peer.link?.open !== true && this.#answers(from, peer, needed, now)) {
+    if (asked && !isLinked(peer) && this.#answers(from, peer, needed, now)) {
       peer.answeredAt = now
       orders.push({ kind: 'answer', to: from })
     }
     this.#dialIfDue(from, peer, needed, now, orders)
-    if (called && peer.link === null && this.#full(from, peer)) orders.push({ kind: 'full', to: from })
+    if (called && this.#full(from, peer)) orders.push({ kind: 'full', to: from })
     return orders
   }
 
   /**
    * Handles an incoming negotiation step (an offer, an answer or an ICE candidate). The caller must
    * execute the commands, and then pass the step to that attempt's connection if `current` returns
-   * true.
+   * true. `isRelayed` is true if the step negotiates a link through a signaling server.
    */
-  stepArrived(from: ReplicaId, incarnation: number, attempt: number, now: number): MeshOrder[] {
+  stepArrived(from: ReplicaId, incarnation: number, attempt: number, now: number, isRelayed = false): MeshOrder[] {
     const orders: MeshOrder[] = []
     const peer = this.#meet(from, incarnation, now, orders, true, true)
-    if (peer?.link?.attempt === attempt) peer.link.isUnanswered = false
+    const known = this.#link(from, attempt)
+    if (peer !== null && known !== undefined) known.isUnanswered = false
     // Accept a connection only if the sender is the one that dials (it has the larger id), and this
     // attempt is new.
-    if (peer === null || this.#dials(from) || attempt <= peer.lastAttempt) return orders
-    peer.lastAttempt = attempt
+    if (peer === null || this.#dials(from)) return orders
+    if (isRelayed && attempt === peer.fallback) peer.fallback = null
+    else if (attempt <= peer.lastAttempt) return orders
+    else {
+      peer.fallback = attempt - 1 > peer.lastAttempt ? attempt - 1 : null
+      peer.lastAttempt = attempt
+      orders.push(...close(from, peer, 'the other side dialled again', isPending))
+    }
     if (this.#full(from, peer)) return [...orders, { kind: 'full', to: from }]
-    if (peer.link !== null) orders.push(closing(from, peer.link, 'the other side dialled again'))
-    peer.link = { attempt, since: now, open: false }
-    orders.push({ kind: 'accept', peer: from, attempt })
-    return orders
+    begin(peer, attempt, now)
+    return [...orders, { kind: 'accept', peer: from, attempt }]
   }
 
-  /** True if this is the current attempt between this member and `peer`. */
+  #link(peer: ReplicaId, attempt: number): Link | undefined {
+    return this.#peers.get(peer)?.links.find((link) => link.attempt === attempt)
+  }
+
+  /** True if this attempt between this member and `peer` is running, or its link is open. */
   current(peer: ReplicaId, attempt: number): boolean {
-    return this.#peers.get(peer)?.link?.attempt === attempt
+    return this.#link(peer, attempt) !== undefined
   }
 
-  /** Records that the link of this attempt is open. */
-  opened(from: ReplicaId, attempt: number, now: number): void {
-    const link = this.#peers.get(from)?.link
-    if (link?.attempt !== attempt) return
-    link.open = true
+  /** True if this attempt has run beside another link, so that its failure is no news. */
+  isExtra(peer: ReplicaId, attempt: number): boolean {
+    return this.#link(peer, attempt)?.isExtra === true
+  }
+
+  /** Records that the link of this attempt is open, and closes what it replaces. */
+  opened(from: ReplicaId, attempt: number, now: number): MeshOrder[] {
+    const peer = this.#peers.get(from)
+    const link = this.#link(from, attempt)
+    if (peer === undefined || link === undefined) return []
+    link.state = 'open'
     link.since = now
+    if (attempt === peer.lastAttempt) peer.fallback = null
+    for (const one of peer.links) one.isExtra = one !== link
+    return close(from, peer, 'replaced', (one) => one.attempt < attempt)
+  }
+
+  /**
+   * Records whether an open link is silent. A silent link is redialed like a closed one. If it is
+   * heard again first, as when the other page was frozen, the dialer gives up the replacement.
+   */
+  probed(from: ReplicaId, attempt: number, silent: boolean, now: number): MeshOrder[] {
+    const peer = this.#peers.get(from)
+    const link = this.#link(from, attempt)
+    if (peer === undefined || link?.state !== (silent ? 'open' : 'silent')) return []
+    link.state = silent ? 'silent' : 'open'
+    peer.failures = 0
+    peer.retryAt = now
+    const orders = this.#dials(from) ? close(from, peer, 'the network has changed', isPending) : []
+    return [...orders, ...this.ticked(now)]
+  }
+
+  /**
+   * Dials a member to which this one has dialed already: the fallback of the running attempt, or
+   * else a replacement of the open link.
+   */
+  dialBeside(id: ReplicaId, now: number): MeshOrder[] {
+    const peer = this.#peers.get(id)
+    if (peer === undefined) return []
+    if (!peer.links.some(isPending)) return [this.#dial(id, peer, now)]
+    const attempt = peer.fallback
+    if (attempt === null) return []
+    peer.fallback = null
+    begin(peer, attempt, now)
+    return [{ kind: 'dial', peer: id, attempt, isFallback: true }]
   }
 
   /**
@@ -245,22 +302,23 @@ export class Dialing {
    */
   closed(from: ReplicaId, attempt: number, refused: boolean, now: number): void {
     const peer = this.#peers.get(from)
-    if (peer?.link?.attempt !== attempt) return
-    if (peer.link.open && now - peer.link.since >= DIALING.steady) peer.failures = 0
-    this.#failed(peer, refused, now)
+    const link = this.#link(from, attempt)
+    if (peer === undefined || link === undefined) return
+    peer.links = peer.links.filter((one) => one !== link)
+    if (!isPending(link) && now - link.since >= DIALING.steady) peer.failures = 0
+    if (peer.links.every(({ state }) => state === 'silent')) this.#failed(peer, refused, now)
   }
 
   /** Handles a member's answer that it has too many links, and tries other members immediately. */
   refused(from: ReplicaId, now: number): MeshOrder[] {
     const peer = this.#peers.get(from)
-    if (peer === undefined || peer.link?.open === true) return []
-    const orders = peer.link === null ? [] : [closing(from, peer.link, 'it has too many links')]
+    if (peer === undefined || isLinked(peer)) return []
+    const orders = close(from, peer, 'it has too many links')
     this.#failed(peer, false, now)
     return [...orders, ...this.ticked(now)]
   }
 
   #failed(peer: Peer, refused: boolean, now: number): void {
-    peer.link = null
     const pause = refused ? DIALING.backoffMax : backoff(DIALING.backoffMin, peer.failures, DIALING.backoffMax)
     peer.retryAt = now + pause * (0.5 + this.#random() / 2)
     peer.failures += 1
@@ -280,7 +338,7 @@ export class Dialing {
     if (this.#gone.size > DIALING.peersMax && !oldest.done) this.#gone.delete(oldest.value)
     if (peer === undefined || peer.incarnation > incarnation) return []
     this.#peers.delete(from)
-    return peer.link === null ? [] : [closing(from, peer.link, reason)]
+    return close(from, peer, reason)
   }
 
   /** True if the member has sent a signal, and is neither gone nor forgotten. */
@@ -308,17 +366,15 @@ export class Dialing {
     // closes a link to another observer only if it wanted that link itself (see `#wanted`).
     const closesUnneeded = this.#observes && this.#status?.serving === true && this.#steady(this.#since, now)
     for (const [id, peer] of this.#peers) {
-      const link = peer.link
       const mayClose = closesUnneeded && !needed.has(id) && (votes(peer.stands) || this.#wanted(id, peer))
-      if (link?.open === true && mayClose && this.#steady(link.since, now)) {
-        orders.push(closing(id, link, 'not needed'))
+      for (const link of peer.links) {
+        const isLate = isPending(link) && now - link.since >= DIALING.connectWithin
+        const isUnneeded = !isPending(link) && mayClose && this.#steady(link.since, now)
+        if (!isLate && !isUnneeded) continue
+        orders.push(closing(id, link, isLate && !link.isExtra ? LATE : 'not needed'))
         this.closed(id, link.attempt, false, now)
       }
-      if (link !== null && !link.open && now - link.since >= DIALING.connectWithin) {
-        orders.push(closing(id, link, LATE))
-        this.closed(id, link.attempt, false, now)
-      }
-      if (peer.link === null && now - peer.heardAt >= DIALING.forgetAfter) this.#peers.delete(id)
+      if (peer.links.length === 0 && now - peer.heardAt >= DIALING.forgetAfter) this.#peers.delete(id)
       else this.#dialIfDue(id, peer, needed, now, orders)
     }
     return orders
@@ -332,7 +388,7 @@ export class Dialing {
     if (!this.#observes || this.#status?.serving !== false || needed.size === 0) return false
     for (const id of needed) {
       const peer = this.#peers.get(id)
-      if (peer?.link?.open !== true && peer?.failures === 0) return false
+      if (peer?.failures === 0 && !isLinked(peer)) return false
     }
     return true
   }
@@ -365,7 +421,7 @@ export class Dialing {
   connecting(now = this.#since): ReplicaId[] {
     const needed = this.#needed(now)
     return [...this.#peers]
-      .filter(([id, { link }]) => link?.open !== true && (link !== null || needed.has(id)))
+      .filter(([id, peer]) => !isLinked(peer) && (peer.links.length > 0 || needed.has(id)))
       .map(([id]) => id)
   }
 
@@ -377,12 +433,12 @@ export class Dialing {
   #needed(now: number): ReadonlySet<ReplicaId> {
     const status = this.#status
     if (status === null) return new Set(this.#peers.keys())
-    const others = [...this.#peers].map(([id, { stands, link, failures, draw }]) => ({
+    const others = [...this.#peers].map(([id, peer]) => ({
       id,
-      stands,
-      open: link?.open === true,
-      failures,
-      draw,
+      stands: peer.stands,
+      open: isLinked(peer),
+      failures: peer.failures,
+      draw: peer.draw,
     }))
     return new Set([...partnersOf(status, others, now - this.#since), ...this.#neededAlso])
   }
@@ -405,11 +461,12 @@ export class Dialing {
 
   /** True if the link limit forbids a link to this member. Links between voters are exempt. */
   #full(id: ReplicaId, peer: Peer): boolean {
+    if (peer.links.length > 0) return false
     // A member of unknown role counts as a voter, unless this replica's list of voters lacks it.
     const known = peer.stands !== null || this.#status?.voters.includes(id) !== false
     if (known && votes(peer.stands) && !this.#observes) return false
     let links = 0
-    for (const { link } of this.#peers.values()) if (link !== null) links++
+    for (const one of this.#peers.values()) if (one.links.length > 0) links++
     return links >= DIALING.linksMax
   }
 
@@ -421,8 +478,8 @@ export class Dialing {
    */
   #makeRoom(wants: boolean): boolean {
     let other: ReplicaId | null = null
-    for (const [id, { link, stands }] of this.#peers) {
-      if (link !== null) continue
+    for (const [id, { links, stands }] of this.#peers) {
+      if (links.length > 0) continue
       if (stands === 'observes') return this.#peers.delete(id)
       if (stands === 'relays' || stands === null) other ??= id
     }
@@ -451,7 +508,7 @@ export class Dialing {
       return known
     }
     if (known === undefined && this.#peers.size >= DIALING.peersMax && !(matters && this.#makeRoom(wants))) return null
-    if (known?.link) orders.push(closing(from, known.link, 'it restarted'))
+    if (known !== undefined) orders.push(...close(from, known, 'it restarted'))
     const peer: Peer = {
       incarnation,
       heardAt: now,
@@ -461,7 +518,8 @@ export class Dialing {
       askedAt: Number.NEGATIVE_INFINITY,
       mayAskAt: now,
       answeredAt: Number.NEGATIVE_INFINITY,
-      link: null,
+      links: [],
+      fallback: null,
       lastAttempt: 0,
       failures: 0,
       retryAt: now,
@@ -477,7 +535,9 @@ export class Dialing {
 
   /** Dials a member, or asks it to dial, if either side needs the link and the backoff is over. */
   #dialIfDue(id: ReplicaId, peer: Peer, needed: ReadonlySet<ReplicaId>, now: number, orders: MeshOrder[]): void {
-    if (peer.link !== null || now < peer.retryAt) return
+    // The dialer may have given up an extra attempt, so the other side does not rely on one.
+    const suffices = (link: Link): boolean => link.state !== 'silent' && (this.#dials(id) || !link.isExtra)
+    if (now < peer.retryAt || peer.links.some(suffices)) return
     if (!this.#dials(id)) {
       // Of two voters, the one with the larger id dials without being asked. So a member that
       // votes, or does not know its role yet, waits for `askEvery` before it asks to be dialed.
@@ -488,11 +548,34 @@ export class Dialing {
       return
     }
     if ((!needed.has(id) && now - peer.askedAt >= DIALING.askEvery) || this.#full(id, peer)) return
-    const attempt = this.#nextAttempt++
-    peer.link = { attempt, since: now, open: false, isUnanswered: true }
-    peer.lastAttempt = attempt
-    orders.push({ kind: 'dial', peer: id, attempt })
+    orders.push(this.#dial(id, peer, now))
   }
+
+  #dial(id: ReplicaId, peer: Peer, now: number): MeshOrder {
+    const attempt = this.#nextAttempt
+    this.#nextAttempt += 2
+    peer.lastAttempt = attempt
+    peer.fallback = attempt - 1
+    begin(peer, attempt, now).isUnanswered = true
+    return { kind: 'dial', peer: id, attempt }
+  }
+}
+
+const isPending = ({ state }: Link): boolean => state === 'connecting'
+const isLinked = ({ links }: Peer): boolean => !links.every(isPending)
+const isSilent = ({ links }: Peer): boolean => links.some(({ state }) => state === 'silent')
+
+function begin(peer: Peer, attempt: number, now: number): Link {
+  const link: Link = { attempt, since: now, state: 'connecting', isExtra: peer.links.length > 0 }
+  peer.links = [...peer.links, link]
+  return link
+}
+
+/** Forgets the peer's links that match `which`, and returns the commands that close them. */
+function close(id: ReplicaId, peer: Peer, reason: string, which = (_: Link): boolean => true): MeshOrder[] {
+  const orders = peer.links.filter(which).map((link) => closing(id, link, reason))
+  peer.links = peer.links.filter((link) => !which(link))
+  return orders
 }
 
 const closing = (peer: ReplicaId, link: Link, reason: string): MeshOrder => ({

@@ -2,12 +2,18 @@ import { ElapsedTime } from '../base/elapsed-time.ts'
 
 /**
  * The STUN and TURN servers for WebRTC connections: a list, or a function that returns one.
+ * The function may also return `{ iceServers }`, as the APIs of TURN providers do.
  *
  * Use a function for credentials that expire. Its result is cached for a minute. If it throws,
  * returns no array, or takes longer than 5 seconds, the previous result is used, or no servers if
  * there is none.
  */
-export type IceServers = readonly RTCIceServer[] | (() => readonly RTCIceServer[] | Promise<readonly RTCIceServer[]>)
+export type IceServers =
+  | readonly RTCIceServer[]
+  | (() =>
+      | readonly RTCIceServer[]
+      | { readonly iceServers: readonly RTCIceServer[] }
+      | Promise<readonly RTCIceServer[] | { readonly iceServers: readonly RTCIceServer[] }>)
 
 // Times in milliseconds.
 
@@ -71,7 +77,8 @@ export class IceSource {
 
   async #ask(ask: Exclude<IceServers, readonly RTCIceServer[]>): Promise<void> {
     try {
-      const servers = await ask()
+      const result: unknown = await ask()
+      const servers = (result as { readonly iceServers?: unknown } | null)?.iceServers ?? result
       if (!Array.isArray(servers)) throw new TypeError('iceServers gave no array')
       this.#latest = servers
     } catch (error) {
@@ -79,4 +86,15 @@ export class IceSource {
       this.#failed(`The function iceServers failed: ${String(error)}`)
     }
   }
+}
+
+/** Returns the source of a process's ICE servers: its `own` option, or else the `announced` ones. */
+export function chooseIceServers(
+  own: IceServers | undefined,
+  announced: { readonly iceServers: IceSource['servers'] } | null,
+  failed: (why: string) => void,
+): IceSource['servers'] {
+  if (own === undefined) return () => announced?.iceServers() ?? []
+  const source = new IceSource(own, failed)
+  return () => source.servers()
 }

@@ -1,6 +1,7 @@
 import { LINGER_MS } from '../base/closing-timeouts.ts'
 import { swallow } from '../base/debug.ts'
 import type { ReplicaId } from '../base/ids.ts'
+import { attemptKey } from '../base/link.ts'
 import type { Negotiation, Signal, SignalHead } from '../signaling/signal.ts'
 import {
   CLOSED_BY_PEER,
@@ -21,8 +22,7 @@ import { transferChannels, type WorkerEnds } from './transfer-channels.ts'
 /** The maximum number of members that are remembered as having no network path. */
 const PATHLESS_MAX = 256
 
-/** An attempt that waits for its ICE servers, with the negotiation steps received meanwhile. */
-type Waiting = { readonly attempt: number; readonly steps: Negotiation[] }
+type Dial = Extract<MeshOrder, { readonly kind: 'dial' | 'accept' }>
 
 /**
  * Connects this member to the others, over WebRTC or, within one browser, over MessagePorts, which
@@ -40,9 +40,8 @@ export class Mesh {
   readonly #options: MeshOptions
   readonly #listener: MeshListener
   readonly #dialing: Dialing
-  /** The link to each member. Browsers close an unreferenced connection, so it is held here. */
-  readonly #links = new Map<ReplicaId, MemberLink>()
-  readonly #waiting = new Map<ReplicaId, Waiting>()
+  /** The connections by `attemptKey`. Browsers close one that is not referenced. */
+  readonly #links = new Map<string, MemberLink>()
   /** The offer of a MessagePort link that `#take` is currently handling. */
   #offered: PortOffer | null = null
   /** Members that did not answer an offer of MessagePorts. The next attempt uses the network. */
@@ -50,7 +49,7 @@ export class Mesh {
   /**
    * Connections to departed members, which stay open briefly for their last messages. Oldest first.
    */
-  readonly #lingering: { readonly connection: Connection; readonly until: number }[] = []
+  readonly #lingering: { readonly connection: Connection | null; readonly until: number }[] = []
   /** Members for which the notice `NoPath` has been emitted. */
   readonly #pathless = new Set<ReplicaId>()
   #open = true
@@ -84,7 +83,7 @@ export class Mesh {
     if (!this.#open || !this.#joined) return
     const now = this.#options.now()
     while (this.#lingering[0] !== undefined && this.#lingering[0].until <= now)
-      this.#lingering.shift()?.connection.close()
+      this.#lingering.shift()?.connection?.close()
     this.#carryOut(this.#dialing.ticked(now))
   }
 
@@ -108,11 +107,23 @@ export class Mesh {
 
   /** Reports that the replica has finished the handshake over the link of this attempt. */
   linkOpened(peer: ReplicaId, attempt: number): void {
-    this.#dialing.opened(peer, attempt, this.#options.now())
-    const link = this.#links.get(peer)
-    if (link?.attempt !== attempt) return
+    this.#carryOut(this.#dialing.opened(peer, attempt, this.#options.now()))
+    const link = this.#links.get(attemptKey(peer, attempt))
+    if (link === undefined) return
     link.opened = true
     this.#pathless.delete(peer)
+  }
+
+  /** Reports an open link's round-trip time in milliseconds, or null if the link is silent. */
+  linkProbed(peer: ReplicaId, attempt: number, roundTrip: number | null): void {
+    const link = this.#links.get(attemptKey(peer, attempt))
+    if (link !== undefined && roundTrip !== null) link.roundTrip = roundTrip
+    if (this.#open) this.#carryOut(this.#dialing.probed(peer, attempt, roundTrip === null, this.#options.now()))
+  }
+
+  /** Dials the fallback of the running attempt, or else a replacement of the open link. */
+  readonly dialBeside = (peer: ReplicaId): void => {
+    if (this.#open) this.#carryOut(this.#dialing.dialBeside(peer, this.#options.now()))
   }
 
   /**
@@ -130,12 +141,12 @@ export class Mesh {
    * Lock that it held while alive is free.
    */
   gone(peer: ReplicaId, incarnation: number, reason: string): void {
-    const link = this.#links.get(peer)
     const orders = this.#dialing.gone(peer, incarnation, reason)
-    if (link?.opened === true && orders.length > 0) {
+    for (const [key, link] of this.#links) {
+      if (link.peer !== peer || !link.opened || orders.length === 0) continue
       // Remove the link, so that the order to close it has no effect. It stays open for LINGER_MS,
       // so that the peer's last messages can arrive.
-      this.#links.delete(peer)
+      this.#links.delete(key)
       this.#lingering.push({ connection: link.connection, until: this.#options.now() + LINGER_MS })
     }
     this.#carryOut(orders)
@@ -154,11 +165,17 @@ export class Mesh {
   /**
    * `connecting` lists the members to which a link is needed or being opened. `transferred` has an
    * entry for each connection, open or not: true if the worker owns its channels, and false if the
-   * page relays their traffic to the worker.
+   * page relays their traffic to the worker. `open` has the links that have completed the handshake.
    */
-  status(): { readonly connecting: readonly ReplicaId[]; readonly transferred: ReadonlyMap<ReplicaId, boolean> } {
-    const transferred = new Map([...this.#links].map(([peer, link]) => [peer, link.transferred] as const))
-    return { connecting: this.#dialing.connecting(this.#options.now()), transferred }
+  status(): {
+    readonly connecting: readonly ReplicaId[]
+    readonly transferred: ReadonlyMap<ReplicaId, boolean>
+    readonly open: readonly MemberLink[]
+  } {
+    const all = [...this.#links.values()]
+    const open = all.filter(({ opened }) => opened)
+    const transferred = new Map([...all, ...open].map((link) => [link.peer, link.transferred] as const))
+    return { connecting: this.#dialing.connecting(this.#options.now()), transferred, open }
   }
 
   /**
@@ -168,7 +185,6 @@ export class Mesh {
   leave(): void {
     if (!this.#open) return
     this.#open = false
-    this.#waiting.clear()
     this.#sayGoodbye()
   }
 
@@ -176,10 +192,9 @@ export class Mesh {
   close(): void {
     const wasOpen = this.#open
     this.#open = false
-    for (const { connection } of [...this.#links.values(), ...this.#lingering]) connection.close()
+    for (const { connection } of [...this.#links.values(), ...this.#lingering]) connection?.close()
     this.#links.clear()
     this.#lingering.length = 0
-    this.#waiting.clear()
     if (wasOpen) this.#sayGoodbye()
   }
 
@@ -222,10 +237,11 @@ export class Mesh {
             signal.kind === 'here' && signal.call === true,
           ),
         )
-      case 'signal':
-        this.#carryOut(this.#dialing.stepArrived(signal.from, signal.incarnation, signal.attempt, now))
-        if (this.#dialing.current(signal.from, signal.attempt)) this.#step(signal.from, signal.attempt, signal.data)
-        return
+      case 'signal': {
+        const { from, incarnation, attempt, data } = signal
+        this.#carryOut(this.#dialing.stepArrived(from, incarnation, attempt, now, data.type === 'socket'))
+        return this.#step(from, attempt, data)
+      }
       case 'bye':
         this.gone(signal.from, signal.incarnation, 'it said goodbye')
         // If the member is still known, this was a late `bye` of an earlier incarnation.
@@ -261,29 +277,27 @@ export class Mesh {
           this.#closeConnection(order.peer, order.attempt)
           break
         default:
-          this.#connect(order.peer, order.attempt, order.kind === 'dial')
+          this.#connect(order)
       }
     }
   }
 
   #step(peer: ReplicaId, attempt: number, step: Negotiation): void {
-    const waiting = this.#waiting.get(peer)
-    if (waiting?.attempt === attempt) {
-      if (waiting.steps.length < STEPS_MAX) waiting.steps.push(step)
-      return
-    }
-    const link = this.#links.get(peer)
+    const link = this.#links.get(attemptKey(peer, attempt))
+    if (link?.connection === null && link.steps.length < STEPS_MAX) link.steps.push(step)
     link?.fingerprints?.theirs(step)
-    link?.connection.signal(step)
+    link?.connection?.signal(step)
   }
 
   /** Opens a connection: with the ports just offered, by offering ports, or over the network. */
-  #connect(peer: ReplicaId, attempt: number, initiator: boolean): void {
+  #connect(dial: Dial): void {
+    const { peer, attempt } = dial
     const { exchange, incarnation } = this.#options
     const offered = this.#offered
     if (offered?.from === peer && offered.attempt === attempt)
       return this.#linkByPorts(peer, attempt, offered.ends, false, offered.token)
-    if (!initiator || !exchange || this.#silent.delete(peer)) return this.#connectByNetwork(peer, attempt, initiator)
+    if (dial.kind === 'accept' || dial.isFallback || !exchange || this.#silent.delete(peer))
+      return this.#connectByNetwork(dial)
     void exchange.offer(peer, incarnation, attempt).then((taken) => this.#offerEnded(peer, attempt, taken))
   }
 
@@ -293,7 +307,7 @@ export class Mesh {
     this.#offered = offer
     this.#carryOut(this.#dialing.stepArrived(offer.from, offer.incarnation, offer.attempt, this.#options.now()))
     this.#offered = null
-    return this.#links.get(offer.from)?.attempt === offer.attempt
+    return this.#links.has(attemptKey(offer.from, offer.attempt))
   }
 
   /**
@@ -303,7 +317,7 @@ export class Mesh {
   #offerEnded(peer: ReplicaId, attempt: number, taken: Taken): void {
     const isCurrent = this.#open && this.#dialing.current(peer, attempt)
     if (taken === 'unknown' || (taken === 'silent' && this.#options.openConnection === null)) {
-      if (isCurrent) this.#connectByNetwork(peer, attempt, true)
+      if (isCurrent) this.#connectByNetwork({ kind: 'dial', peer, attempt })
     } else if (taken === 'silent') {
       this.#silent.add(peer)
       if (isCurrent) this.#dialing.closed(peer, attempt, false, this.#options.now())
@@ -313,8 +327,9 @@ export class Mesh {
 
   /** Hands the worker its ends of a MessagePort link. Another page's worker has the other ends. */
   #linkByPorts(peer: ReplicaId, attempt: number, ends: WorkerEnds, dialed: boolean, token: string): void {
-    const connection: Connection = { signal: () => undefined, close: () => this.#listener.dropLink?.(peer, attempt) }
-    this.#links.set(peer, { attempt, connection, fingerprints: null, transferred: true, opened: false })
+    const link = this.#add(peer, attempt)
+    link.connection = { signal: () => undefined, close: () => this.#listener.dropLink?.(peer, attempt) }
+    link.route = 'local'
     this.#listener.addLink(peer, attempt, ends).catch(swallow())
     // In the handshake, both sides prove that they know the ensemble's secret. The proof covers a
     // name for each end, so that it is valid on this link only. WebRTC links use their certificate
@@ -323,38 +338,45 @@ export class Mesh {
     this.#listener.bindLink(peer, attempt, { dialed, mine: `${token} ${mine}`, theirs: `${token} ${theirs}` })
   }
 
-  #connectByNetwork(peer: ReplicaId, attempt: number, initiator: boolean): void {
+  #add(peer: ReplicaId, attempt: number): MemberLink {
+    const link: MemberLink = { peer, connection: null, steps: [], fingerprints: null, transferred: true, opened: false }
+    this.#links.set(attemptKey(peer, attempt), link)
+    return link
+  }
+
+  #connectByNetwork(dial: Dial): void {
+    const { peer, attempt } = dial
     const { openConnection, iceServers } = this.#options
     // Without a network, this attempt fails. The next one uses the exchange again, because the
     // other page may only have been loading.
     if (openConnection === null)
       return queueMicrotask(() => this.#dialing.closed(peer, attempt, false, this.#options.now()))
     const servers = iceServers()
-    if (!(servers instanceof Promise)) return this.#negotiate(openConnection, peer, attempt, initiator, servers)
-    const waiting: Waiting = { attempt, steps: [] }
-    this.#waiting.set(peer, waiting)
+    const link = this.#add(peer, attempt)
+    if (!(servers instanceof Promise)) return this.#negotiate(openConnection, dial, link, servers)
     void servers.then((known) => {
-      if (this.#waiting.get(peer) !== waiting) return
-      this.#waiting.delete(peer)
-      this.#negotiate(openConnection, peer, attempt, initiator, known)
-      for (const step of waiting.steps) this.#step(peer, attempt, step)
+      if (!this.#open || !this.#dialing.current(peer, attempt)) return
+      this.#negotiate(openConnection, dial, link, known)
+      for (const step of link.steps.splice(0)) this.#step(peer, attempt, step)
     })
   }
 
   /** Opens a network connection, and wires its events to the replica and to signaling. */
   #negotiate(
     openConnection: OpenMemberConnection,
-    peer: ReplicaId,
-    attempt: number,
-    initiator: boolean,
+    dial: Dial,
+    link: MemberLink,
     servers: readonly RTCIceServer[],
   ): void {
+    const { peer, attempt } = dial
+    const initiator = dial.kind === 'dial'
     const ended = (reason: string, again = false) => {
       if (!this.#dialing.current(peer, attempt)) return
       const now = this.#options.now()
       const broke = reason === FAILED
-      /** True if an open link has ended on purpose, or broke when it was no longer needed. */
-      const letGo = this.#links.get(peer)?.opened === true && (!broke || !this.#dialing.needs(peer, now))
+      // The end is expected for an extra attempt, and for an open link that has ended on purpose or
+      // is no longer needed.
+      const letGo = link.opened ? !broke || !this.#dialing.needs(peer, now) : this.#dialing.isExtra(peer, attempt)
       this.#dialing.closed(peer, attempt, false, now)
       // Emit the notice LinkFailed, unless the end is expected (`letGo`, `again`), the other side
       // has closed the connection, or NoPath describes the failure. The other side also closes it
@@ -363,7 +385,6 @@ export class Mesh {
         this.#listener.notice('LinkFailed', `The connection to replica ${peer} ended: ${reason}`, peer)
       this.#closeConnection(peer, attempt)
     }
-    let transferred = true
     // The handshake's proof of the secret covers the certificate fingerprints of both ends, so that
     // it is valid on this connection only.
     const fingerprints = new Fingerprints((mine, theirs) =>
@@ -373,9 +394,7 @@ export class Mesh {
       onchannels: (channels) => {
         transferChannels(channels, (ends) => this.#listener.addLink(peer, attempt, ends)).then(
           (how) => {
-            transferred = how === 'transferred'
-            const link = this.#links.get(peer)
-            if (link?.attempt === attempt) link.transferred = transferred
+            link.transferred = how === 'transferred'
           },
           (error: unknown) => ended(`The channels could not be given to the worker: ${String(error)}`),
         )
@@ -385,18 +404,20 @@ export class Mesh {
         fingerprints.mine(data)
         this.#send({ ...this.#head(), kind: 'signal', to: peer, attempt, data }, peer)
       },
+      onroute: (route) => {
+        link.route = route
+      },
       onclose: ended,
     }
-    const connection = openConnection(initiator, servers, events, peer)
-    this.#links.set(peer, { attempt, connection, fingerprints, transferred, opened: false })
+    link.fingerprints = fingerprints
+    link.connection = openConnection(initiator, servers, events, dial)
   }
 
   #closeConnection(peer: ReplicaId, attempt: number): void {
-    if (this.#waiting.get(peer)?.attempt === attempt) this.#waiting.delete(peer)
-    const link = this.#links.get(peer)
-    if (link?.attempt !== attempt) return
-    this.#links.delete(peer)
-    link.connection.close()
+    const key = attemptKey(peer, attempt)
+    const link = this.#links.get(key)
+    this.#links.delete(key)
+    link?.connection?.close()
   }
 
   /**
@@ -405,8 +426,8 @@ export class Mesh {
    * to it has opened.
    */
   #noPath(peer: ReplicaId, attempt: number): boolean {
-    const link = this.#links.get(peer)
-    if (link?.attempt !== attempt || !link.fingerprints?.known || link.opened) return false
+    const link = this.#links.get(attemptKey(peer, attempt))
+    if (!link?.fingerprints?.known || link.opened) return false
     if (this.#pathless.has(peer)) return true
     if (this.#pathless.size < PATHLESS_MAX) this.#pathless.add(peer)
     const message = `Replica ${peer} answered, but no network path to it was found: between these two networks a TURN server is needed (iceServers).`

@@ -1,4 +1,5 @@
 import SimplePeer from 'simple-peer/simplepeer.min.js'
+import { swallow } from '../base/debug.ts'
 import { parseNegotiation } from '../signaling/parse-signal.ts'
 import {
   CLOSED_BY_PEER,
@@ -91,6 +92,17 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
     const data = parseNegotiation(toPlain(step))
     if (open && data !== null) events.onsignal(data)
   })
+  connection?.addEventListener('iceconnectionstatechange', () => {
+    if (connection.iceConnectionState === 'connected') events.onroute?.('direct')
+  })
+  // ICE may first succeed through TURN and find a direct path a little later.
+  const reportRoute = (): void => {
+    if (connection?.connectionState === 'connected') routeOf(connection).then(events.onroute, swallow())
+  }
+  connection?.addEventListener('connectionstatechange', () => {
+    connection.sctp?.transport.iceTransport?.addEventListener('selectedcandidatepairchange', reportRoute)
+    reportRoute()
+  })
   if (connection !== undefined && !peer.destroyed)
     events.onchannels(channelsBy((terms) => channelOf(connection, terms)))
   return {
@@ -111,6 +123,17 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
       peer.destroy()
     },
   }
+}
+
+/** Resolves with the route of the candidate pair that the connection uses. */
+async function routeOf(connection: RTCPeerConnection): Promise<'direct' | 'turn'> {
+  const stats = await connection.getStats()
+  const all = [...stats.values()]
+  // Firefox marks the pair itself, and the other engines name it in the transport's statistics.
+  const id = all.find(({ type }) => type === 'transport')?.selectedCandidatePairId
+  const pair = stats.get(id) ?? all.find(({ selected }) => selected === true)
+  const ends = [pair?.localCandidateId, pair?.remoteCandidateId].map((end) => stats.get(end))
+  return ends.some((end) => end?.candidateType === 'relay' || end?.relayProtocol) ? 'turn' : 'direct'
 }
 
 function channelOf(

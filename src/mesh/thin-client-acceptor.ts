@@ -3,7 +3,7 @@ import type { ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
 import type { MemberRole, Negotiation, Signal } from '../signaling/signal.ts'
 import { channelPipe } from './channel-pipe.ts'
-import { type Connection, type OpenConnection, STEPS_MAX } from './connection.ts'
+import { type Connection, type OpenConnection, type RelayRace, STEPS_MAX } from './connection.ts'
 import { DIALING } from './dialing-limits.ts'
 import type { MeshOptions } from './mesh-api.ts'
 
@@ -15,6 +15,7 @@ import type { MeshOptions } from './mesh-api.ts'
 export interface AcceptorParts
   extends Pick<MeshOptions, 'topic' | 'ensemble' | 'self' | 'incarnation' | 'signaling' | 'iceServers' | 'now'> {
   readonly openConnection: OpenConnection
+  readonly withRelay?: RelayRace
   /**
    * Called with each connection's `bulk` channel, which carries the thin client's files, before it
    * opens. Returns a function to call when the connection has ended.
@@ -44,7 +45,7 @@ interface ClientState {
 type Admit = (pipe: FramePipe, talk: RTCDataChannel) => void
 
 /**
- * Accepts WebRTC connections from thin clients, which are pages without a replica. Their data
+ * Accepts connections from thin clients, which are pages without a replica. Their data
  * reaches only the replica's client protocol, the file store and the channel relay, so no thin
  * client can become a member this way. It has no timers: the worker's ticks drive it.
  */
@@ -134,9 +135,10 @@ export class ThinClientAcceptor {
 
   #connect(client: ReplicaId, state: ClientState, servers: readonly RTCIceServer[]): void {
     if (this.#clients.get(client) !== state) return
-    const { ensemble, self, incarnation, signaling, openConnection } = this.#parts
+    const { ensemble, self, incarnation, signaling, openConnection, withRelay } = this.#parts
+    const open = withRelay?.(openConnection) ?? openConnection
     const head = { kind: 'signal', ensemble, from: self, incarnation, to: client, attempt: state.attempt } as const
-    const connection = openConnection(false, servers, {
+    const connection = open(false, servers, {
       onchannels: ({ control, bulk, talk }) => {
         const pipe = channelPipe(control)
         const endFiles = this.#parts.files?.(bulk)

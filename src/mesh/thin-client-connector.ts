@@ -5,7 +5,7 @@ import { LIMITS } from '../base/limits.ts'
 import type { Negotiation, Signal } from '../signaling/signal.ts'
 import { NO_ENSEMBLE } from '../signaling/signal.ts'
 import { channelPipe } from './channel-pipe.ts'
-import type { Connection, OpenConnection } from './connection.ts'
+import type { Connection, OpenConnection, RelayRace } from './connection.ts'
 import type { MeshOptions } from './mesh-api.ts'
 
 /**
@@ -14,6 +14,7 @@ import type { MeshOptions } from './mesh-api.ts'
  */
 export interface ConnectorParts extends Pick<MeshOptions, 'topic' | 'self' | 'signaling' | 'iceServers' | 'random'> {
   readonly openConnection: OpenConnection
+  readonly withRelay?: RelayRace
   /** The ensemble to connect to. If null, the first member that accepts clients decides. */
   readonly ensemble: EnsembleId | null
   /** Starts a timer, in milliseconds, and returns a function that cancels it. */
@@ -46,7 +47,7 @@ const CALL = {
 type Step = (attempt: number, step: Negotiation) => void
 
 /**
- * Connects a thin client, a page without a replica, over WebRTC to a randomly chosen *member*, a
+ * Connects a thin client, a page without a replica, to a randomly chosen *member*, a
  * page or process that runs a replica. When that member is gone, the next `connect` fails over to
  * another one.
  */
@@ -153,7 +154,8 @@ export class ThinClientConnector {
 
   /** Resolves with a pipe for ZooKeeper's client protocol once the `control` channel is open. */
   #dial(member: ReplicaId, servers: readonly RTCIceServer[]): Promise<FramePipe> {
-    const { self, signaling, openConnection, after } = this.#parts
+    const { self, signaling, openConnection, withRelay, after } = this.#parts
+    const open = withRelay?.(openConnection) ?? openConnection
     const attempt = ++this.#attempt
     const ensemble = this.#ensemble ?? NO_ENSEMBLE
     const head = { kind: 'signal', ensemble, from: self, incarnation: 0, to: member, attempt } as const
@@ -172,7 +174,7 @@ export class ThinClientConnector {
       }
       const stop = after(CALL.connectWithin, hangUp)
       this.#hangUp = hangUp
-      connection = openConnection(true, servers, {
+      connection = open(true, servers, {
         onchannels: ({ control, bulk, talk }) => {
           const made = channelPipe(control, LIMITS.messageBytesMax)
           pipe = made

@@ -107,6 +107,10 @@ class LateSocket implements ServerSocket {
     return this.#socket?.readyState ?? (this.#isClosed ? CLOSED : CONNECTING)
   }
 
+  get bufferedAmount(): number {
+    return this.#socket?.bufferedAmount ?? 0
+  }
+
   /** Opens the real socket. If `connect` is null, there is no address, and this socket closes. */
   open(connect: (() => ServerSocket) | null): void {
     const closed = (event: SocketEnd): void => {

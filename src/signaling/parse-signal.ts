@@ -112,7 +112,10 @@ function parseRole({
 export function parseNegotiation(value: unknown): Negotiation | null {
   if (!isRecord(value)) return null
   const { type, sdp } = value
-  if (type === 'offer' || type === 'answer') return isText(sdp, SDP_LENGTH_MAX) ? { type, sdp } : null
+  if (type === 'offer' || type === 'answer') {
+    if (!isText(sdp, SDP_LENGTH_MAX)) return null
+    return value.parallel === true ? { type, sdp, parallel: true } : { type, sdp }
+  }
   if (type !== 'candidate') return null
   const candidate = parseCandidate(value.candidate)
   if (candidate?.candidate.startsWith(SOCKET)) return { type: 'socket', sdp: candidate.candidate.slice(SOCKET.length) }
@@ -140,6 +143,7 @@ type Field =
   | 'data'
   | 'type'
   | 'sdp'
+  | 'parallel'
   | 'box'
   | 'tag'
   | 'stands'

@@ -1,4 +1,5 @@
 import { backoff } from '../base/backoff.ts'
+import { AnnouncedIce } from './announced-ice.ts'
 
 export interface SocketEnd {
   readonly code?: number
@@ -8,6 +9,7 @@ export interface SocketEnd {
 /** The subset of WebSocket that is used. The browser's class and those of packages satisfy it. */
 export interface ServerSocket {
   readonly readyState: number
+  readonly bufferedAmount?: number
   binaryType: string
   send(data: string | Uint8Array<ArrayBuffer>): void
   close(): void
@@ -46,6 +48,8 @@ export const CONNECTION = {
   pingEvery: 25_000,
   /** The ping interval while `hurry` is set. Two round trips are added to it. */
   pingHurried: 3000,
+  /** How long `check` waits for an answer. Two round trips are added to it. */
+  checkWithin: 1000,
 } as const
 
 /** The maximum length of an incoming message, in characters. Longer ones are ignored. */
@@ -76,10 +80,13 @@ export interface ConnectionListener {
  */
 export class ServerConnection {
   readonly url: string
+  readonly ice: AnnouncedIce
   readonly #parts: ConnectionParts
   readonly #listener: ConnectionListener
   #socket: ServerSocket | null = null
   #stopTimer: () => void = () => {}
+  /** Cancels the deadline of `check`. Null if no check is running. */
+  #stopCheck: (() => void) | null = null
   #failures = 0
   /** True if any message has arrived since the last ping. */
   #answered = true
@@ -102,6 +109,7 @@ export class ServerConnection {
 
   constructor(url: string, parts: ConnectionParts, listener: ConnectionListener) {
     this.url = url
+    this.ice = new AnnouncedIce(url, () => this.say({ type: 'ice' }), parts.after)
     this.#parts = parts
     this.#listener = listener
     this.#connect()
@@ -160,6 +168,24 @@ export class ServerConnection {
     else if (isNew && this.#socket !== null && this.open) this.#ping(this.#socket)
   }
 
+  /**
+   * Pings now, and reconnects unless the server answers promptly. Call it if this device's address
+   * may have changed, because a socket of the old address reports no error.
+   */
+  check(): void {
+    if (!this.open || this.#stopCheck !== null) return
+    this.#stopCheck = this.#parts.after(CONNECTION.checkWithin + 2 * this.roundTrip, () => this.reconnect())
+    this.#sendPing()
+  }
+
+  /** Replaces the socket immediately, and resets the backoff. */
+  reconnect(): void {
+    if (this.#ended) return
+    this.#drop()
+    this.#failures = 0
+    this.#connect()
+  }
+
   /** Sends a message; does nothing while there is no connection. */
   say(message: object): void {
     if (this.open) this.#socket?.send(JSON.stringify(message))
@@ -185,11 +211,13 @@ export class ServerConnection {
     socket.onopen = () => {
       this.roundTrip = this.#now() - began
       this.#pingedAt = null
+      this.ice.connected()
       this.#ping(socket)
       this.#listener.opened()
     }
     socket.onmessage = ({ data }: { readonly data: unknown }) => {
       this.#answered = true
+      this.#endCheck()
       this.#failures = 0
       this.#refusal = null
       const message = parse(data)
@@ -200,7 +228,8 @@ export class ServerConnection {
         this.#links = message['links'] === true
         this.#keeps = message['keeps'] === true
         this.#retires = message['retires'] === true
-      }
+        if (message['ice'] !== true) this.ice.stop()
+      } else if (message?.['type'] === 'ice') this.ice.answered(message)
       if (message !== null) this.#listener.received(message)
     }
     socket.onclose = (end?: SocketEnd) => {
@@ -218,11 +247,20 @@ export class ServerConnection {
 
   #ping(socket: ServerSocket): void {
     this.#answered = false
+    this.#sendPing()
+    const within = this.#hurry ? CONNECTION.pingHurried + 2 * this.roundTrip : CONNECTION.pingEvery
+    this.#timer(within, () => (this.#answered ? this.#ping(socket) : this.#lost(socket)))
+  }
+
+  #sendPing(): void {
     this.#pingedAt ??= this.#now()
     // With `links: true`, the pong lists all of the server's features.
     this.say({ type: 'ping', links: true })
-    const within = this.#hurry ? CONNECTION.pingHurried + 2 * this.roundTrip : CONNECTION.pingEvery
-    this.#timer(within, () => (this.#answered ? this.#ping(socket) : this.#lost(socket)))
+  }
+
+  #endCheck(): void {
+    this.#stopCheck?.()
+    this.#stopCheck = null
   }
 
   #now(): number {
@@ -246,6 +284,8 @@ export class ServerConnection {
 
   #drop(): void {
     this.#stopTimer()
+    this.#endCheck()
+    this.ice.stop()
     const socket = this.#socket
     this.#socket = null
     if (socket === null) return

@@ -1,5 +1,6 @@
 import type { ReplicaId } from '../base/ids.ts'
 import type { RetireOutcome } from '../base/server-log-protocol.ts'
+import { ADDRESSES_MAX, type IceServer } from './announced-ice.ts'
 import { parseEnvelope } from './parse-signal.ts'
 import { type ConnectionParts, refusalOf, ServerConnection, type ServerSocket } from './server-connection.ts'
 import type { Envelope } from './signal.ts'
@@ -78,6 +79,7 @@ const REMIND_EVERY = 3_600_000
  * - A server decides which page may create ("found") an ensemble. Only the first server in sorted
  *   order is asked that, so that all pages ask the same one.
  * - A server retires a topic, which closes it, when the ensemble's secret changes.
+ * - A server announces STUN and TURN servers.
  * - Over additional sockets, a server may store an ensemble's encrypted log, and relay links
  *   between pages that cannot connect directly.
  */
@@ -155,6 +157,26 @@ export class SignalServers {
     if (typeof id !== 'string' || known === id || known === null) return
     this.#stores.set(url, known === undefined ? id : null)
     if (known !== undefined) this.#trouble(url, null)
+  }
+
+  /**
+   * Returns the STUN and TURN servers that the signaling servers announce, or a promise while none
+   * is known and an answer is on its way. The promise never rejects.
+   */
+  iceServers(): readonly IceServer[] | Promise<readonly IceServer[]> {
+    const known = (): IceServer[] => this.#connections.flatMap(({ ice }) => ice.servers).slice(0, ADDRESSES_MAX)
+    const pending = this.#connections.flatMap(({ ice }) => ice.pending ?? [])
+    return pending.length === 0 || known().length > 0 ? known() : Promise.all(pending).then(known)
+  }
+
+  /** Replaces the connections that do not answer promptly, as after a change of address. */
+  check(): void {
+    for (const connection of this.#connections) connection.check()
+  }
+
+  /** Replaces all connections, because the device is in another network. */
+  readonly reconnect = (): void => {
+    for (const connection of this.#connections) connection.reconnect()
   }
 
   /** True if a connected server relays links between members. */

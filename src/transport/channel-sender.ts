@@ -1,3 +1,4 @@
+import { equalBytes } from '../base/bytes.ts'
 import { BASE_LAYOUT, isHeartbeat } from './codec.ts'
 import { endStream, FrameQueue } from './framing.ts'
 import { isIntroduction } from './introduction.ts'
@@ -9,7 +10,7 @@ import { isIntroduction } from './introduction.ts'
  *
  * A *mark* message on `control` tells the receiver to continue with a stream on `bulk`, and a mark
  * on `bulk` ends that stream. So the receiver can deliver all messages in order, as on a single
- * channel. Only heartbeats and introductions (relayed signaling messages) overtake a stream,
+ * channel. Only heartbeats, probes and introductions (relayed signals) overtake a stream,
  * because their order does not matter.
  */
 
@@ -24,11 +25,15 @@ const CONTROL_BYTES_MAX = 128 * 1024
 const MARK_TYPE = 129
 const MARK = new Uint8Array([BASE_LAYOUT, MARK_TYPE])
 
-export const isStreamMark = (message: Uint8Array): boolean =>
-  message.length === 2 && message[0] === BASE_LAYOUT && message[1] === MARK_TYPE
+/** A probe tests whether a link is alive. The other side answers it with an echo. */
+export const PROBE: Uint8Array = new Uint8Array([BASE_LAYOUT, 130])
+export const ECHO: Uint8Array = new Uint8Array([BASE_LAYOUT, 131])
+
+export const isStreamMark = (message: Uint8Array): boolean => equalBytes(message, MARK)
 
 /** True if this message may be delivered before messages that were sent earlier. */
-export const mayOvertake = (message: Uint8Array): boolean => isHeartbeat(message) || isIntroduction(message)
+export const mayOvertake = (message: Uint8Array): boolean =>
+  isHeartbeat(message) || isIntroduction(message) || equalBytes(message, PROBE) || equalBytes(message, ECHO)
 
 /** Orders the outgoing messages of a link. Without a bulk channel all of them share `control`. */
 export class ChannelSender {

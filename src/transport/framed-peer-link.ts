@@ -1,4 +1,4 @@
-import { free } from '../base/bytes.ts'
+import { equalBytes, free } from '../base/bytes.ts'
 import type { LinkId, ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
 import type { Further } from '../base/link.ts'
@@ -7,7 +7,7 @@ import type { PeerAbout } from '../zab/facts.ts'
 import type { Message } from '../zab/messages.ts'
 import type { ByteChannel } from './byte-channel.ts'
 import { ChannelReceiver } from './channel-receiver.ts'
-import { ChannelSender } from './channel-sender.ts'
+import { ChannelSender, ECHO, PROBE } from './channel-sender.ts'
 import { decodeMessage, encodeMessage } from './codec.ts'
 import { Assembler } from './framing.ts'
 import { aboutOf } from './hello.ts'
@@ -45,12 +45,15 @@ export class FramedPeerLink implements IntroducingLink {
   readonly build: string
   /** What the peer reported about itself in the handshake. */
   readonly about: PeerAbout
+  readonly hello: Hello
   readonly further: Further<ByteChannel>
   readonly #control: ByteChannel
   readonly #bulk: ByteChannel | null
   /** Queues outgoing messages, and assigns them to `control` or `bulk`. */
   readonly #sender: ChannelSender
   onintroduction: ((introduction: Introduction) => void) | null = null
+  /** Called when the peer has answered a probe. */
+  onecho: (() => void) | null = null
   #onmessages: OnMessages | null = null
   #onclose: OnClose | null = null
   /** Messages that arrived before `onmessages` was set. */
@@ -75,6 +78,7 @@ export class FramedPeerLink implements IntroducingLink {
     this.build = peer.build
     this.id = linkId
     this.about = aboutOf(peer)
+    this.hello = peer
     this.further = further
     this.#control = control
     this.#bulk = bulk
@@ -157,8 +161,17 @@ export class FramedPeerLink implements IntroducingLink {
   }
 
   introduce(introduction: Introduction): void {
+    this.#push(encodeIntroduction(introduction))
+  }
+
+  /** Asks the peer for an echo. Its hello must have `echoes`. */
+  probe(): void {
+    this.#push(PROBE)
+  }
+
+  #push(message: Uint8Array): void {
     if (this.#end !== null) return
-    this.#sender.push(encodeIntroduction(introduction))
+    this.#sender.push(message)
     this.#pump()
   }
 
@@ -219,6 +232,8 @@ export class FramedPeerLink implements IntroducingLink {
     try {
       for (const bytes of messagesOf())
         if (isIntroduction(bytes)) introductions.push(decodeIntroduction(bytes))
+        else if (equalBytes(bytes, PROBE)) this.#push(ECHO)
+        else if (equalBytes(bytes, ECHO)) this.onecho?.()
         else messages.push(decodeMessage(bytes))
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error

@@ -65,8 +65,10 @@ const NAME_LENGTH_MAX = 200
  * - `bulk`: it has a separate channel for snapshots.
  * - `files`: it has a separate channel for files.
  * - `talk`: it has a separate channel for messages between pages.
+ * - `echoes`: it answers probes.
+ * - `stripes`: it can spread files over several connections.
  */
-const ADDITIONS = ['adopted', 'bulk', 'lasting', 'phone', 'flowControl', 'files', 'talk'] as const
+const ADDITIONS = ['adopted', 'bulk', 'lasting', 'phone', 'flowControl', 'files', 'talk', 'echoes', 'stripes'] as const
 
 export const isGreeting = (bytes: Uint8Array): boolean => bytes[0] === GREETING
 

@@ -26,7 +26,7 @@ import {
   isGreeting,
 } from './hello.ts'
 import { type LinkSecret, linkProof } from './link-proof.ts'
-import type { Hello, IntroducingLink } from './peer-link.ts'
+import type { Hello } from './peer-link.ts'
 
 export interface PeerLinkOptions extends HelloChecks {
   readonly linkId: LinkId
@@ -67,7 +67,7 @@ const refuseSecret = (reason: string): HandshakeRefusal => ({ kind: 'refuse', co
  * `ConnectionLoss` (the link closed, or the peer broke the handshake protocol); `Timeout` or
  * `Aborted` (by the signal).
  */
-export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLinkOptions): Promise<IntroducingLink> {
+export function openPeerLink(control: ByteChannel, self: Hello, options: PeerLinkOptions): Promise<FramedPeerLink> {
   return new Promise((resolve, reject) => {
     // Joins incoming frames into messages.
     const assembler = new Assembler(GREETING_BYTES_MAX)

@@ -41,6 +41,10 @@ export interface Hello extends Further<boolean> {
   readonly bulk?: boolean
   /** True if the replica reports how many bytes it has received on each channel (FlowControl). */
   readonly flowControl?: boolean
+  /** True if the replica answers probes. */
+  readonly echoes?: boolean
+  /** True if the replica can spread this link's files over several connections (StripedChannel). */
+  readonly stripes?: boolean
   /** True if the replica is a gateway, which runs in Node rather than in a page. */
   readonly lasting?: boolean
   /** True if the replica's page runs on a phone, where the system suspends pages to save power. */

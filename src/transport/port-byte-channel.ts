@@ -16,8 +16,11 @@ export interface Port {
  * reports how many bytes it has received. There are three kinds of messages: an ArrayBuffer is a
  * frame; a number reports the bytes received since the last report, and is sent after each 64 KiB;
  * a string is the reason why the other side closed the channel.
+ *
+ * If `isTimed`, the sender measures the delay by the reports. They are then sent twice as often,
+ * and each one calls `ondrain`, as on a data channel.
  */
-export const portByteChannel = (port: Port): ByteChannel => new PortByteChannel(port)
+export const portByteChannel = (port: Port, isTimed = false): ByteChannel => new PortByteChannel(port, isTimed)
 
 /**
  * A port accepts messages of any size. This limit lets a batch of several hundred writes fit into
@@ -35,13 +38,15 @@ class PortByteChannel implements ByteChannel {
   onclose: ((reason: string) => void) | null = null
   ondrain: (() => void) | null = null
   readonly #port: Port
+  readonly #isTimed: boolean
   #buffered = 0
   /** The bytes that were received and not yet reported to the other side. */
   #taken = 0
   #isHeld = false
   #open = true
 
-  constructor(port: Port) {
+  constructor(port: Port, isTimed: boolean) {
+    this.#isTimed = isTimed
     this.#port = port
     port.onmessage = ({ data }) => this.#receive(data)
     port.onmessageerror = () => this.close('message could not be read')
@@ -65,7 +70,7 @@ class PortByteChannel implements ByteChannel {
   }
 
   #report(): void {
-    if (this.#isHeld || this.#taken < REPORT_EVERY_BYTES || !this.#open) return
+    if (this.#isHeld || this.#taken < REPORT_EVERY_BYTES / (this.#isTimed ? 2 : 1) || !this.#open) return
     this.#port.postMessage(this.#taken, [])
     this.#taken = 0
   }
@@ -94,7 +99,7 @@ class PortByteChannel implements ByteChannel {
     } else if (typeof data === 'number' && Number.isInteger(data) && data > 0 && data <= this.#buffered) {
       const wasAbove = this.#buffered >= LOW_WATER
       this.#buffered -= data
-      if (wasAbove && this.#buffered < LOW_WATER) this.ondrain?.()
+      if (this.#isTimed || (wasAbove && this.#buffered < LOW_WATER)) this.ondrain?.()
     } else if (typeof data === 'string') {
       this.#ended(data)
     } else {

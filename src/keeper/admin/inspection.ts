@@ -1,6 +1,7 @@
 import { sessionToHex } from '../../base/ids.ts'
 import { formatZxid } from '../../base/zxid.ts'
 import type { PageVote } from '../../member/server-log/page-vote.ts'
+import type { MemberLink } from '../../mesh/connection.ts'
 import type { Mesh } from '../../mesh/mesh.ts'
 import type { ReplicaState } from '../../replica/api.ts'
 import type { HeldFiles, Started } from '../../replica/service/service-api.ts'
@@ -50,6 +51,7 @@ export function inspection(
       ...state.links.map(({ peer, bufferedBytes, sent, received }) => ({
         peer,
         state: 'open' as const,
+        ...pathOf(connections.open.find((link) => link.peer === peer)),
         transferred: connections.transferred.get(peer) ?? false,
         bufferedBytes,
         sent,
@@ -72,4 +74,10 @@ export function inspection(
     files: { count: state.held.files, bytes: state.held.bytes },
     marks: state.marks,
   }
+}
+
+/** Describes a link's path. The page has no connection for a link that ends within its worker. */
+function pathOf(link: MemberLink | undefined): Pick<MemberLink, 'route' | 'roundTrip'> {
+  const route = link === undefined ? 'local' : (link.route ?? 'direct')
+  return link?.roundTrip === undefined ? { route } : { route, roundTrip: Math.round(link.roundTrip) }
 }

@@ -26,6 +26,6 @@ export async function joinEnsemble(
   if (fork !== undefined)
     return (await backgroundChunk()).startFork(() => start({ create: 'never', join: fork, fork: true }))
   if (heldHere === true) return start({ create: 'never' })
-  if (!setup.acrossBrowsers || create === 'always') return start({ create })
+  if (!setup.acrossBrowsers || create === 'always' || options.hasNewName === true) return start({ create })
   return (await networkChunk()).enterEnsemble(setup, options, start, notice)
 }

@@ -1,8 +1,10 @@
 import { KeeperError } from '../../base/errors.ts'
 import { hasChanges } from '../../member/changes-database.ts'
+import { raceRelay } from '../../member/links/client-connection.ts'
 import { connectMedia, reportRetirement, sealedBy, setUpNetworkSignaling } from '../../member/network-signaling.ts'
 import { routeOf, type SignalingNotice, type SignalingSetup } from '../../member/signaling-setup.ts'
-import { type IceServers, IceSource } from '../../mesh/ice-source.ts'
+import type { RelayRace } from '../../mesh/connection.ts'
+import { chooseIceServers, type IceSource } from '../../mesh/ice-source.ts'
 import { BroadcastChannelSignaling } from '../../signaling/broadcast-channel.ts'
 import { deriveClientKeys, deriveSecretKeys, type SecretKeys } from '../../signaling/secret-keys.ts'
 import { SeveralSignalings } from '../../signaling/several.ts'
@@ -15,6 +17,7 @@ import { EnsembleFinder } from './ensemble-finder.ts'
 import type { PageSignaling } from './page-signaling.ts'
 
 export { expectOthers, expectsOthers } from '../../member/server-log/expected-devices.ts'
+export { chooseIceServers }
 
 // The lazy chunk for signaling across browsers. A page loads it only if its ensemble has a secret
 // or may have members in other browsers, or if the option `iceServers` is a function.
@@ -33,6 +36,8 @@ type SignalingOptions = Pick<CheckedOptions, 'ensemble' | 'secret' | 'signaling'
 export interface ClientTopic {
   readonly topic: string
   readonly signaling: MemberSignaling
+  /** Omitted without signaling servers. */
+  readonly withRelay?: RelayRace
 }
 
 const mediaOf = (signaling: CheckedOptions['signaling']) => ({
@@ -62,7 +67,7 @@ export async function setUpPageSignaling(
     stop()
     setup.end()
   }
-  const clients = await clientTopic(setup.key?.client ?? null, name, setup.openMedium())
+  const clients = await clientTopic(setup.key?.client ?? null, name, setup.openMedium(), setup.servers)
   return {
     ...{ ...setup, end, clients },
     // Explains why the page has no connection to other browsers, if a cause is known.
@@ -88,7 +93,7 @@ export async function keysOf(
 export async function setUpNetworkClient(
   options: SignalingOptions & Pick<CheckedOptions, 'clientKey'>,
   notice: (code: SignalingNotice, message: string) => void,
-): Promise<{ readonly clients: ClientTopic; readonly end: () => void }> {
+): Promise<Pick<PageSignaling, 'clients' | 'servers' | 'end'>> {
   const { ensemble: name, secret, signaling, clientKey } = options
   const failed = (message: string): void => notice('LinkFailed', message)
   const key = clientKey ?? (secret ? (await deriveSecretKeys(secret, name, crypto.subtle)).client : null)
@@ -98,7 +103,7 @@ export async function setUpNetworkClient(
     stop()
     media.end()
   }
-  const clients = await clientTopic(key, name, new SeveralSignalings(media.openMedia()))
+  const clients = await clientTopic(key, name, new SeveralSignalings(media.openMedia()), media.servers)
   // Emit the notice `SecretChanged` if a server reports that this topic is no longer in use.
   if (media.servers !== null)
     reportRetirement(
@@ -107,14 +112,14 @@ export async function setUpNetworkClient(
       name,
       withOwnChanges(name, () => clients.topic, notice),
     )
-  return { clients, end }
+  return { clients, servers: media.servers, end }
 }
 
 /** The signaling and ICE servers through which a guest and the page that serves it connect. */
 export interface GuestMedia {
   /** Returns the topic for one invitation link, given the link's id and its key. */
   readonly topicOf: (link: string, key: Uint8Array) => Promise<ClientTopic>
-  readonly iceServers: () => ReturnType<IceSource['servers']> | readonly RTCIceServer[]
+  readonly iceServers: IceSource['servers']
   readonly end: () => void
 }
 
@@ -134,16 +139,15 @@ export async function routeForGuests({
 
 /** Connects to the signaling servers, for a guest or for a page that serves guests. */
 export async function guestMedia(
-  { signaling, iceServers = [] }: Pick<CheckedOptions, 'signaling' | 'iceServers'>,
+  { signaling, iceServers }: Pick<CheckedOptions, 'signaling' | 'iceServers'>,
   route: string,
   failed: (message: string) => void,
 ): Promise<GuestMedia> {
   const { servers, openMedia, end } = connectMedia(mediaOf(signaling), route, failed)
   const stop = watchServers(servers, failed)
-  const source = typeof iceServers === 'function' ? iceSource(iceServers, failed) : { servers: () => iceServers }
   return {
-    topicOf: (link, key) => clientTopic(key, link, new SeveralSignalings(openMedia())),
-    iceServers: () => source.servers(),
+    topicOf: (link, key) => clientTopic(key, link, new SeveralSignalings(openMedia()), servers),
+    iceServers: chooseIceServers(iceServers, servers, failed),
     end: () => {
       stop()
       end()
@@ -152,12 +156,15 @@ export async function guestMedia(
 }
 
 /**
- * Reports through `tell` if the browser blocks access to a server. Returns a function that stops
- * the check.
+ * Reports through `tell` if the browser blocks access to a server, and reconnects when the device
+ * comes online. Returns a function that stops both.
  */
 function watchServers(servers: SignalServers | null, tell: (message: string) => void): () => void {
   const over = new AbortController()
-  if (servers !== null) void reportBlockedServers(servers, tell, over.signal)
+  if (servers !== null) {
+    void reportBlockedServers(servers, tell, over.signal)
+    globalThis.addEventListener?.('online', servers.reconnect, { signal: over.signal })
+  }
   return () => over.abort()
 }
 
@@ -165,14 +172,17 @@ function watchServers(servers: SignalServers | null, tell: (message: string) => 
  * Derives the clients' topic and its encrypted signaling. `clientKey` is derived from the
  * ensemble's secret, or comes from a guest's invitation link. If it is null, nothing is encrypted.
  */
-async function clientTopic(clientKey: Uint8Array | null, name: string, medium: Signaling): Promise<ClientTopic> {
+async function clientTopic(
+  clientKey: Uint8Array | null,
+  name: string,
+  medium: Signaling,
+  servers: SignalServers | null,
+): Promise<ClientTopic> {
   const key = clientKey === null ? null : await deriveClientKeys(new Uint8Array(clientKey), name, crypto.subtle)
   // Undecryptable signals are not reported, because nobody can become a member through this topic.
-  return { topic: key?.topic ?? `clients of ${name}`, signaling: sealedBy(key, medium, () => undefined) }
+  const clients = { topic: key?.topic ?? `clients of ${name}`, signaling: sealedBy(key, medium, () => undefined) }
+  return servers === null ? clients : { ...clients, withRelay: raceRelay(servers) }
 }
-
-export const iceSource = (servers: IceServers, failed: (why: string) => void): IceSource =>
-  new IceSource(servers, failed)
 
 /** Finds or creates the ensemble, and starts this page's replica in it. */
 export const enterEnsemble = (

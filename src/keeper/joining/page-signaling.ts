@@ -43,10 +43,10 @@ export async function setUpSignaling(
   // Prefetch the WebRTC code. Links to other browsers need it, and without SharedWorker so do links
   // within this browser. If loading fails, each connection attempt retries it.
   if (mayHaveMembersElsewhere(options) || typeof SharedWorker === 'undefined') webRtcChunk().catch(swallow())
-  const iceServers = await iceServersOf(options, (message) => notice('LinkFailed', message))
   const setup = isLocal(options)
     ? await setUpLocalSignaling(options.ensemble)
     : await (await networkChunk()).setUpPageSignaling(options, notice)
+  const iceServers = await iceServersOf(options, setup.servers, (message) => notice('LinkFailed', message))
   const end = (): void => {
     exchange.close()
     setup.end()
@@ -62,12 +62,12 @@ export async function setUpClientSignaling(
   options: SignalingOptions & Pick<CheckedOptions, 'clientKey'>,
   notice: (code: SignalingNotice, message: string) => void = () => undefined,
 ): Promise<ClientSignaling> {
-  const iceServers = await iceServersOf(options, (message) => notice('LinkFailed', message))
   // `isOpen` means that the ensemble has no secret, so the signaling needs no encryption.
   const isOpen = isLocal(options) && options.clientKey === undefined
   const setup = isOpen
     ? await setUpLocalSignaling(options.ensemble)
     : await (await networkChunk()).setUpNetworkClient(options, notice)
+  const iceServers = await iceServersOf(options, setup.servers, (message) => notice('LinkFailed', message))
   return { ...setup, iceServers }
 }
 
@@ -100,10 +100,10 @@ async function setUpLocalSignaling(name: string): Promise<Omit<PageSignaling, 'e
 }
 
 async function iceServersOf(
-  { iceServers = [] }: SignalingOptions,
+  { iceServers }: SignalingOptions,
+  servers: SignalingSetup['servers'],
   failed: (message: string) => void,
 ): Promise<MeshOptions['iceServers']> {
-  if (typeof iceServers !== 'function') return () => iceServers
-  const source = (await networkChunk()).iceSource(iceServers, failed)
-  return () => source.servers()
+  if (servers === null && typeof iceServers !== 'function') return () => iceServers ?? []
+  return (await networkChunk()).chooseIceServers(iceServers, servers, failed)
 }

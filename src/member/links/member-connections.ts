@@ -1,4 +1,6 @@
+import { backoff } from '../../base/backoff.ts'
 import type { ReplicaId } from '../../base/ids.ts'
+import { attemptKey } from '../../base/link.ts'
 import {
   type Connection,
   type ConnectionEvents,
@@ -8,8 +10,13 @@ import {
 } from '../../mesh/connection.ts'
 import type { WorkerEnds } from '../../mesh/transfer-channels.ts'
 import type { Negotiation } from '../../signaling/signal.ts'
-import type { SignalServers } from '../../signaling/signal-servers.ts'
-import type { ServerLink } from './server-link.ts'
+import {
+  allowingParallel,
+  headStartOf,
+  type LinkServers,
+  openThroughServer,
+  type RelayedConnection,
+} from './relayed-connection.ts'
 
 /**
  * How long the dialer waits for an answered attempt to connect, in milliseconds. It then gives up,
@@ -22,41 +29,51 @@ const TRY_WITHIN = 10_000
  * restarting, and WebRTC would take 20 s to fail again.
  */
 const SERVER_RETURNS_WITHIN = 30_000
-/** The maximum number of members for which a WebRTC failure is remembered. */
+/** The first and the longest interval at which a relayed link retries WebRTC, in milliseconds. */
+const RETRY_DIRECT = [30_000, 300_000] as const
+/** The maximum number of members about which something is remembered. */
 const PEERS_MAX = 256
 
 type Events = ConnectionEvents<WorkerEnds>
-type LinkServers = Pick<SignalServers, 'links' | 'linkSockets'>
+type Dial = Parameters<OpenMemberConnection>[3]
 
 /** The state of one connection, from its first negotiation step until it closes. */
-interface Attempt {
-  readonly peer: ReplicaId
+interface Attempt extends Dial {
+  readonly initiator: boolean
   readonly since: number
-  /** True once the other side has sent its description. Until then it may be frozen or gone. */
-  answered: boolean
-  /** True once the link's handshake has succeeded. */
-  open: boolean
-  /** True once the attempt has failed, or its connection has closed. */
-  over: boolean
-  /** The relayed link. Null for WebRTC, and until the code for relayed links has loaded. */
-  link: ServerLink | null
-  /** Aborts the attempt after TRY_WITHIN. Null if this side leaves that to the dialer. */
-  readonly giveUp: (() => void) | null
+  /** When the other side's description arrived. Until then that side may be frozen or gone. */
+  answeredAt: number | null
+  /** A link is `open` from the end of its handshake, and `silent` while nothing arrives on it. */
+  state: 'connecting' | 'open' | 'silent' | 'over'
+  /**
+   * How a WebRTC attempt stands against the relay: it has its `headStart`, it is `racing` its
+   * fallback, it is `behind` a fallback that has opened, or it has `won` by finding a path.
+   */
+  race: 'headStart' | 'racing' | 'behind' | 'won'
+  /** Null for WebRTC. */
+  relayed: RelayedConnection | null
+  /** When a relayed link next tries WebRTC, and how often it has done so. */
+  retryAt: number
+  retries: number
+  /** Closes the connection, and reports that to the mesh. */
+  readonly abort: (reason: string) => void
 }
 
 /**
- * Opens a member's connections to other members. It tries WebRTC first, and falls back to relaying
- * through a signaling server if WebRTC finds no path or one side lacks it. The dialing side
- * (`initiator`) chooses the route, and the other side follows. The two sides negotiate by
- * exchanging descriptions: SDP offers and answers for WebRTC, or steps of type `socket` for a
- * relayed link. This class has no timers: `ticked` drives it.
+ * Opens a member's connections to other members. WebRTC has a head start, and then races a link
+ * through a signaling server. A relayed link keeps retrying WebRTC, which replaces it on success.
+ * If the routes cannot race, because one side lacks WebRTC or cannot hold two connections, they are
+ * tried in turn.
+ *
+ * The dialing side (`initiator`) chooses the route, and the other side follows. The two sides
+ * negotiate by exchanging descriptions: SDP offers and answers for WebRTC, or steps of type
+ * `socket` for a relayed link. This class has no timers: `ticked` drives it.
  *
  * The caller is the mesh, which decides whom to connect to and retries failed attempts. The mesh
  * also reports each failure to the application in a notice. Passing true as the last argument
  * (`again`) of `onclose` or `refuse` suppresses that notice.
  */
 export class MemberConnections {
-  /** The signaling servers. Their `links` is true while a connected one offers to relay links. */
   readonly #servers: LinkServers
   /** Null if this process has no WebRTC. */
   readonly #webRtc: OpenConnection | null
@@ -69,8 +86,13 @@ export class MemberConnections {
   readonly #failed = new Map<ReplicaId, 'server' | 'neither'>()
   /** When a signaling server that relays links was last connected. */
   #linksAt = Number.NEGATIVE_INFINITY
-  /** The latest attempt with each member. */
-  readonly #attempts = new Map<ReplicaId, Attempt>()
+  /**
+   * Whether each member's last answer allowed a second connection. COMPAT(0.4): Its members close
+   * their link when they are dialed again. Remove when 0.4 is refused.
+   */
+  readonly #isParallel = new Map<ReplicaId, boolean>()
+  /** The connections that have not ended, by `attemptKey`. */
+  readonly #attempts = new Map<string, Attempt>()
 
   constructor(servers: LinkServers, webRtc: OpenConnection | null, now: () => number) {
     this.#servers = servers
@@ -79,38 +101,82 @@ export class MemberConnections {
   }
 
   /** Starts one connection attempt, on the route that earlier failures with `peer` suggest. */
-  readonly open: OpenMemberConnection = (initiator, iceServers, events, peer) => {
-    if (!initiator) return this.#accept(iceServers, events, peer)
-    const needsServer = this.#failed.get(peer) === 'server'
-    if (this.#webRtc === null || (needsServer && this.#servers.links)) return this.#byServer(true, events, peer)
+  readonly open: OpenMemberConnection = (initiator, iceServers, events, dial) => {
+    if (!initiator) return this.#accept(iceServers, events, dial)
+    const needsServer = this.#failed.get(dial.peer) === 'server' && !this.#othersOf(dial).some(isOpen)
+    if (this.#webRtc === null || dial.isFallback || (needsServer && this.#servers.links))
+      return this.#byServer(true, events, dial)
     if (needsServer && this.#now() - this.#linksAt < SERVER_RETURNS_WITHIN)
       return refuse('the signaling server is away', events, true)
-    return this.#byWebRtc(this.#webRtc, true, iceServers, events, peer)
+    return this.#byWebRtc(this.#webRtc, true, iceServers, events, dial)
   }
 
-  /** Records that the handshake with this member has succeeded. */
-  opened(peer: ReplicaId): void {
-    const attempt = this.#attempts.get(peer)
-    if (attempt !== undefined) attempt.open = true
-    if (this.#failed.get(peer) === 'neither') this.#failed.delete(peer)
+  /** Records that the handshake of this attempt has succeeded. */
+  opened(peer: ReplicaId, number: number): void {
+    const attempt = this.#attempts.get(attemptKey(peer, number))
+    if (!attempt?.relayed || this.#failed.get(peer) === 'neither') this.#failed.delete(peer)
+    if (attempt === undefined) return
+    attempt.state = 'open'
+    for (const other of this.#othersOf(attempt)) if (other.race === 'racing') other.race = 'behind'
   }
 
-  ticked(): void {
-    if (this.#servers.links) this.#linksAt = this.#now()
-    const since = this.#now() - TRY_WITHIN
-    for (const attempt of this.#attempts.values()) {
-      if (attempt.open) continue
-      attempt.link?.ticked()
-      if (attempt.answered && attempt.since <= since) attempt.giveUp?.()
+  /** Records whether an open link is silent. */
+  probed(peer: ReplicaId, number: number, isSilent: boolean): void {
+    const attempt = this.#attempts.get(attemptKey(peer, number))
+    if (attempt !== undefined) attempt.state = isSilent ? 'silent' : 'open'
+    // If this device's address has changed, the redial needs a new signaling connection.
+    if (isSilent) this.#servers.check()
+  }
+
+  /** `dialBeside` makes the mesh start one more attempt with a member. */
+  ticked(dialBeside: (peer: ReplicaId) => void): void {
+    const now = this.#now()
+    if (this.#servers.links) this.#linksAt = now
+    for (const attempt of [...this.#attempts.values()]) {
+      const isDue = attempt.relayed === null ? this.#tickWebRtc(attempt, now) : this.#tickRelayed(attempt, now)
+      if (isDue) dialBeside(attempt.peer)
     }
   }
 
+  /** Times out a WebRTC attempt. Returns true if its fallback is due. */
+  #tickWebRtc(attempt: Attempt, now: number): boolean {
+    const { peer, initiator, state, race, answeredAt } = attempt
+    if (!initiator || state !== 'connecting' || answeredAt === null) return false
+    if (this.#othersOf(attempt).some((other) => other.state !== 'silent')) return false
+    // Only a new attempt has a new fallback. Without a relay that is still untried, the attempt
+    // continues until the mesh times it out and emits the notice.
+    if (race === 'behind') attempt.abort('the relayed link has closed')
+    else if (!this.#servers.links) return false
+    else if (race === 'headStart' && this.#isParallel.get(peer) === true) {
+      if (now - answeredAt < headStartOf(this.#servers)) return false
+      attempt.race = 'racing'
+      return true
+    } else if (now - attempt.since >= TRY_WITHIN && !this.#failed.has(peer)) attempt.abort('no path was found in time')
+    return false
+  }
+
+  /** Times out a relayed attempt. Returns true if an open relayed link should retry WebRTC. */
+  #tickRelayed(attempt: Attempt, now: number): boolean {
+    if (attempt.state === 'connecting') {
+      attempt.relayed?.ticked()
+      if (now - attempt.since >= TRY_WITHIN) attempt.abort('it gave no answer through the signaling server')
+    }
+    if (!attempt.initiator || !isOpen(attempt) || now < attempt.retryAt) return false
+    attempt.retryAt = now + backoff(RETRY_DIRECT[0], attempt.retries++, RETRY_DIRECT[1])
+    return this.#isParallel.get(attempt.peer) === true && this.#othersOf(attempt).length === 0
+  }
+
+  /** Returns the other connections to the same member. */
+  #othersOf({ peer, attempt }: Dial): Attempt[] {
+    return [...this.#attempts.values()].filter((other) => other.peer === peer && other.attempt !== attempt)
+  }
+
   /** Accepts a connection. The dialer's first negotiation step shows which route it has chosen. */
-  #accept(iceServers: readonly RTCIceServer[], events: Events, peer: ReplicaId): Connection {
+  #accept(iceServers: readonly RTCIceServer[], events: Events, dial: Dial): Connection {
     let chosen: Connection | null = null
     const choose = ({ type }: Negotiation): Connection => {
-      if (type === 'socket') return this.#byServer(false, events, peer)
-      if (this.#webRtc !== null) return this.#byWebRtc(this.#webRtc, false, iceServers, events, peer)
+      if (type === 'socket') return this.#byServer(false, events, dial)
+      if (this.#webRtc !== null) return this.#byWebRtc(this.#webRtc, false, iceServers, events, dial)
       // An empty description asks the dialer to connect through a signaling server instead.
       events.onsignal({ type: 'socket', sdp: '' })
       return refuse('this process has no WebRTC', events, true)
@@ -130,27 +196,41 @@ export class MemberConnections {
     initiator: boolean,
     iceServers: readonly RTCIceServer[],
     events: Events,
-    peer: ReplicaId,
+    dial: Dial,
   ): Connection {
+    const { peer } = dial
+    // Only an attempt that was answered, but never opened, shows that WebRTC finds no path.
+    const lacksPath = (): boolean => attempt.state === 'connecting' && attempt.answeredAt !== null
     const ended = (reason: string): void => {
+      const hasFailed = lacksPath()
       if (!this.#end(attempt)) return
-      // Only an attempt that was answered, but never opened, shows that WebRTC finds no path.
-      events.onclose(reason, !attempt.open && attempt.answered && this.#turnsToServer(peer))
+      const isCovered = attempt.race === 'behind' || this.#othersOf(dial).some(({ state }) => state !== 'silent')
+      events.onclose(reason, hasFailed && (isCovered || this.#turnsToServer(peer)))
     }
-    const giveUp = (): void => {
-      // If relaying is unavailable or has been tried, keep waiting. The mesh then times out the
-      // attempt, and emits the notice.
-      if (!this.#servers.links || this.#failed.has(peer)) return
+    const attempt = this.#begin(dial, initiator, (reason) => {
       connection.close()
-      ended('no path was found in time')
-    }
-    const attempt = this.#begin(peer, initiator ? giveUp : null)
-    // The accepting side already has the dialer's description.
-    attempt.answered = !initiator
-    const connection = webRtc(initiator, iceServers, { ...events, onclose: ended })
+      ended(reason)
+    })
+    const connection = webRtc(initiator, iceServers, {
+      ...events,
+      onsignal: (step) => events.onsignal(allowingParallel(step)),
+      onroute: (route) => {
+        events.onroute?.(route)
+        // A fallback that opened now would be replaced immediately, which costs a synchronization.
+        if (attempt.race === 'racing')
+          this.#othersOf(dial)
+            .find(({ state }) => state === 'connecting')
+            ?.abort('WebRTC has found a path')
+        attempt.race = 'won'
+      },
+      onclose: ended,
+    })
     return {
       signal: (step) => {
-        if (step.type === 'answer') attempt.answered = true
+        if (step.type === 'answer') {
+          attempt.answeredAt ??= this.#now()
+          remember(this.#isParallel, peer, step.parallel === true)
+        }
         if (step.type !== 'socket') return connection.signal(step)
         // The other side has no WebRTC, and asks for a relayed link (see `#accept`).
         connection.close()
@@ -161,7 +241,8 @@ export class MemberConnections {
       close: () => {
         // The mesh has timed out this attempt. Forget the earlier failures, so that the next WebRTC
         // failure falls back to relaying again.
-        if (this.#end(attempt) && attempt.answered && !attempt.open) this.#failed.delete(peer)
+        if (lacksPath()) this.#failed.delete(peer)
+        this.#end(attempt)
         connection.close()
       },
     }
@@ -174,62 +255,37 @@ export class MemberConnections {
    */
   #turnsToServer(peer: ReplicaId): boolean {
     if (this.#failed.delete(peer) || !this.#servers.links) return false
-    this.#remember(peer, 'server')
+    remember(this.#failed, peer, 'server')
     return true
   }
 
-  /**
-   * Connects through a signaling server. The replica gets its ports immediately, while the code
-   * that relays them is loaded on demand.
-   */
-  #byServer(initiator: boolean, events: Events, peer: ReplicaId): Connection {
-    if (!this.#servers.links)
-      return refuse('no signaling server here carries links between members', events, this.#serverFailed(peer))
+  /** Connects through a signaling server. The replica gets its ports immediately. */
+  #byServer(initiator: boolean, events: Events, dial: Dial): Connection {
+    // Records a failure unless the attempt ran beside another, and returns true if it is no news.
+    const isExtra = this.#othersOf(dial).length > 0
+    const failed = (): boolean => isExtra || this.#serverFailed(dial.peer)
+    if (!this.#servers.links) return refuse('no signaling server here carries links between members', events, failed())
     const { ends, ports } = portsOfLink()
     events.onchannels(ends)
-    /** The negotiation steps that arrive while server-link.ts is loading. */
-    const steps: Negotiation[] = []
-    const close = (reason: string): void => {
-      if (attempt.link !== null) return attempt.link.close(reason)
-      for (const port of ports) {
-        port.postMessage(reason)
-        port.close()
-      }
-    }
+    events.onroute?.('relayed')
     const ended = (reason: string): void => {
-      if (!this.#end(attempt)) return
       // `again` suppresses the notice: WebRTC remains to be tried, or the failure was already
       // reported.
-      const again = !attempt.open && (this.#serverFailed(peer) || this.#webRtc !== null)
-      events.onclose(reason, again)
+      const again = attempt.state === 'connecting' && (failed() || this.#webRtc !== null)
+      if (this.#end(attempt)) events.onclose(reason, again)
     }
-    const attempt = this.#begin(peer, () => {
-      close('not connected in time')
-      ended('it gave no answer through the signaling server')
+    const relayed = openThroughServer(this.#servers, { ports, initiator, onsignal: events.onsignal, onclose: ended })
+    const attempt = this.#begin(dial, initiator, (reason) => {
+      relayed.close(reason)
+      ended(reason)
     })
-    // TRY_WITHIN applies to a relayed attempt even if the other side never answers.
-    attempt.answered = true
-    import('./server-link.ts').then(
-      ({ ServerLink }) => {
-        if (attempt.over) return
-        const sockets = this.#servers.linkSockets()
-        const link = new ServerLink({ sockets, ports, initiator, onsignal: events.onsignal, onclose: ended })
-        attempt.link = link
-        for (const step of steps.splice(0)) link.signal(step)
-      },
-      (error: unknown) => {
-        close('no code')
-        ended(`the code for links through a server could not be loaded: ${String(error)}`)
-      },
-    )
+    attempt.relayed = relayed
     return {
-      signal: (step) => {
-        if (attempt.link === null) steps.push(step)
-        else attempt.link.signal(step)
-      },
+      signal: relayed.signal,
       close: () => {
-        if (this.#end(attempt) && !attempt.open) this.#serverFailed(peer)
-        close('the connection was closed')
+        if (attempt.state === 'connecting') failed()
+        this.#end(attempt)
+        relayed.close('the connection was closed')
       },
     }
   }
@@ -239,30 +295,44 @@ export class MemberConnections {
    */
   #serverFailed(peer: ReplicaId): boolean {
     const was = this.#failed.get(peer)
-    this.#remember(peer, 'neither')
+    remember(this.#failed, peer, 'neither')
     return was === 'neither'
   }
 
-  #begin(peer: ReplicaId, giveUp: (() => void) | null): Attempt {
-    const attempt: Attempt = { peer, since: this.#now(), answered: false, open: false, over: false, link: null, giveUp }
-    this.#attempts.set(peer, attempt)
+  #begin(dial: Dial, initiator: boolean, abort: Attempt['abort']): Attempt {
+    const since = this.#now()
+    const attempt: Attempt = {
+      ...dial,
+      initiator,
+      since,
+      // The accepting side already has the dialer's description.
+      answeredAt: initiator ? null : since,
+      state: 'connecting',
+      race: 'headStart',
+      relayed: null,
+      retryAt: since + RETRY_DIRECT[0],
+      retries: 0,
+      abort,
+    }
+    this.#attempts.set(attemptKey(dial.peer, dial.attempt), attempt)
     return attempt
   }
 
   /** Marks the attempt as over. Returns false if it already was. */
   #end(attempt: Attempt): boolean {
-    if (this.#attempts.get(attempt.peer) === attempt) this.#attempts.delete(attempt.peer)
-    const ends = !attempt.over
-    attempt.over = true
-    return ends
+    attempt.state = 'over'
+    return this.#attempts.delete(attemptKey(attempt.peer, attempt.attempt))
   }
+}
 
-  #remember(peer: ReplicaId, how: 'server' | 'neither'): void {
-    this.#failed.delete(peer)
-    this.#failed.set(peer, how)
-    const oldest = this.#failed.keys().next()
-    if (this.#failed.size > PEERS_MAX && !oldest.done) this.#failed.delete(oldest.value)
-  }
+const isOpen = ({ state }: Attempt): boolean => state === 'open'
+
+/** Sets a member's entry, and evicts the oldest one beyond PEERS_MAX. */
+function remember<T>(entries: Map<ReplicaId, T>, peer: ReplicaId, value: T): void {
+  entries.delete(peer)
+  entries.set(peer, value)
+  const oldest = entries.keys().next()
+  if (entries.size > PEERS_MAX && !oldest.done) entries.delete(oldest.value)
 }
 
 /**

@@ -22,6 +22,7 @@ interface NativeConnection {
   setRemoteDescription(sdp: string, type: 'offer' | 'answer'): void
   addRemoteCandidate(candidate: string, mid: string): void
   createDataChannel(label: string, options: { readonly negotiated: true; readonly id: number }): object
+  getSelectedCandidatePair(): Record<'local' | 'remote', { readonly type: string }> | null
   onDataChannel(listener: (channel: object) => void): void
   onLocalDescription(listener: (sdp: string, type: string) => void): void
   onLocalCandidate(listener: (candidate: string, mid: string) => void): void
@@ -40,11 +41,12 @@ const OVER: ReadonlySet<string> = new Set(['disconnected', 'failed', 'closed'])
  */
 export const nativeConnectionsBy =
   ({ PeerConnection, RTCDataChannel }: NativeWebRtc): OpenConnection =>
-  (initiator, iceServers, { onchannels, onsignal, onclose }) => {
+  (initiator, iceServers, { onchannels, onsignal, onroute, onclose }) => {
     let connection: NativeConnection
     try {
       connection = new PeerConnection('tabkeeper', {
-        iceServers: iceServers.flatMap(urlsOf),
+        // A signaling server may announce IPv6 addresses, which node-datachannel refuses.
+        iceServers: iceServers.flatMap(urlsOf).filter((url) => !url.includes('[')),
         disableAutoNegotiation: true,
       })
     } catch (error) {
@@ -99,6 +101,10 @@ export const nativeConnectionsBy =
       if (open) onsignal({ type: 'candidate', candidate: { candidate, sdpMid, sdpMLineIndex: 0 } })
     })
     connection.onStateChange((state) => {
+      if (open && state === 'connected') {
+        const pair = connection.getSelectedCandidatePair()
+        onroute?.(pair?.local.type === 'relay' || pair?.remote.type === 'relay' ? 'turn' : 'direct')
+      }
       if (OVER.has(state)) end(state === 'failed' ? FAILED : `the connection is ${state}`)
     })
     onchannels(channelsBy(channelOf))

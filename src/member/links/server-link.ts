@@ -4,7 +4,7 @@ import type { ServerSocket } from '../../signaling/server-connection.ts'
 import type { Negotiation } from '../../signaling/signal.ts'
 import { agreeOnKeys, newPair, readDescription, type Sealer, writeDescription } from './link-keys.ts'
 
-// This file is a lazy chunk. It is loaded only when WebRTC cannot connect two members.
+// This file is a lazy chunk. It is loaded only when WebRTC finds no path promptly.
 
 export interface ServerLinkParts {
   /** A new WebSocket to each signaling server that relays links. */
@@ -18,6 +18,8 @@ export interface ServerLinkParts {
   readonly initiator: boolean
   /** Sends this end's description (its public key and the link's id) through signaling. */
   readonly onsignal: (step: Negotiation) => void
+  /** Called once when messages can flow: first at the initiator, and then at the other end. */
+  readonly onopen?: () => void
   /** Called once when the link ends, but not after `close`. */
   readonly onclose: (reason: string) => void
 }
@@ -27,16 +29,18 @@ export interface ServerLinkParts {
  * - `part`, `last`: a fragment of a frame, and its final fragment.
  * - `taken`: how many bytes the replica has consumed (flow control for one port).
  * - `end`: the reason why the replica has closed the port.
- * - `arrived`: the total bytes received of those that count towards WINDOW. It belongs to no port.
+ * - `arrived`: the total bytes received on all ports but `control`. It belongs to no port.
  */
 const KIND = { part: 0, last: 1, taken: 2, end: 3, arrived: 4 } as const
 /** The maximum size of a fragment, which bounds how long a heartbeat waits behind one message. */
 const PART_BYTES = LIMITS.frameBytesMax
 /**
- * The maximum number of unacknowledged bytes on all ports but `control`, in total. The ports share
- * one WebSocket, so this limits how much data a heartbeat on `control` can queue behind.
+ * The maximum number of unacknowledged bytes of the ports `bulk` and `talk`, in total. All ports
+ * share one WebSocket, so this limits how much data a heartbeat on `control` can queue behind.
  */
 const WINDOW = 96 * 1024
+/** The port for files. WINDOW does not apply, because the replica adapts its own to the delay. */
+const FILES = 2
 /** `WebSocket.OPEN`. */
 const OPEN = 1
 /** The maximum frame size. No replica sends longer frames. */
@@ -66,23 +70,25 @@ export class ServerLink {
   readonly #untaken: number[]
   /** The port that sent last in the round robin of the ports that share the window. */
   #turn = 0
-  /**
-   * Byte totals for WINDOW. This end has sent `#sent` bytes, and the other end has acknowledged
-   * `#arrivedThere` of them. This end has received `#arrivedHere` bytes, and has acknowledged
-   * `#reported` of them.
-   */
+  /** The unacknowledged messages that count towards WINDOW. `end` is `#sent` after the message. */
+  readonly #inWindow: { readonly end: number; readonly bytes: number }[] = []
+  #inWindowBytes = 0
+  /** The bytes in `#waiting`. */
+  #waitingBytes = 0
+  /** The totals of the bytes that this end has sent, received and acknowledged. */
   #sent = 0
-  #arrivedThere = 0
   #arrivedHere = 0
   #reported = 0
   /** Promise chains that keep messages in order, because encryption is asynchronous. */
   #outgoing: Promise<void> = Promise.resolve()
   #incoming: Promise<void> = Promise.resolve()
   #open = true
+  #onopen: (() => void) | undefined
   #ticks = 0
 
   constructor(parts: ServerLinkParts) {
     this.#parts = parts
+    this.#onopen = parts.onopen
     const { ports, initiator } = parts
     this.#waiting = ports.map(() => [])
     this.#frames = ports.map(() => [])
@@ -172,7 +178,9 @@ export class ServerLink {
 
   #closed(socket: ServerSocket): void {
     this.#lost.add(socket)
-    if (socket === this.#socket) this.#end('the connection through the signaling server closed')
+    // The last messages, such as the reason for closing, may still be waiting for decryption.
+    if (socket === this.#socket)
+      void this.#incoming.then(() => this.#end('the connection through the signaling server closed'))
     else if (this.#socket === null && this.#lost.size === this.#parts.sockets.length)
       this.#end('the signaling server closed the connection')
   }
@@ -205,13 +213,27 @@ export class ServerLink {
       for (let at = 0; at < data.byteLength; at += PART_BYTES) {
         const isLast = at + PART_BYTES >= data.byteLength
         const part = new Uint8Array(data, at, Math.min(PART_BYTES, data.byteLength - at))
-        this.#waiting[i]?.push(concat([Uint8Array.of(i, isLast ? KIND.last : KIND.part), part]))
+        this.#queue(i, concat([Uint8Array.of(i, isLast ? KIND.last : KIND.part), part]))
       }
     } else if (typeof data === 'number') {
       this.#untaken[i] = (this.#untaken[i] ?? 0) - data
-      this.#waiting[0]?.push(textMessage(i, KIND.taken, String(data)))
-    } else this.#waiting[i]?.push(textMessage(i, KIND.end, String(data)))
+      this.#queue(0, textMessage(i, KIND.taken, String(data)))
+    } else this.#queue(i, textMessage(i, KIND.end, String(data)))
     this.#pump()
+    // The other end may be an untrusted guest, which could acknowledge bytes without reading them.
+    if (this.#waitingBytes + (this.#socket?.bufferedAmount ?? 0) > LIMITS.linkQueueBytesMax)
+      this.#end('the other end does not read')
+  }
+
+  #queue(i: number, message: Uint8Array<ArrayBuffer>): void {
+    this.#waiting[i]?.push(message)
+    this.#waitingBytes += message.length
+  }
+
+  #reportOpen(): void {
+    const onopen = this.#onopen
+    this.#onopen = undefined
+    onopen?.()
   }
 
   /**
@@ -219,33 +241,49 @@ export class ServerLink {
    */
   #pump(): void {
     if (!this.#open || this.#socket === null || this.#sealer === null) return
+    if (this.#parts.initiator && this.#onopen !== undefined) {
+      // The other end learns from the first message which socket is in use.
+      this.#acknowledge()
+      this.#reportOpen()
+    }
     for (const message of this.#waiting[0]?.splice(0) ?? []) this.#send(message)
     const others = this.#waiting.length - 1
-    for (let idle = 0; idle < others && this.#sent - this.#arrivedThere < WINDOW; ) {
+    for (let idle = 0; idle < others; ) {
       this.#turn = (this.#turn % others) + 1
-      const message = this.#waiting[this.#turn]?.shift()
+      const isLimited = this.#turn !== FILES
+      const message = isLimited && this.#inWindowBytes >= WINDOW ? undefined : this.#waiting[this.#turn]?.shift()
       idle = message === undefined ? idle + 1 : 0
       if (message === undefined) continue
       this.#sent += message.length
       this.#send(message)
+      if (!isLimited) continue
+      this.#inWindow.push({ end: this.#sent, bytes: message.length })
+      this.#inWindowBytes += message.length
     }
   }
 
   #send(message: Uint8Array<ArrayBuffer>): void {
+    this.#waitingBytes -= message.length
     this.#outgoing = this.#outgoing
       .then(async () => {
         const sealer = await this.#sealer
-        if (sealer !== null) this.#socket?.send(new Uint8Array(await sealer.seal(message)))
+        const sealed = await sealer?.seal(message)
+        // Sending on a closing socket would only log an error.
+        if (sealed !== undefined && this.#socket?.readyState === OPEN) this.#socket.send(new Uint8Array(sealed))
       })
       .catch((error: unknown) => this.#end(`it cannot send: ${String(error)}`))
   }
 
   /** Handles a decrypted message. A frame is passed to the replica once it is complete. */
   #fromPeer(message: Uint8Array<ArrayBuffer>): void {
+    if (!this.#open) return
+    this.#reportOpen()
     const [i = 0, kind] = message
     const body = message.subarray(2)
     if (kind === KIND.arrived) {
-      this.#arrivedThere = Number(fromUtf8(body))
+      const arrived = Number(fromUtf8(body))
+      while (this.#inWindow[0] !== undefined && this.#inWindow[0].end <= arrived)
+        this.#inWindowBytes -= this.#inWindow.shift()?.bytes ?? 0
       return this.#pump()
     }
     // `taken` reports travel in the `control` queue, so they do not count towards the window.
@@ -270,8 +308,13 @@ export class ServerLink {
   #count(bytes: number): void {
     this.#arrivedHere += bytes
     if (this.#arrivedHere - this.#reported < WINDOW / 4) return
+    this.#acknowledge()
+    this.#pump()
+  }
+
+  #acknowledge(): void {
     this.#reported = this.#arrivedHere
-    this.#send(textMessage(0, KIND.arrived, String(this.#arrivedHere)))
+    this.#queue(0, textMessage(0, KIND.arrived, String(this.#arrivedHere)))
   }
 }
 

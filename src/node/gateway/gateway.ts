@@ -91,7 +91,7 @@ export interface EnsembleOptions {
    * last result is a minute old, or if it failed at least 5 s ago. The connection waits up to 5 s
    * for the result.
    *
-   * @defaultValue none
+   * @defaultValue those that the signaling servers announce
    */
   readonly iceServers?: IceServers
   /**

@@ -194,7 +194,7 @@ export class GatewayMember {
       ...about,
       setup: this.#setup,
       openConnection: this.#webRtc && nativeConnectionsBy(this.#webRtc),
-      iceServers: this.#options.iceServers ?? [],
+      iceServers: this.#options.iceServers,
       notice: this.#notice,
     }
     return new InProcessMember(options, replica)

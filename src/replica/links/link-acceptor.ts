@@ -1,6 +1,6 @@
 import { KeeperError } from '../../base/errors.ts'
 import type { LinkId, ReplicaId } from '../../base/ids.ts'
-import { type LinkBinding, type LinkEnds, mapFurther } from '../../base/link.ts'
+import { attemptKey, type LinkBinding, type LinkEnds, mapFurther } from '../../base/link.ts'
 import type { ByteChannel } from '../../transport/byte-channel.ts'
 import { PROOF_BYTES } from '../../transport/link-proof.ts'
 import { openPeerLink, type PeerLinkOptions } from '../../transport/open-peer-link.ts'
@@ -9,6 +9,7 @@ import { type Port, portByteChannel } from '../../transport/port-byte-channel.ts
 import { rtcByteChannel } from '../../transport/rtc-byte-channel.ts'
 import type { Platform } from '../api.ts'
 import type { WorkerEvent } from '../service/service-api.ts'
+import { LinkProber } from './link-prober.ts'
 import { StaleLinkCloser } from './stale-link-closer.ts'
 
 /**
@@ -31,6 +32,16 @@ export interface LinkSecrets {
 /** This side's ends of one connection. */
 export type LinkChannels = LinkEnds<RTCDataChannel | MessagePort>
 
+/** A connection that is in its handshake, or open. */
+interface Attempt {
+  readonly peer: ReplicaId
+  readonly attempt: number
+  readonly control: ByteChannel
+  /** Supplies the binding, for which the proof of the secret waits. */
+  bind?: (binding: LinkBinding) => void
+  prober?: LinkProber
+}
+
 /**
  * Turns the data channels that the page hands over into links to other replicas, whichever side has
  * dialed. It runs the handshake, and reports the result to the page.
@@ -46,11 +57,10 @@ export class LinkAcceptor {
    */
   readonly #incarnations = new Map<ReplicaId, number>()
   readonly #secret: LinkSecrets | null
-  /** The handshakes that wait for `bind` before they can prove the secret. */
-  readonly #unbound = new Map<ReplicaId, { readonly attempt: number; readonly bind: (binding: LinkBinding) => void }>()
   #lastLinkId = 0
-  /** The control channel of the last attempt with each replica. */
-  readonly #controls = new Map<ReplicaId, { readonly attempt: number; readonly channel: ByteChannel }>()
+  /** The connections by `attemptKey`. */
+  readonly #attempts = new Map<string, Attempt>()
+  readonly #now: () => number
   readonly #staleLinks: StaleLinkCloser
   /** How often handshakes have failed, by error code or cause. */
   readonly #marks = new Map<string, number>()
@@ -67,6 +77,7 @@ export class LinkAcceptor {
     secret: LinkSecrets | null = null,
   ) {
     this.#staleLinks = new StaleLinkCloser(time)
+    this.#now = () => time.now()
     this.#secret = secret
     this.#hello = hello
     this.#opened = opened
@@ -84,35 +95,58 @@ export class LinkAcceptor {
     const closed = (reason: string, refused = false) =>
       this.#post({ kind: 'linkClosed', peer, attempt, refused, reason })
     const channel = byteChannelOf(control)
-    this.#controls.set(peer, { attempt, channel })
+    const key = attemptKey(peer, attempt)
+    const state: Attempt = { peer, attempt, control: channel }
+    this.#attempts.set(key, state)
     // Monitor the link, so that it is closed if it is silent after this worker has slept.
-    const liveness = this.#staleLinks.add((reason) => channel.close(reason))
-    const observed = observedChannel(channel, liveness.received, (reason) => {
+    const liveness = this.#staleLinks.add(
+      (reason) => channel.close(reason),
+      () => state.prober?.ticked(),
+    )
+    const received = (): void => {
+      liveness.received()
+      state.prober?.received()
+    }
+    const observed = observedChannel(channel, received, (reason) => {
       liveness.closed()
-      if (this.#controls.get(peer)?.channel === channel) this.#controls.delete(peer)
+      this.#attempts.delete(key)
       endReason = reason
       if (!isHandshaking) closed(reason)
     })
     this.#lastLinkId += 1
-    openPeerLink(observed, this.#hello, {
-      linkId: this.#lastLinkId as LinkId,
-      bulk: byteChannelOf(bulk),
-      // Keep the optional channels that this replica's greeting offers, and close the others.
-      further: mapFurther((name) => {
-        const end = further[name]
-        return end && this.#hello[name] === true ? byteChannelOf(end) : void end?.close()
-      }),
-      ...this.#proved(peer, attempt),
-      knownIncarnation: (replica) => this.#incarnations.get(replica),
-      signal: AbortSignal.timeout(HANDSHAKE_MS),
-    }).then(
+    openPeerLink(
+      observed,
+      { ...this.#hello, echoes: true },
+      {
+        linkId: this.#lastLinkId as LinkId,
+        bulk: byteChannelOf(bulk),
+        // Keep the optional channels that this replica's greeting offers, and close the others.
+        further: mapFurther((name) => {
+          const end = further[name]
+          return end && this.#hello[name] === true ? byteChannelOf(end, name === 'files') : void end?.close()
+        }),
+        ...this.#proved(state),
+        knownIncarnation: (replica) => this.#incarnations.get(replica),
+        signal: AbortSignal.timeout(HANDSHAKE_MS),
+      },
+    ).then(
       (peerLink) => {
         isHandshaking = false
         if (endReason !== null) return closed(endReason)
         if (peerLink.peer !== peer) return this.#refuseImpostor(peer, peerLink)
         this.#incarnations.set(peer, peerLink.about.incarnation)
         this.#post({ kind: 'linkOpened', peer, attempt })
+        // The peer is authenticated now. Close what this link replaces before it is used, including
+        // handshakes that could still end later and displace it.
+        for (const other of this.#attempts.values())
+          if (other.peer === peer && other.attempt < attempt) other.control.close('replaced by a newer link')
         this.#opened(peerLink)
+        // COMPAT(0.4): Its replicas answer no probes. Remove when 0.4 is refused.
+        if (peerLink.hello.echoes !== true) return
+        const isLocal = peerLink.about.browser === this.#hello.browser
+        state.prober = new LinkProber(peerLink, isLocal, this.#now, (roundTrip) =>
+          this.#post({ kind: 'linkProbed', peer, attempt, roundTrip }),
+        )
       },
       (error: unknown) => {
         const reason = error instanceof Error ? error.message : String(error)
@@ -131,8 +165,7 @@ export class LinkAcceptor {
    * connection.
    */
   drop(peer: ReplicaId, attempt: number): void {
-    const control = this.#controls.get(peer)
-    if (control?.attempt === attempt) control.channel.close('the page closed it')
+    this.#attempts.get(attemptKey(peer, attempt))?.control.close('the page closed it')
   }
 
   /** Returns the incarnation of the last link to that replica, or undefined if there was none. */
@@ -163,23 +196,22 @@ export class LinkAcceptor {
    * the ensemble has no secret, this does nothing.
    */
   bind(peer: ReplicaId, attempt: number, binding: LinkBinding): void {
-    const unbound = this.#unbound.get(peer)
-    if (unbound?.attempt !== attempt) return
-    this.#unbound.delete(peer)
-    unbound.bind(binding)
+    this.#attempts.get(attemptKey(peer, attempt))?.bind?.(binding)
   }
 
   /** Returns the handshake's option for proving the secret. Its `binding` resolves in `bind`. */
-  #proved(peer: ReplicaId, attempt: number): Pick<PeerLinkOptions, 'secret'> {
+  #proved(attempt: Attempt): Pick<PeerLinkOptions, 'secret'> {
     if (this.#secret === null) return {}
     const { key, entropy } = this.#secret
-    const binding = new Promise<LinkBinding>((bind) => void this.#unbound.set(peer, { attempt, bind }))
+    const binding = new Promise<LinkBinding>((bind) => {
+      attempt.bind = bind
+    })
     return { secret: { key, nonce: entropy(PROOF_BYTES), binding } }
   }
 }
 
-const byteChannelOf = (end: RTCDataChannel | MessagePort): ByteChannel =>
-  isChannel(end) ? rtcByteChannel(end) : portByteChannel(end as unknown as Port)
+const byteChannelOf = (end: RTCDataChannel | MessagePort, isTimed = false): ByteChannel =>
+  isChannel(end) ? rtcByteChannel(end) : portByteChannel(end as unknown as Port, isTimed)
 
 // This tests a property, because not every worker has the class RTCDataChannel.
 const isChannel = (end: RTCDataChannel | MessagePort): end is RTCDataChannel => 'readyState' in end

@@ -17,11 +17,12 @@ const BACKLOG_MS = 500
  */
 const SILENCE_MS = 750
 /** Time between two ticks, in milliseconds. */
-const TICK_MS = 250
+export const TICK_MS = 250
 
 interface Link {
   received: boolean
   readonly close: (reason: string) => void
+  readonly ticked: (() => void) | undefined
 }
 
 /**
@@ -54,10 +55,13 @@ export class StaleLinkCloser {
 
   /**
    * Monitors a link. The caller must call `received` for each frame, and `closed` when it has
-   * ended.
+   * ended. `ticked` is called on each tick, so that the link's other checks need no timer.
    */
-  add(close: (reason: string) => void): { readonly received: () => void; readonly closed: () => void } {
-    const link: Link = { received: true, close }
+  add(
+    close: (reason: string) => void,
+    ticked?: () => void,
+  ): { readonly received: () => void; readonly closed: () => void } {
+    const link: Link = { received: true, close, ticked }
     this.#links.add(link)
     if (this.#stop === null) {
       this.#tickedAt = this.#time.now()
@@ -84,6 +88,7 @@ export class StaleLinkCloser {
       this.#isListening = false
     }
     this.#tickedAt = now
+    for (const link of this.#links) link.ticked?.()
     if (this.#doubted.length === 0) return
     if (!this.#isListening && now - this.#wokeAt >= BACKLOG_MS) {
       this.#isListening = true

@@ -273,6 +273,13 @@ export type WorkerEvent =
     }
   | { readonly kind: 'progress'; readonly snapshot: SnapshotProgress }
   | { readonly kind: 'linkOpened'; readonly peer: ReplicaId; readonly attempt: number }
+  /** An open link's round-trip time in milliseconds, or null if the link has fallen silent. */
+  | {
+      readonly kind: 'linkProbed'
+      readonly peer: ReplicaId
+      readonly attempt: number
+      readonly roundTrip: number | null
+    }
   /**
    * `refused` is true if the handshake failed for a reason that a retry will not fix. `reason` is
    * for tests; problems that a user can fix are reported as notices.

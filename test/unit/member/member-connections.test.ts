@@ -8,7 +8,8 @@ import type { Negotiation } from '../../../src/signaling/signal.ts'
 const bob = 2 as ReplicaId
 
 function stage({ links = true, webRtc = true } = {}) {
-  const servers = { links, linkSockets: () => [] }
+  const servers = { links, linkSockets: () => [], roundTrip: 0, check: () => undefined }
+  let attempts = 0
   let now = 0
   const made: { readonly events: ConnectionEvents; readonly close: ReturnType<typeof vi.fn> }[] = []
   const openConnection: OpenConnection = (_initiator, _servers, events) => {
@@ -29,12 +30,13 @@ function stage({ links = true, webRtc = true } = {}) {
       onclose: (reason, again) => closed.push([reason, again]),
     }
     const before = made.length
-    const connection = connections.open(initiator, [], events, bob)
-    return { connection, signals, closed, isWebRtc: () => made.length > before, ends: () => ends }
+    const number = ++attempts
+    const connection = connections.open(initiator, [], events, { peer: bob, attempt: number })
+    return { connection, number, signals, closed, isWebRtc: () => made.length > before, ends: () => ends }
   }
   const pass = (ms: number): void => {
     now += ms
-    connections.ticked()
+    connections.ticked(() => expect.unreachable('these members allow no second connection'))
   }
   return { connections, attempt, made, pass, servers }
 }
@@ -53,7 +55,7 @@ test('where WebRTC finds no path, the next attempt goes through a server, withou
   const second = attempt(true)
   expect([second.isWebRtc(), second.ends()?.control]).toEqual([false, expect.any(MessagePort)])
   // Once that was open, it is the first choice.
-  connections.opened(bob)
+  connections.opened(bob, second.number)
   second.connection.close()
   const third = attempt(true)
   expect(third.isWebRtc()).toBe(false)
@@ -80,7 +82,7 @@ test('an attempt does not time out if the other page has not answered yet, or if
   silent.connection.close()
   const open = attempt(true)
   open.connection.signal(answer)
-  connections.opened(bob)
+  connections.opened(bob, open.number)
   pass(15_000)
   expect(open.closed).toEqual([])
 })

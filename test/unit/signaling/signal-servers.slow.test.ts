@@ -206,7 +206,7 @@ describe('a connection to a server', () => {
   it('pings the server, and gives up a connection without an answer', () => {
     const { open, fire, timers, line } = stage()
     const socket = open()
-    expect(socket.sent).toEqual(['{"type":"ping","links":true}'])
+    expect(socket.sent).toEqual(['{"type":"ice"}', '{"type":"ping","links":true}'])
     socket.onmessage?.({ data: '{"type":"pong"}' } as never)
     expect(fire()).toBe(CONNECTION.pingEvery)
     expect(socket.sent).toHaveLength(2)
@@ -221,7 +221,7 @@ describe('a connection to a server', () => {
     const socket = open()
     socket.onmessage?.({ data: '{"type":"pong"}' } as never)
     line.hurry = true
-    expect(socket.sent).toHaveLength(2)
+    expect(socket.sent).toHaveLength(3)
     expect(fire()).toBe(CONNECTION.pingHurried + 2 * line.roundTrip)
     expect(line.open).toBe(false)
     line.end()
@@ -265,7 +265,7 @@ describe('a connection to a server', () => {
     const socket = open()
     line.end()
     line.say({ type: 'x' })
-    expect([socket.sent.length, socket.readyState, timers.length, sockets.length]).toEqual([1, 3, 0, 1])
+    expect([socket.sent.length, socket.readyState, timers.length, sockets.length]).toEqual([2, 3, 0, 1])
   })
 })
 

@@ -3,6 +3,7 @@ import type { EnsembleId, LinkId, ReplicaId } from '../../../src/base/ids.ts'
 import { LIMITS } from '../../../src/base/limits.ts'
 import { makeZxid } from '../../../src/base/zxid.ts'
 import type { ByteChannel } from '../../../src/transport/byte-channel.ts'
+import type { FramedPeerLink } from '../../../src/transport/framed-peer-link.ts'
 import { openPeerLink } from '../../../src/transport/open-peer-link.ts'
 import type { Hello, IntroducingLink } from '../../../src/transport/peer-link.ts'
 import type { Message } from '../../../src/zab/messages.ts'
@@ -67,7 +68,7 @@ async function pair(
     }),
   )
   while (connection.move('control'));
-  const [a, b] = (await Promise.all(opening)) as [IntroducingLink, IntroducingLink]
+  const [a, b] = (await Promise.all(opening)) as [FramedPeerLink, FramedPeerLink]
   return [connection, a, b]
 }
 
@@ -215,7 +216,7 @@ describe('two channels', () => {
         bulk,
         further: { files: files[i] as ByteChannel },
       })
-    }) as [Promise<IntroducingLink>, Promise<IntroducingLink>]
+    }) as [Promise<FramedPeerLink>, Promise<FramedPeerLink>]
     // Both hellos, and the first side is accepted. What accepts the second one is delayed.
     for (let i = 0; i < 3; i++) connection.move('control')
     const a = await opening
