@@ -42,3 +42,24 @@ export interface LinkBinding {
   readonly mine: string
   readonly theirs: string
 }
+
+/** What a WebRTC link needs in order to add *lanes*: further connections for its files. */
+export interface LaneEnds<Channel, Port> {
+  /** The data channel on which lanes are negotiated. */
+  readonly spare?: Channel
+  /** The port between the worker, which uses the lanes, and the page, which opens them. */
+  readonly lanes?: Port
+}
+
+/** The file bytes that a link has delivered during `ms` milliseconds of sending. */
+export interface SendRound {
+  readonly bytes: number
+  readonly ms: number
+  /** True if data was mostly waiting inside SCTP. */
+  readonly isBacklogged: boolean
+}
+
+/** From the worker to the page: a measurement, the other page's text, or null if data arrives. */
+export type ToLanes = SendRound | string | null
+/** From the page to the worker: a text for the other page, a new lane, or a closed lane's id. */
+export type FromLanes<Channel> = string | { readonly id: string; readonly channel?: Channel }

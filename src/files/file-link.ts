@@ -120,9 +120,9 @@ export class FileLink {
     this.#parts = parts
     this.#out = new FrameSender(link, parts.uplink)
     link.onframe = (frame) => this.#take(frame)
-    link.ondrain = () => {
+    link.ondrain = (end) => {
       this.#heardAt = this.#now()
-      this.#out.acknowledged()
+      this.#out.acknowledged(end)
     }
     link.onclose = () => this.#end()
   }

@@ -211,14 +211,16 @@ export class FrameSender {
 
   /**
    * Handles an acknowledgement, which may cover several frames. Only the round trip of the last of
-   * them is measured, because that frame's arrival triggered the acknowledgement.
+   * them is measured, because that frame's arrival triggered the acknowledgement. A channel that
+   * acknowledges out of order names the frame by `arrivedEnd`.
    */
-  acknowledged(): void {
+  acknowledged(arrivedEnd?: number): void {
     // The number of bytes that the peer has acknowledged. `bufferedBytes` counts all sent bytes
     // that are still unacknowledged.
     const taken = this.#sent - this.#channel.bufferedBytes
     const count = this.#unacknowledged.findLastIndex(({ end }) => end <= taken) + 1
-    const frame = this.#unacknowledged.splice(0, count).at(-1)
+    const frame = arrivedEnd === undefined ? this.#unacknowledged[count - 1] : this.#unacknowledged.find(({ end }) => end === arrivedEnd)
+    this.#unacknowledged.splice(0, count)
     if (frame !== undefined) this.#time(frame)
     this.#uplink.pump()
   }

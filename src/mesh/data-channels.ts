@@ -7,6 +7,8 @@ const CONTROL = { label: 'tabkeeper', id: 100 } as const
 const BULK = { label: 'tabkeeper bulk', id: 101 } as const
 const FILES = { label: 'tabkeeper files', id: 102 } as const
 const TALK = { label: 'tabkeeper talk', id: 103 } as const
+/** Only browsers have this channel, on which they negotiate lanes (lanes.ts). */
+export const SPARE = { label: 'tabkeeper spare', id: 105 } as const
 
 /**
  * Creates the four data channels of a connection: `control` for protocol messages, `bulk` for large

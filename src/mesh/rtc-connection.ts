@@ -11,7 +11,9 @@ import {
   refuse,
   STEPS_MAX,
 } from './connection.ts'
-import { channelsBy } from './data-channels.ts'
+import { channelsBy, SPARE } from './data-channels.ts'
+import type { Lanes } from './lanes.ts'
+import type { ToLanes } from '../base/link.ts'
 
 /**
  * After every so many connections, this module makes Chromium garbage collect the closed ones.
@@ -70,6 +72,7 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
   const connection = peer._pc
   // simple-peer has no RTCPeerConnection if the browser refused to create one.
   if (connection === undefined) budget.collectClosed()
+  const lanes = connection && lazyLanes(connection, config, initiator)
   let open = true
   let steps = 0
   let why = 'the connection closed'
@@ -79,6 +82,7 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
     // simple-peer closes the connection in a microtask, which never runs in a page that is being
     // left. So close it here first.
     connection?.close()
+lanes?.close()
     peer.destroy()
     events.onclose(reason)
   }
@@ -103,8 +107,8 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
     connection.sctp?.transport.iceTransport?.addEventListener('selectedcandidatepairchange', reportRoute)
     reportRoute()
   })
-  if (connection !== undefined && !peer.destroyed)
-    events.onchannels(channelsBy((terms) => channelOf(connection, terms)))
+  if (connection !== undefined && lanes !== undefined && !peer.destroyed)
+    events.onchannels({ ...channelsBy((terms) => channelOf(connection, terms)), spare: channelOf(connection, SPARE), lanes: lanes.port })
   return {
     signal: (data) => {
       if (!open) return
@@ -120,9 +124,35 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
       if (!open) return
       open = false
       connection?.close()
+lanes?.close()
       peer.destroy()
     },
   }
+}
+
+/** Returns the port through which the worker gets lanes. Their code is loaded on the first need. */
+function lazyLanes(main: RTCPeerConnection, { iceServers = [] }: RTCConfiguration, initiator: boolean): { readonly port: MessagePort; close(): void } {
+  const { port1: port, port2 } = new MessageChannel()
+  let code: Promise<typeof import('./lanes.ts') | null> | undefined
+  let lanes: Lanes | undefined
+  const connect = (config: RTCConfiguration): RTCPeerConnection => {
+    budget.spend()
+    return new RTCPeerConnection(config)
+  }
+  const isDirect = async (): Promise<boolean> => (await routeOf(main)) === 'direct'
+  port.onmessage = async ({ data }: MessageEvent<ToLanes>) => {
+    // Without the code, files continue over the one connection.
+    if (typeof data === 'string' || data?.isBacklogged) code ??= import('./lanes.ts').catch(swallow(null))
+    const loaded = await code
+    if (!loaded || main.signalingState === 'closed') return
+    lanes ??= new loaded.Lanes({ port, initiator, iceServers, connect, isDirect })
+    lanes.handle(data)
+  }
+  const close = (): void => {
+    port.close()
+    lanes?.close()
+  }
+  return { port: port2, close }
 }
 
 /** Resolves with the route of the candidate pair that the connection uses. */

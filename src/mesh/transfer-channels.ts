@@ -1,11 +1,11 @@
-import type { LinkEnds } from '../base/link.ts'
+import type { LaneEnds, LinkEnds } from '../base/link.ts'
 import { relay } from './relay.ts'
 
 /**
  * A connection's data channels: `control` for protocol messages, `bulk` for snapshots, `files` for
  * task files, and `talk` for messaging between pages.
  */
-export type Channels = Required<LinkEnds<RTCDataChannel>>
+export type Channels = Required<LinkEnds<RTCDataChannel>> & LaneEnds<RTCDataChannel, MessagePort>
 
 /**
  * The ends of a connection as the replica's worker gets them. They are the data channels

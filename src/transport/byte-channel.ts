@@ -27,6 +27,9 @@ export interface ByteChannel {
   onframe: ((frame: Uint8Array) => void) | null
   /** Called once, whichever side closed. */
   onclose: ((reason: string) => void) | null
-  /** Called when `bufferedBytes` has decreased, so there may be space to send more. */
-  ondrain: (() => void) | null
+  /**
+   * Called when `bufferedBytes` has decreased, so there may be space to send more. If frames are
+   * acknowledged out of order, `end` is the offset in the stream at which this one ends.
+   */
+  ondrain: ((end?: number) => void) | null
 }

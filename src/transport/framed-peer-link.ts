@@ -46,7 +46,7 @@ export class FramedPeerLink implements IntroducingLink {
   /** What the peer reported about itself in the handshake. */
   readonly about: PeerAbout
   readonly hello: Hello
-  readonly further: Further<ByteChannel>
+  further: Further<ByteChannel>
   readonly #control: ByteChannel
   readonly #bulk: ByteChannel | null
   /** Queues outgoing messages, and assigns them to `control` or `bulk`. */

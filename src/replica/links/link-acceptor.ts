@@ -1,12 +1,13 @@
 import { KeeperError } from '../../base/errors.ts'
 import type { LinkId, ReplicaId } from '../../base/ids.ts'
-import { attemptKey, type LinkBinding, type LinkEnds, mapFurther } from '../../base/link.ts'
+import { attemptKey, type LaneEnds, type LinkBinding, type LinkEnds, mapFurther } from '../../base/link.ts'
 import type { ByteChannel } from '../../transport/byte-channel.ts'
 import { PROOF_BYTES } from '../../transport/link-proof.ts'
 import { openPeerLink, type PeerLinkOptions } from '../../transport/open-peer-link.ts'
 import type { Hello, IntroducingLink } from '../../transport/peer-link.ts'
 import { type Port, portByteChannel } from '../../transport/port-byte-channel.ts'
 import { rtcByteChannel } from '../../transport/rtc-byte-channel.ts'
+import { StripedChannel } from '../../transport/striped-channel.ts'
 import type { Platform } from '../api.ts'
 import type { WorkerEvent } from '../service/service-api.ts'
 import { LinkProber } from './link-prober.ts'
@@ -30,7 +31,7 @@ export interface LinkSecrets {
 }
 
 /** This side's ends of one connection. */
-export type LinkChannels = LinkEnds<RTCDataChannel | MessagePort>
+export type LinkChannels = LinkEnds<RTCDataChannel | MessagePort> & LaneEnds<RTCDataChannel, MessagePort>
 
 /** A connection that is in its handshake, or open. */
 interface Attempt {
@@ -89,7 +90,7 @@ export class LinkAcceptor {
    * without a handler are lost. `control` carries protocol messages and `bulk` snapshots. `further`
    * holds the optional channels, for task files and for messaging between pages.
    */
-  add(peer: ReplicaId, attempt: number, { control, bulk, ...further }: LinkChannels): void {
+  add(peer: ReplicaId, attempt: number, { control, bulk, spare, lanes, ...further }: LinkChannels): void {
     let isHandshaking = true
     let endReason: string | null = null
     const closed = (reason: string, refused = false) =>
@@ -114,9 +115,10 @@ export class LinkAcceptor {
       if (!isHandshaking) closed(reason)
     })
     this.#lastLinkId += 1
+    const hello = { ...this.#hello, echoes: true, stripes: lanes !== undefined }
     openPeerLink(
       observed,
-      { ...this.#hello, echoes: true },
+      hello,
       {
         linkId: this.#lastLinkId as LinkId,
         bulk: byteChannelOf(bulk),
@@ -140,6 +142,11 @@ export class LinkAcceptor {
         // handshakes that could still end later and displace it.
         for (const other of this.#attempts.values())
           if (other.peer === peer && other.attempt < attempt) other.control.close('replaced by a newer link')
+        const main = peerLink.further.files
+        if (main && spare && lanes && peerLink.hello.stripes) {
+          const parts = { main, files: further.files as RTCDataChannel, spare, port: lanes, now: this.#now }
+          peerLink.further = { ...peerLink.further, files: new StripedChannel(parts) }
+        }
         this.#opened(peerLink)
         // COMPAT(0.4): Its replicas answer no probes. Remove when 0.4 is refused.
         if (peerLink.hello.echoes !== true) return
