@@ -6,6 +6,7 @@ import { cuts } from './cuts.ts'
 import { engines } from './engines.ts'
 import { founding } from './founding.ts'
 import { DEVICES, type Ground } from './ground.ts'
+import { blocked, homes, loss, symmetric } from './homes.ts'
 import { Network } from './network.ts'
 import { buildPages } from './pages.ts'
 import { apart, relay } from './relay.ts'
@@ -27,6 +28,10 @@ const PARTS: Readonly<Record<string, Part>> = {
   apart: { run: apart, needs: ['ip', 'nft', 'firefox-esr'] },
   vote: { run: vote, needs: ['ip', 'nft'] },
   relay: { run: relay, needs: ['ip', 'nft', 'turnserver'] },
+  homes: { run: homes, needs: ['ip', 'nft', 'python3'] },
+  symmetric: { run: symmetric, needs: ['ip', 'nft', 'python3'] },
+  blocked: { run: blocked, needs: ['ip', 'nft', 'python3'] },
+  loss: { run: loss, needs: ['ip', 'nft', 'python3'] },
 }
 
 const asked = process.argv.slice(2).filter((word) => word !== '--long' && word !== '--lacks')

@@ -5,6 +5,9 @@ import { fileURLToPath } from 'node:url'
 const PREFIX = 'tabkeeper'
 const SWITCH = 'switch'
 
+/** What a home's router does with UDP. A `symmetric` one uses another port for each destination. */
+export type Firewall = 'ordinary' | 'symmetric' | 'noUdp'
+
 /**
  * Devices on one network. Each is a network namespace, and a bridge in a namespace of its own joins
  * them, so that nothing of it is visible outside. Each has a default route, without which a browser
@@ -14,8 +17,14 @@ export class Network {
   readonly #devices: readonly string[]
   /** For each device, those whose packets it does not receive. */
   readonly #deaf = new Map<string, Set<string>>()
+  /** The router of each device that is behind one. */
+  readonly #routers = new Map<string, string>()
+  readonly #label: string
+  #subnets = 0
 
-  constructor(devices: readonly string[]) {
+  /** `label` distinguishes the networks of one process. */
+  constructor(devices: readonly string[], label = '') {
+    this.#label = label
     this.#devices = devices
     removeLeftovers()
     try {
@@ -31,7 +40,7 @@ export class Network {
 
   /** The namespace's name. */
   space(device: string): string {
-    return `${PREFIX}-${process.pid}-${device}`
+    return `${PREFIX}-${process.pid}-${this.#label}${device}`
   }
 
   address(device: string): string {
@@ -61,6 +70,47 @@ export class Network {
       inside(this.space(SWITCH), 'ip', 'link', 'set', `t${index + 1}`, 'netns', this.space(device), 'name', 'e0')
       this.#configure(device)
     }
+  }
+
+  /** Adds a device behind `router`, which masquerades it and admits only answers to its packets. */
+  addHome(home: string, router: string, firewall: Firewall): void {
+    this.#routers.set(home, router)
+    this.#add(home)
+    this.#ip(router, `link add lan type veth peer name e0 netns ${this.space(home)}`, 'link set lan up')
+    this.#ip(home, 'link set e0 addrgenmode none', 'link set e0 up')
+    inside(this.space(router), 'sh', '-c', 'echo 1 > /proc/sys/net/ipv4/ip_forward')
+    this.setFirewall(home, firewall)
+    this.move(home)
+  }
+
+  setFirewall(home: string, firewall: Firewall): void {
+    const rules = [
+      'add table ip home',
+      'delete table ip home',
+      'add table ip home',
+      'add chain ip home own { type filter hook input priority 0; policy drop; }',
+      'add chain ip home through { type filter hook forward priority 0; }',
+      'add rule ip home through iifname e0 ct state != established drop',
+      firewall === 'noUdp' ? 'add rule ip home through meta l4proto udp drop' : '',
+      'add chain ip home leaving { type nat hook postrouting priority 100; }',
+      `add rule ip home leaving oifname e0 masquerade ${firewall === 'symmetric' ? 'fully-random' : ''}`,
+    ]
+    execFileSync(...this.on(this.#routers.get(home) as string, 'nft', '-f', '-'), { input: `${rules.join('\n')}\n` })
+  }
+
+  /** Gives a home new private and public addresses, as when a phone leaves Wi-Fi. Needs `delay`. */
+  move(home: string): void {
+    const router = this.#routers.get(home) as string
+    const subnet = ++this.#subnets
+    const outer = this.address(router).replace('.0.', `.${subnet}.`)
+    const inner = `10.79.${subnet}`
+    this.#ip(router, 'addr flush dev e0', `addr add ${outer}/16 dev e0`, 'route replace default dev e0')
+    this.#ip(router, 'addr flush dev lan', `addr add ${inner}.199/24 dev lan`)
+    this.#ip(home, 'addr flush dev e0', `addr add ${inner}.200/24 dev e0`, `route replace default via ${inner}.199 congctl cubic`)
+  }
+
+  #ip(device: string, ...commands: readonly string[]): void {
+    for (const command of commands) execFileSync('ip', ['-n', this.space(device), ...command.split(' ')])
   }
 
   /** The bytes that the device has sent, with the headers of its packets. */
@@ -93,7 +143,7 @@ export class Network {
    * while this process ends.
    */
   remove(): void {
-    for (const device of [...this.#devices, SWITCH]) removeSpace(this.space(device))
+    for (const device of [...this.#routers.keys(), ...this.#devices, SWITCH]) removeSpace(this.space(device))
   }
 
   #add(device: string): void {

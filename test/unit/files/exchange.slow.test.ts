@@ -284,3 +284,22 @@ it('a page waits while no browser with the file is reachable, and reports that',
   connect(0, 1)
   expect((await tabs.until(opened)).size).toBe(2 * PIECE)
 })
+
+it('a copy continues over the link that replaces its own', async () => {
+  let bytes = 0
+  let isReplaced = false
+  const count = (frame: Uint8Array): Uint8Array => {
+    bytes += frame.length
+    if (bytes > 6 * PIECE && !isReplaced) {
+      isReplaced = true
+      queueMicrotask(() => {
+        old[0].close('replaced')
+        connect(0, 1, count)
+      })
+    }
+    return frame
+  }
+  const old = connect(0, 1, count)
+  expect(await holdersOf(await add(pages[0], 10 * PIECE))).toEqual(['b1', 'b2'])
+  expect([isReplaced, bytes < 14 * PIECE]).toEqual([true, true])
+})

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { IceSource } from '../../../src/mesh/ice-source.ts'
+import { chooseIceServers, IceSource } from '../../../src/mesh/ice-source.ts'
 
 beforeEach(() => void vi.useFakeTimers())
 afterEach(() => void vi.useRealTimers())
@@ -55,4 +55,12 @@ it('calls the function again soon after a failure, because many pages need TURN'
   expect(await source.servers()).toEqual(server('turn:a'))
   vi.advanceTimersByTime(59_000)
   expect([await source.servers(), asked]).toEqual([server('turn:a'), 2])
+})
+
+it('the option wins over announced servers, and its function may return `{ iceServers }`', async () => {
+  const [own, announced] = [[{ urls: 'stun:127.0.0.1:1' }], [{ urls: 'stun:127.0.0.1:2' }]]
+  const chosen = [undefined, [], () => ({ iceServers: own })].map((option) =>
+    chooseIceServers(option, { iceServers: () => announced }, expect.unreachable)(),
+  )
+  expect(await Promise.all(chosen)).toEqual([announced, [], own])
 })

@@ -18,17 +18,18 @@ const hello = (replica: number, more: Partial<Hello> = {}): Hello => ({ ...hello
 function acceptor(self: Hello, secret: ConstructorParameters<typeof LinkAcceptor>[4] = null) {
   const links: PeerLink[] = []
   const events: WorkerEvent[] = []
+  const roundTrips: (number | null)[] = []
   const made = new LinkAcceptor(
     self,
     nodePlatform,
     (link) => links.push(link),
-    (event) => events.push(event),
+    (event) => (event.kind === 'linkProbed' ? roundTrips.push(event.roundTrip) : events.push(event)),
     secret,
   )
   const add = (peer: number, attempt: number, ends: Ends) =>
     made.add(peer as ReplicaId, attempt, ends as unknown as LinkChannels)
   const bind = (peer: number, attempt: number, binding: LinkBinding) => made.bind(peer as ReplicaId, attempt, binding)
-  return { add, bind, links, events, kinds: () => events.map(({ kind }) => kind), marks: () => made.marks }
+  return { add, bind, links, events, roundTrips, kinds: () => events.map(({ kind }) => kind), marks: () => made.marks }
 }
 
 interface Ends {
@@ -61,6 +62,27 @@ describe('a link acceptor', () => {
     await settled()
     expect(one.events.at(-1)).toEqual({ kind: 'linkClosed', peer: 2, attempt: 7, refused: false, reason: 'enough' })
     expect(two.kinds()).toEqual(['linkOpened', 'linkClosed'])
+  })
+
+  it('closes a link and an earlier handshake only when their replacement has opened, and probes that', async () => {
+    const [one, two] = [acceptor(hello(1)), acceptor(hello(2))]
+    const [old, fallback, next] = [cable(), cable(), cable()]
+    one.add(2, 5, old[0])
+    two.add(1, 5, old[1])
+    one.add(2, 7, next[0])
+    one.add(2, 6, fallback[0])
+    await expect.poll(one.kinds).toEqual(['linkOpened'])
+    const opened: number[] = []
+    for (const link of one.links) link.onclose = () => opened.push(one.links.length)
+    two.add(1, 7, next[1])
+    await expect.poll(() => one.events.slice(1)).toMatchObject([
+      { kind: 'linkOpened', attempt: 7 },
+      { kind: 'linkClosed', attempt: 5 },
+      { kind: 'linkClosed', attempt: 6 },
+    ])
+    // The replica got the new link only after the old one had closed.
+    expect(opened).toEqual([1])
+    await expect.poll(() => one.roundTrips[0], { timeout: 10_000 }).toBeTypeOf('number')
   })
 
   it('gives up at its deadline when the other side connects and sends nothing', async () => {

@@ -209,7 +209,7 @@ describe('a connection to a server', () => {
     expect(socket.sent).toEqual(['{"type":"ice"}', '{"type":"ping","links":true}'])
     socket.onmessage?.({ data: '{"type":"pong"}' } as never)
     expect(fire()).toBe(CONNECTION.pingEvery)
-    expect(socket.sent).toHaveLength(2)
+    expect(socket.sent).toHaveLength(3)
     expect(fire()).toBe(CONNECTION.pingEvery)
     expect([socket.readyState, line.open]).toEqual([3, false])
     expect(timers.map(({ ms }) => ms)).toEqual([CONNECTION.backoffMin])
@@ -225,6 +225,36 @@ describe('a connection to a server', () => {
     expect(fire()).toBe(CONNECTION.pingHurried + 2 * line.roundTrip)
     expect(line.open).toBe(false)
     line.end()
+  })
+
+  it('is replaced without a pause if it fails a check, and only then', () => {
+    const { open, timers, sockets, line } = stage()
+    const socket = open()
+    line.check()
+    socket.onmessage?.({ data: '{"type":"pong"}' } as never)
+    expect(timers.map(({ ms }) => ms)).toEqual([CONNECTION.pingEvery])
+    line.check()
+    timers.at(-1)?.then()
+    expect(sockets.map(({ readyState }) => readyState)).toEqual([3, 0])
+    line.end()
+  })
+
+  it('learns the valid ICE servers, refreshes them, and keeps them while it gets no others', async () => {
+    const { open, timers, line } = stage()
+    const socket = open()
+    const hear = (message: object) => socket.onmessage?.({ data: JSON.stringify(message) } as never)
+    hear({ type: 'pong', ice: true })
+    const { pending } = line.ice
+    expect(pending).not.toBeNull()
+    const turn = { urls: 'turn:127.0.0.1:3478?transport=tcp', username: 'u', credential: 'c' }
+    const invalid = [null, { urls: ['turn:127.0.0.1', 'stun:127.0.0.1:99999', 'http://127.0.0.1', 7] }]
+    hear({ type: 'ice', stunPort: 3478, iceServers: [...invalid, { ...turn, urls: [turn.urls] }], refreshAfter: 9000 })
+    await pending
+    timers.find(({ ms }) => ms === 9000)?.then()
+    expect(socket.sent.at(-1)).toBe('{"type":"ice"}')
+    hear({ type: 'ice', iceServers: [], partial: true })
+    line.end()
+    expect(line.ice.servers).toEqual([{ urls: `stun:${new URL(line.url).hostname}:3478` }, turn])
   })
 
   it('reports once why the server is full, until it is admitted', () => {

@@ -1,0 +1,215 @@
+import { strict as assert } from 'node:assert'
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { codeBlocks } from '../../fixtures/documents.ts'
+import type { Tab } from './device.ts'
+import { type Ground, withChromiums } from './ground.ts'
+import { inspect, startWriting, stopWriting, until, write } from './in-tab.ts'
+import { type Firewall, Network } from './network.ts'
+import { servePages, signalUrl } from './stations.ts'
+
+declare global {
+  interface Window {
+    /** How many photos this page has processed. */
+    photosSeen: number
+    hashPhoto(photo: Blob): Promise<string>
+    randomPhoto(bytes: number): Blob
+    peerConnections: RTCPeerConnection[]
+  }
+}
+
+const HOMES = ['laptop', 'phone', 'guest'] as const
+
+interface Homes {
+  readonly network: Network
+  readonly laptop: Tab
+  readonly phone: Tab
+  readonly guest: Tab
+}
+
+/** Runs the hosting guide's first commands on the server, in this folder. */
+async function startAsInTheGuide(network: Network, origin: string, cwd: string): Promise<void> {
+  const block = codeBlocks('docs/guides/hosting.md').find(({ code }) => code.startsWith('npx tabkeeper init'))
+  const cli = fileURLToPath(new URL('../../../src/node/cli.ts', import.meta.url))
+  const script = String(block?.code)
+    .replaceAll('npx tabkeeper', `'${process.execPath}' --import '${import.meta.resolve('tsx')}' '${cli}'`)
+    .replace('https://app.example.org', origin)
+  const server = spawn(...network.on('server', 'sh', '-ec', script), { cwd })
+  let output = ''
+  for (const stream of [server.stdout, server.stderr])
+    stream.on('data', (text) => {
+      output += text
+    })
+  await until('the signaling server', 60_000, async () => (output.includes('ws://') ? null : output))
+}
+
+function prepare(): void {
+  window.photosSeen = 0
+  window.hashPhoto = async (photo) => new Uint8Array(await crypto.subtle.digest('SHA-256', await photo.arrayBuffer())).join()
+  window.randomPhoto = (bytes) => new Blob(Array.from({ length: bytes / 50_000 }, () => crypto.getRandomValues(new Uint8Array(50_000))))
+  window.peerConnections = []
+  window.RTCPeerConnection = class extends RTCPeerConnection {
+    constructor(config?: RTCConfiguration) {
+      super(config)
+      window.peerConnections.push(this)
+    }
+  }
+  // Not every change of the network fires this event, so the library must do without it.
+  addEventListener('online', (event) => event.stopImmediatePropagation())
+}
+
+const connectionsOf = (tab: Tab): Promise<number> =>
+  tab.evaluate(() => window.peerConnections.filter(({ connectionState }) => connectionState === 'connected').length)
+
+/**
+ * Calls `run` with three browsers behind their own routers, 80 ms apart with uplinks of 20 Mbit/s.
+ * The laptop and the phone are members of one group, whose vote is at the signaling server.
+ */
+async function withHomes(ground: Ground, firewall: Firewall, loss: number, run: (homes: Homes) => Promise<void>): Promise<void> {
+  const network = new Network(['server', ...HOMES.map((home) => `r-${home}`)], 'homes-')
+  const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-homes-'))
+  const remove = (): void => {
+    network.remove()
+    rmSync(folder, { recursive: true, force: true, maxRetries: 5 })
+  }
+  process.once('exit', remove)
+  try {
+    await network.delay(40, { mbit: 20, loss })
+    for (const home of HOMES) network.addHome(home, `r-${home}`, firewall)
+    const origin = await servePages(network, 'server', ground.pages)
+    await startAsInTheGuide(network, origin, folder)
+    await withChromiums({ ...ground, network, origin }, HOMES, async (devices) => {
+      const [laptop, phone, guest] = (await Promise.all(devices.map((device) => device.open()))) as [Tab, Tab, Tab]
+      for (const tab of [laptop, phone, guest]) await tab.evaluate(prepare)
+      const invitation = await laptop.evaluate(async (url: string) => {
+        window.keeper = await window.tabkeeper.Keeper.openGroup({ name: 'photos', signaling: [url], onInvitation: () => true })
+        return window.keeper.invitation()
+      }, signalUrl(network, 'server'))
+      await joinBy(phone, invitation)
+      await until('the vote at the server', 30_000, async () => {
+        const { voters, joint, devices } = await laptop.evaluate(() => window.keeper.inspect())
+        return !joint && voters.every((id) => devices?.[id]?.includes('server')) ? null : voters.join()
+      })
+      await run({ network, laptop, phone, guest })
+    })
+  } finally {
+    process.off('exit', remove)
+    remove()
+  }
+}
+
+const joinBy = (tab: Tab, invitation: string): Promise<void> =>
+  tab.evaluate(async (text: string) => {
+    window.keeper = await window.tabkeeper.Keeper.join(text, { signal: AbortSignal.timeout(60_000) })
+  }, invitation)
+
+const untilRoute = (tab: Tab, route: string): Promise<void> =>
+  until(`a link that is ${route}`, 90_000, async () => {
+    const { links } = await inspect(tab)
+    return links.some((link) => link.route === route && (link.roundTrip ?? 0) >= 80) ? null : JSON.stringify(links)
+  })
+
+/** Makes the page process photos: as a guest of this link, or else as a member. */
+const work = (tab: Tab, link: string | null = null): Promise<void> =>
+  tab.evaluate(async (link: string | null) => {
+    const hash = async (photo: unknown): Promise<string> => {
+      await new Promise((resolve) => setTimeout(resolve, 1000))
+      window.photosSeen += 1
+      return window.hashPhoto(photo as Blob)
+    }
+    if (link === null) await window.keeper.queue('photos').worker({ hash })
+    else await window.tabkeeper.workFor(link, { hash })
+  }, link)
+
+/** Runs a job of random photos. Resolves with `right` if all results are, and never rejects. */
+const runJob = (tab: Tab, count: number, bytes: number): Promise<string> =>
+  tab
+    .evaluate(async (length: number, size: number) => {
+      const photos = Array.from({ length }, () => window.randomPhoto(size))
+      const results = await (await window.keeper.queue('photos').map('hash', photos)).result()
+      return String(results) === String(await Promise.all(photos.map(window.hashPhoto))) ? 'right' : 'wrong results'
+    }, count, bytes)
+    .catch(String)
+
+/** A job of photos runs on all three devices, while the phone changes its address. */
+async function photosWhileMoving({ network, laptop, phone, guest }: Homes, route: 'direct' | 'relayed'): Promise<void> {
+  const sessions = (): Promise<string[]> => Promise.all([laptop, phone].map((tab) => tab.evaluate(() => String(window.keeper.sessionId))))
+  const link = await laptop.evaluate(async () => {
+    await window.keeper.queue('photos').serveGuests()
+    return window.keeper.invitation({ role: 'worker', queue: 'photos', tasks: ['hash'], page: location.href })
+  })
+  await Promise.all([work(laptop), work(phone), work(guest, link), untilRoute(phone, route)])
+  const before = await sessions()
+  await startWriting(phone, 'phone')
+  const job = runJob(laptop, 24, 100_000)
+  await until('a photo on each device', 60_000, async () => {
+    const seen = await Promise.all([laptop, phone, guest].map((tab) => tab.evaluate(() => window.photosSeen)))
+    return seen.includes(0) ? seen.join() : null
+  })
+  network.move('phone')
+  await write(phone, '/moved')
+  assert.equal(await job, 'right')
+  const writes = (await stopWriting(phone)).slice(0, -1)
+  console.log(`        the longest write took ${Math.max(...writes.map(({ sent, acked }) => (acked ?? sent) - sent))} ms`)
+  assert.deepEqual(writes.filter(({ acked }) => acked === null), [])
+  await untilRoute(phone, route)
+  assert.deepEqual(await sessions(), before)
+  assert.equal(await connectionsOf(guest), route === 'direct' ? 1 : 0)
+}
+
+export const homes = (ground: Ground): Promise<void> =>
+  ground.report.check('three homes run a job over direct links, while the phone changes its address', () =>
+    withHomes(ground, 'ordinary', 0.005, (homes) => photosWhileMoving(homes, 'direct')),
+  )
+
+export const symmetric = (ground: Ground): Promise<void> =>
+  ground.report.check('behind symmetric NAT, a member, a guest and a thin client are relayed', () =>
+    withHomes(ground, 'symmetric', 0.005, async (homes) => {
+      await photosWhileMoving(homes, 'relayed')
+      await joinBy(homes.guest, await homes.laptop.evaluate(() => window.keeper.invitation({ role: 'client' })))
+      assert.equal(await runJob(homes.guest, 2, 400_000), 'right')
+    }),
+  )
+
+export const blocked = (ground: Ground): Promise<void> =>
+  ground.report.check('without UDP the homes are relayed, and a link moves to a direct path that appears', () =>
+    withHomes(ground, 'noUdp', 0.005, async (homes) => {
+      await photosWhileMoving(homes, 'relayed')
+      for (const home of HOMES) homes.network.setFirewall(home, 'ordinary')
+      await untilRoute(homes.phone, 'direct')
+      await write(homes.phone, '/direct')
+    }),
+  )
+
+const TCP_PORT = 9000
+const TCP_SECONDS = 10
+
+/** Returns the Mbit/s of a TCP transfer through the laptop's uplink, as the server receives it. */
+async function tcpRate(network: Network): Promise<number> {
+  const receive = `require('net').createServer((socket) => setTimeout(() => { console.log(socket.bytesRead); process.exit() }, ${TCP_SECONDS}e3, socket.resume())).listen(${TCP_PORT}, () => console.log())`
+  const send = `require('net').connect(${TCP_PORT}, '${network.address('server')}').on('error', () => {}).write(Buffer.alloc(5e7)); setTimeout(process.exit, ${TCP_SECONDS + 1}e3)`
+  const { stdout } = spawn(...network.on('server', process.execPath, '-e', receive))
+  await once(stdout, 'data')
+  execFileSync(...network.on('laptop', process.execPath, '-e', send))
+  const [bytes] = await once(stdout, 'data')
+  return Number(String(bytes)) / 125_000 / TCP_SECONDS
+}
+
+export const loss = (ground: Ground): Promise<void> =>
+  ground.report.check('under packet loss a file uses several connections, and leaves TCP its share', () =>
+    withHomes(ground, 'ordinary', 0.01, async ({ network, laptop, phone }) => {
+      await Promise.all([work(phone), untilRoute(phone, 'direct')])
+      const alone = await tcpRate(network)
+      const job = runJob(laptop, 1, 35e6)
+      await until('more connections', 30_000, async () => ((await connectionsOf(laptop)) > 9 ? null : 'few'))
+      const beside = await tcpRate(network)
+      console.log(`        TCP: ${alone.toFixed(1)} Mbit/s alone, ${beside.toFixed(1)} beside the file`)
+      assert.ok(beside >= alone / 3)
+      assert.equal(await job, 'right')
+      await until('idle connections close', 40_000, async () => ((await connectionsOf(laptop)) === 1 ? null : 'open'))
+    }),
+  )
