@@ -1,6 +1,7 @@
 import { KeeperError } from '../base/errors.ts'
 import type { ReplicaId } from '../base/ids.ts'
 import { LIMITS } from '../base/limits.ts'
+import { PendingCalls } from '../base/pending-calls.ts'
 import { DecodeError } from '../jute/reader.ts'
 import type { ByteChannel } from '../transport/byte-channel.ts'
 import { Assembler } from '../transport/framing.ts'
@@ -67,7 +68,6 @@ interface PendingRequest {
   /** The request's timeout: milliseconds without progress. */
   patience: number
   readonly onProgress: ((bytes: number) => void) | undefined
-  settle(bytes: Bytes | null, error?: KeeperError): void
 }
 
 /** The largest message is a piece with its header. */
@@ -96,13 +96,12 @@ export class FileLink {
   readonly #parts: LinkParts
   readonly #out: FrameSender
   readonly #in = new Assembler(MESSAGE_BYTES_MAX, true)
-  readonly #pending = new Map<number, PendingRequest>()
+  readonly #pending = new PendingCalls<Bytes, PendingRequest>()
   /** The tags of requests that have timed out. Their answers may still arrive. */
   readonly #late = new Set<number>()
   readonly #limitedReads = limitConcurrency(REQUESTS_MAX)
   readonly #limitedCopies = limitConcurrency(REQUESTS_MAX)
   readonly #over = new AbortController()
-  #lastTag = 0
   /** The number of the peer's requests that have not been answered yet. */
   #unanswered = 0
   /** The tail of the queue of piece requests, which are answered one after the other. */
@@ -147,19 +146,12 @@ export class FileLink {
   }
 
   #askNow(ask: Request, patience: number, onProgress?: (bytes: number) => void): Promise<Bytes> {
-    return new Promise((resolve, reject) => {
-      if (!this.#open) return reject(gone('is gone'))
-      // Timed-out requests count too: a frozen page receives them all together when it resumes, and
-      // would treat them as a flood.
-      if (this.#pending.size + this.#late.size >= LIMITS.fileRequestsMax) return reject(gone('sends nothing'))
-      const tag = ++this.#lastTag
-      const settle = (bytes: Bytes | null, error?: KeeperError): void => {
-        this.#pending.delete(tag)
-        if (bytes === null) reject(error)
-        else resolve(bytes)
-      }
-      const progressAt = this.#now()
-      this.#pending.set(tag, { progressAt, reports: ask.kind === 'keep', patience, onProgress, settle })
+    if (!this.#open) return Promise.reject(gone('is gone'))
+    // Timed-out requests count too: a frozen page receives them all together when it resumes, and
+    // would treat them as a flood.
+    if (this.#pending.all.size + this.#late.size >= LIMITS.fileRequestsMax) return Promise.reject(gone('sends nothing'))
+    const request = { progressAt: this.#now(), reports: ask.kind === 'keep', patience, onProgress }
+    return this.#pending.start(request, (tag) => {
       this.#send({ kind: 'ask', tag, ask })
       this.#parts.used()
       this.#watch()
@@ -183,7 +175,7 @@ export class FileLink {
     this.#open = false
     this.#out.close()
     this.#over.abort(gone('is gone'))
-    for (const { settle } of [...this.#pending.values()]) settle(null, gone('is gone'))
+    this.#pending.rejectAll(gone('is gone'))
     this.#parts.closed()
   }
 
@@ -214,7 +206,7 @@ export class FileLink {
 
   #receive(message: Message): void {
     if (message.kind === 'ask') return this.#answer(message.tag, message.ask)
-    const asked = this.#pending.get(message.tag)
+    const asked = this.#pending.all.get(message.tag)
     if (asked === undefined) {
       if (!this.#late.has(message.tag)) throw new DecodeError('an answer without a request')
       if (message.kind !== 'progress') this.#late.delete(message.tag)
@@ -223,8 +215,8 @@ export class FileLink {
       // The peer has started to work, so the default timeout replaces the one passed to `ask`.
       asked.patience = PATIENCE
       asked.onProgress?.(message.bytes)
-    } else if (message.kind === 'answer') asked.settle(message.bytes)
-    else asked.settle(null, errorOf(`The browser of replica ${this.peer.replica}`, message.why))
+    } else if (message.kind === 'answer') this.#pending.take(message.tag)?.resolve(message.bytes)
+    else this.#pending.take(message.tag)?.reject(errorOf(`The browser of replica ${this.peer.replica}`, message.why))
   }
 
   /** Answers a request from the peer, with the data or with a refusal. */
@@ -263,13 +255,13 @@ export class FileLink {
     this.#parts.uplink.clock.after(LOOK_EVERY, () => {
       this.#hasTimer = false
       const now = this.#now()
-      for (const [tag, { progressAt, reports, patience, settle }] of [...this.#pending]) {
+      for (const [tag, { progressAt, reports, patience }] of [...this.#pending.all]) {
         if (now - Math.max(progressAt, reports ? this.#heardAt : this.#answeredAt) < patience) continue
         this.#late.add(tag)
         this.#parts.silent()
-        settle(null, gone('sends nothing'))
+        this.#pending.take(tag)?.reject(gone('sends nothing'))
       }
-      if (this.#pending.size > 0) this.#watch()
+      if (this.#pending.all.size > 0) this.#watch()
     })
   }
 }
