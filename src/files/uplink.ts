@@ -219,7 +219,10 @@ export class FrameSender {
     // that are still unacknowledged.
     const taken = this.#sent - this.#channel.bufferedBytes
     const count = this.#unacknowledged.findLastIndex(({ end }) => end <= taken) + 1
-    const frame = arrivedEnd === undefined ? this.#unacknowledged[count - 1] : this.#unacknowledged.find(({ end }) => end === arrivedEnd)
+    const frame =
+      arrivedEnd === undefined
+        ? this.#unacknowledged[count - 1]
+        : this.#unacknowledged.find(({ end }) => end === arrivedEnd)
     this.#unacknowledged.splice(0, count)
     if (frame !== undefined) this.#time(frame)
     this.#uplink.pump()

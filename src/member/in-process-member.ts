@@ -98,6 +98,9 @@ export class InProcessMember {
         entropy: (length) => crypto.getRandomValues(new Uint8Array(length)),
       },
     )
+    const { servers } = setup
+    // A signaling server may announce IPv6 addresses, which node-datachannel refuses.
+    const announced = servers && { iceServers: async () => (await servers.iceServers()).filter(({ urls }) => !urls.includes('[')) }
     this.#sessions = sessions
     this.#relay = relay
     this.#introducer = introducer
@@ -105,7 +108,7 @@ export class InProcessMember {
       setup,
       identity: recovered,
       openConnection,
-      iceServers: chooseIceServers(iceServers, setup.servers, (why) => notice(`LinkFailed: ${why}`)),
+      iceServers: chooseIceServers(iceServers, announced, (why) => notice(`LinkFailed: ${why}`)),
       notice: (code, message) => notice(`${code}: ${message}`),
       replica: {
         addLink: async (peer, attempt, ends) => links.add(peer, attempt, ends),

@@ -44,9 +44,10 @@ export interface ConnectionEvents<C = Channels> {
   /**
    * Called with the data channels, in the same event loop task that creates them, because browsers
    * allow their transfer to a worker only then. That may be after `OpenConnection` has returned. If
-   * WebRTC refuses the connection, only `onclose` is called.
+   * WebRTC refuses the connection, only `onclose` is called. `throughPage` wraps the channels in
+   * ports, for a browser that cannot transfer them.
    */
-  readonly onchannels: (channels: C) => void
+  readonly onchannels: (channels: C, throughPage?: () => WorkerEnds) => void
   readonly onsignal: (data: Negotiation) => void
   /** Called as soon as a network path is found, and again if its kind turns out to be another. */
   readonly onroute?: (route: LinkRoute) => void

@@ -48,7 +48,8 @@ export class LanePolicy {
     }
     if (this.#state.name !== 'steady' || now < this.#state.pausedUntil || !mayAdd || rate > RATE_MAX) return null
     const backlogged = rounds.slice(-BACKLOGGED_ROUNDS).filter(({ isBacklogged }) => isBacklogged)
-    if (backlogged.length < BACKLOGGED_ROUNDS || rateOf([round]) > SLOW_START_GAIN * rateOf(backlogged.slice(0, -1))) return null
+    if (backlogged.length < BACKLOGGED_ROUNDS || rateOf([round]) > SLOW_START_GAIN * rateOf(backlogged.slice(0, -1)))
+      return null
     this.#state = { name: 'connecting', before: rate }
     return 'add'
   }

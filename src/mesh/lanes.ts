@@ -98,7 +98,8 @@ export class Lanes {
   #open(number: number, isOwn: boolean): void {
     const closed = new AbortController()
     const connections: RTCPeerConnection[] = []
-    const isUp = (): boolean => 2 * connections.filter(({ connectionState }) => connectionState === 'connected').length >= GROUP_LANES
+    const isUp = (): boolean =>
+      2 * connections.filter(({ connectionState }) => connectionState === 'connected').length >= GROUP_LANES
     const connect = async (): Promise<void> => {
       const isAllowed = (await this.#parts.isDirect()) && (await holdBudget(closed.signal))
       if (!isAllowed || closed.signal.aborted) return this.#close(number)
@@ -109,7 +110,8 @@ export class Lanes {
         const channel = connection.createDataChannel('tabkeeper lane', { negotiated: true, id: 0, ordered: false })
         this.#post({ id, channel }, [channel])
         connection.onicecandidate = ({ candidate }) => {
-          if (candidate !== null) this.#post(JSON.stringify({ group: number, lane, step: { type: 'candidate', candidate } }))
+          if (candidate !== null)
+            this.#post(JSON.stringify({ group: number, lane, step: { type: 'candidate', candidate } }))
         }
         connection.onconnectionstatechange = () => {
           if (connection.connectionState === 'failed') this.#post({ id })

@@ -391,8 +391,8 @@ export class Mesh {
       this.#listener.bindLink(peer, attempt, { dialed: initiator, mine, theirs }),
     )
     const events: ConnectionEvents<WorkerEnds> = {
-      onchannels: (channels) => {
-        transferChannels(channels, (ends) => this.#listener.addLink(peer, attempt, ends)).then(
+      onchannels: (channels, throughPage) => {
+        transferChannels(channels, (ends) => this.#listener.addLink(peer, attempt, ends), throughPage).then(
           (how) => {
             link.transferred = how === 'transferred'
           },

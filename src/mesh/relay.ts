@@ -1,5 +1,12 @@
 import { LIMITS } from '../base/limits.ts'
 
+/** Returns a port through which another thread can use the channel. It buffers incoming frames. */
+export function relayed(channel: RTCDataChannel): MessagePort {
+  const { port1, port2 } = new MessageChannel()
+  relay(channel, port1)
+  return port2
+}
+
 /**
  * Relays frames between a data channel and the worker at the other end of `port`. This is for
  * browsers that cannot transfer the channel itself to the worker. When either side closes, so does
@@ -9,7 +16,7 @@ import { LIMITS } from '../base/limits.ts'
  * ArrayBuffer is a frame, a number acknowledges that many bytes, and a string is the reason for
  * closing.
  */
-export function relay(channel: RTCDataChannel, port: MessagePort): void {
+function relay(channel: RTCDataChannel, port: MessagePort): void {
   /** The frames from the worker that have not been passed to the channel yet. */
   const waiting: ArrayBuffer[] = []
   /** The bytes that were posted to the worker and that it has not acknowledged yet. */

@@ -1,5 +1,7 @@
 import SimplePeer from 'simple-peer/simplepeer.min.js'
 import { swallow } from '../base/debug.ts'
+import type { ToLanes } from '../base/link.ts'
+import { pageRelays } from '../base/page-relays.ts'
 import { parseNegotiation } from '../signaling/parse-signal.ts'
 import {
   CLOSED_BY_PEER,
@@ -13,7 +15,7 @@ import {
 } from './connection.ts'
 import { channelsBy, SPARE } from './data-channels.ts'
 import type { Lanes } from './lanes.ts'
-import type { ToLanes } from '../base/link.ts'
+import { relayed } from './relay.ts'
 
 /**
  * After every so many connections, this module makes Chromium garbage collect the closed ones.
@@ -76,14 +78,19 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
   let open = true
   let steps = 0
   let why = 'the connection closed'
-  const end = (reason: string) => {
+  const close = (): void => {
     if (!open) return
     open = false
+    pageRelays.delete(peer)
+    lanes?.close()
     // simple-peer closes the connection in a microtask, which never runs in a page that is being
     // left. So close it here first.
     connection?.close()
-lanes?.close()
     peer.destroy()
+  }
+  const end = (reason: string): void => {
+    if (!open) return
+    close()
     events.onclose(reason)
   }
   peer.on('error', ({ code = '', message }: Error & { readonly code?: string }) => {
@@ -107,8 +114,13 @@ lanes?.close()
     connection.sctp?.transport.iceTransport?.addEventListener('selectedcandidatepairchange', reportRoute)
     reportRoute()
   })
-  if (connection !== undefined && lanes !== undefined && !peer.destroyed)
-    events.onchannels({ ...channelsBy((terms) => channelOf(connection, terms)), spare: channelOf(connection, SPARE), lanes: lanes.port })
+  if (connection !== undefined && lanes !== undefined && !peer.destroyed) {
+    const { control, bulk, files, talk } = channelsBy((terms) => channelOf(connection, terms))
+    events.onchannels({ control, bulk, files, talk, spare: channelOf(connection, SPARE), lanes: lanes.port }, () => {
+      if (open) pageRelays.add(peer)
+      return { control: relayed(control), bulk: relayed(bulk), files: relayed(files), talk: relayed(talk) }
+    })
+  }
   return {
     signal: (data) => {
       if (!open) return
@@ -120,18 +132,16 @@ lanes?.close()
         end(`an invalid signal: ${String(error)}`)
       }
     },
-    close: () => {
-      if (!open) return
-      open = false
-      connection?.close()
-lanes?.close()
-      peer.destroy()
-    },
+    close,
   }
 }
 
 /** Returns the port through which the worker gets lanes. Their code is loaded on the first need. */
-function lazyLanes(main: RTCPeerConnection, { iceServers = [] }: RTCConfiguration, initiator: boolean): { readonly port: MessagePort; close(): void } {
+function lazyLanes(
+  main: RTCPeerConnection,
+  { iceServers = [] }: RTCConfiguration,
+  initiator: boolean,
+): { readonly port: MessagePort; close(): void } {
   const { port1: port, port2 } = new MessageChannel()
   let code: Promise<typeof import('./lanes.ts') | null> | undefined
   let lanes: Lanes | undefined

@@ -1,5 +1,4 @@
 import type { LaneEnds, LinkEnds } from '../base/link.ts'
-import { relay } from './relay.ts'
 
 /**
  * A connection's data channels: `control` for protocol messages, `bulk` for snapshots, `files` for
@@ -16,8 +15,7 @@ export type WorkerEnds = LinkEnds<RTCDataChannel | MessagePort>
 
 /**
  * Hands new data channels to the replica's worker. If the browser cannot transfer them, the worker
- * gets MessagePorts through which the page relays them. Ends that are already ports are passed
- * unchanged, and count as relayed.
+ * gets the MessagePorts that `throughPage` returns. Ends that are already ports count as relayed.
  *
  * Browsers transfer a channel only within the event-loop task that created it. So this must be
  * called in that task, and `deliver` must post the ends to the worker synchronously.
@@ -25,28 +23,15 @@ export type WorkerEnds = LinkEnds<RTCDataChannel | MessagePort>
 export async function transferChannels(
   channels: WorkerEnds,
   deliver: (ends: WorkerEnds) => Promise<void>,
+  throughPage?: () => WorkerEnds,
 ): Promise<'transferred' | 'relayed'> {
-  if (!areChannels(channels)) {
-    await deliver(channels)
-    return 'relayed'
-  }
   try {
     await deliver(channels)
-    return 'transferred'
+    return 'readyState' in channels.control ? 'transferred' : 'relayed'
   } catch (error) {
     // On DataCloneError nothing was transferred, so the page still owns the channels.
-    if (!(error instanceof DOMException && error.name === 'DataCloneError')) throw error
+    if (!throughPage || !(error instanceof DOMException && error.name === 'DataCloneError')) throw error
+    await deliver(throughPage())
+    return 'relayed'
   }
-  const { control, bulk, files, talk } = channels
-  await deliver({ control: relayed(control), bulk: relayed(bulk), files: relayed(files), talk: relayed(talk) })
-  return 'relayed'
-}
-
-const areChannels = (ends: WorkerEnds): ends is Channels => 'readyState' in ends.control
-
-/** Returns a port through which another thread can use the channel. It buffers incoming frames. */
-export function relayed(channel: RTCDataChannel): MessagePort {
-  const { port1, port2 } = new MessageChannel()
-  relay(channel, port1)
-  return port2
 }

@@ -149,7 +149,8 @@ export class StripedChannel implements ByteChannel {
   #choose(except?: Lane): Lane {
     let best: Lane | undefined
     for (const lane of this.#lanes.values())
-      if (lane !== except && (best === undefined || lane.load < best.load) && lane.channel.readyState === 'open') best = lane
+      if (lane !== except && (best === undefined || lane.load < best.load) && lane.channel.readyState === 'open')
+        best = lane
     return best ?? this.#spare
   }
 
@@ -163,7 +164,11 @@ export class StripedChannel implements ByteChannel {
   #receive(lane: Lane, data: ArrayBuffer): void {
     const { byteLength } = data
     // An empty frame is always invalid, so the link closes and blames the peer.
-    if (byteLength < OFFSET_BYTES || byteLength > HEADER_BYTES + CHUNK_BYTES || this.#early.size + this.#frame.length > EARLY_MAX)
+    if (
+      byteLength < OFFSET_BYTES ||
+      byteLength > HEADER_BYTES + CHUNK_BYTES ||
+      this.#early.size + this.#frame.length > EARLY_MAX
+    )
       return this.onframe?.(EMPTY)
     const offset = new DataView(data).getFloat64(0)
     if (byteLength === OFFSET_BYTES) return this.#chunkArrived(lane, offset)

@@ -1,7 +1,7 @@
 import { portPipe } from '../../client/port-pipe.ts'
 import { statusOf } from '../../mesh/partners.ts'
+import { relayed } from '../../mesh/relay.ts'
 import { type AcceptorParts, ThinClientAcceptor } from '../../mesh/thin-client-acceptor.ts'
-import { relayed } from '../../mesh/transfer-channels.ts'
 import type { Started, WorkerEvent } from '../../replica/service/service-api.ts'
 import type { clientFilesChunk } from '../lazy.ts'
 import type { WorkerHost } from '../tab/worker-host.ts'

@@ -1,6 +1,7 @@
 import { backoff } from '../../base/backoff.ts'
 import type { ReplicaId } from '../../base/ids.ts'
 import { attemptKey } from '../../base/link.ts'
+import { pageRelays } from '../../base/page-relays.ts'
 import {
   type Connection,
   type ConnectionEvents,
@@ -117,6 +118,7 @@ export class MemberConnections {
     if (!attempt?.relayed || this.#failed.get(peer) === 'neither') this.#failed.delete(peer)
     if (attempt === undefined) return
     attempt.state = 'open'
+    if (attempt.relayed !== null) pageRelays.add(attempt)
     for (const other of this.#othersOf(attempt)) if (other.race === 'racing') other.race = 'behind'
   }
 
@@ -321,6 +323,7 @@ export class MemberConnections {
   /** Marks the attempt as over. Returns false if it already was. */
   #end(attempt: Attempt): boolean {
     attempt.state = 'over'
+    pageRelays.delete(attempt)
     return this.#attempts.delete(attemptKey(attempt.peer, attempt.attempt))
   }
 }

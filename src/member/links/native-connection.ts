@@ -45,8 +45,7 @@ export const nativeConnectionsBy =
     let connection: NativeConnection
     try {
       connection = new PeerConnection('tabkeeper', {
-        // A signaling server may announce IPv6 addresses, which node-datachannel refuses.
-        iceServers: iceServers.flatMap(urlsOf).filter((url) => !url.includes('[')),
+        iceServers: iceServers.flatMap(urlsOf),
         disableAutoNegotiation: true,
       })
     } catch (error) {

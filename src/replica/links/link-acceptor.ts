@@ -116,22 +116,18 @@ export class LinkAcceptor {
     })
     this.#lastLinkId += 1
     const hello = { ...this.#hello, echoes: true, stripes: lanes !== undefined }
-    openPeerLink(
-      observed,
-      hello,
-      {
-        linkId: this.#lastLinkId as LinkId,
-        bulk: byteChannelOf(bulk),
-        // Keep the optional channels that this replica's greeting offers, and close the others.
-        further: mapFurther((name) => {
-          const end = further[name]
-          return end && this.#hello[name] === true ? byteChannelOf(end, name === 'files') : void end?.close()
-        }),
-        ...this.#proved(state),
-        knownIncarnation: (replica) => this.#incarnations.get(replica),
-        signal: AbortSignal.timeout(HANDSHAKE_MS),
-      },
-    ).then(
+    openPeerLink(observed, hello, {
+      linkId: this.#lastLinkId as LinkId,
+      bulk: byteChannelOf(bulk),
+      // Keep the optional channels that this replica's greeting offers, and close the others.
+      further: mapFurther((name) => {
+        const end = further[name]
+        return end && this.#hello[name] === true ? byteChannelOf(end, name === 'files') : void end?.close()
+      }),
+      ...this.#proved(state),
+      knownIncarnation: (replica) => this.#incarnations.get(replica),
+      signal: AbortSignal.timeout(HANDSHAKE_MS),
+    }).then(
       (peerLink) => {
         isHandshaking = false
         if (endReason !== null) return closed(endReason)

@@ -49,8 +49,10 @@ async function startAsInTheGuide(network: Network, origin: string, cwd: string):
 
 function prepare(): void {
   window.photosSeen = 0
-  window.hashPhoto = async (photo) => new Uint8Array(await crypto.subtle.digest('SHA-256', await photo.arrayBuffer())).join()
-  window.randomPhoto = (bytes) => new Blob(Array.from({ length: bytes / 50_000 }, () => crypto.getRandomValues(new Uint8Array(50_000))))
+  window.hashPhoto = async (photo) =>
+    new Uint8Array(await crypto.subtle.digest('SHA-256', await photo.arrayBuffer())).join()
+  window.randomPhoto = (bytes) =>
+    new Blob(Array.from({ length: bytes / 50_000 }, () => crypto.getRandomValues(new Uint8Array(50_000))))
   window.peerConnections = []
   window.RTCPeerConnection = class extends RTCPeerConnection {
     constructor(config?: RTCConfiguration) {
@@ -69,7 +71,12 @@ const connectionsOf = (tab: Tab): Promise<number> =>
  * Calls `run` with three browsers behind their own routers, 80 ms apart with uplinks of 20 Mbit/s.
  * The laptop and the phone are members of one group, whose vote is at the signaling server.
  */
-async function withHomes(ground: Ground, firewall: Firewall, loss: number, run: (homes: Homes) => Promise<void>): Promise<void> {
+async function withHomes(
+  ground: Ground,
+  firewall: Firewall,
+  loss: number,
+  run: (homes: Homes) => Promise<void>,
+): Promise<void> {
   const network = new Network(['server', ...HOMES.map((home) => `r-${home}`)], 'homes-')
   const folder = mkdtempSync(join(tmpdir(), 'tabkeeper-homes-'))
   const remove = (): void => {
@@ -85,10 +92,17 @@ async function withHomes(ground: Ground, firewall: Firewall, loss: number, run: 
     await withChromiums({ ...ground, network, origin }, HOMES, async (devices) => {
       const [laptop, phone, guest] = (await Promise.all(devices.map((device) => device.open()))) as [Tab, Tab, Tab]
       for (const tab of [laptop, phone, guest]) await tab.evaluate(prepare)
-      const invitation = await laptop.evaluate(async (url: string) => {
-        window.keeper = await window.tabkeeper.Keeper.openGroup({ name: 'photos', signaling: [url], onInvitation: () => true })
-        return window.keeper.invitation()
-      }, signalUrl(network, 'server'))
+      const invitation = await laptop.evaluate(
+        async (url: string) => {
+          window.keeper = await window.tabkeeper.Keeper.openGroup({
+            name: 'photos',
+            signaling: [url],
+            onInvitation: () => true,
+          })
+          return window.keeper.invitation()
+        },
+        signalUrl(network, 'server'),
+      )
       await joinBy(phone, invitation)
       await until('the vote at the server', 30_000, async () => {
         const { voters, joint, devices } = await laptop.evaluate(() => window.keeper.inspect())
@@ -128,16 +142,21 @@ const work = (tab: Tab, link: string | null = null): Promise<void> =>
 /** Runs a job of random photos. Resolves with `right` if all results are, and never rejects. */
 const runJob = (tab: Tab, count: number, bytes: number): Promise<string> =>
   tab
-    .evaluate(async (length: number, size: number) => {
-      const photos = Array.from({ length }, () => window.randomPhoto(size))
-      const results = await (await window.keeper.queue('photos').map('hash', photos)).result()
-      return String(results) === String(await Promise.all(photos.map(window.hashPhoto))) ? 'right' : 'wrong results'
-    }, count, bytes)
+    .evaluate(
+      async (length: number, size: number) => {
+        const photos = Array.from({ length }, () => window.randomPhoto(size))
+        const results = await (await window.keeper.queue('photos').map('hash', photos)).result()
+        return String(results) === String(await Promise.all(photos.map(window.hashPhoto))) ? 'right' : 'wrong results'
+      },
+      count,
+      bytes,
+    )
     .catch(String)
 
 /** A job of photos runs on all three devices, while the phone changes its address. */
 async function photosWhileMoving({ network, laptop, phone, guest }: Homes, route: 'direct' | 'relayed'): Promise<void> {
-  const sessions = (): Promise<string[]> => Promise.all([laptop, phone].map((tab) => tab.evaluate(() => String(window.keeper.sessionId))))
+  const sessions = (): Promise<string[]> =>
+    Promise.all([laptop, phone].map((tab) => tab.evaluate(() => String(window.keeper.sessionId))))
   const link = await laptop.evaluate(async () => {
     await window.keeper.queue('photos').serveGuests()
     return window.keeper.invitation({ role: 'worker', queue: 'photos', tasks: ['hash'], page: location.href })
@@ -154,8 +173,13 @@ async function photosWhileMoving({ network, laptop, phone, guest }: Homes, route
   await write(phone, '/moved')
   assert.equal(await job, 'right')
   const writes = (await stopWriting(phone)).slice(0, -1)
-  console.log(`        the longest write took ${Math.max(...writes.map(({ sent, acked }) => (acked ?? sent) - sent))} ms`)
-  assert.deepEqual(writes.filter(({ acked }) => acked === null), [])
+  console.log(
+    `        the longest write took ${Math.max(...writes.map(({ sent, acked }) => (acked ?? sent) - sent))} ms`,
+  )
+  assert.deepEqual(
+    writes.filter(({ acked }) => acked === null),
+    [],
+  )
   await untilRoute(phone, route)
   assert.deepEqual(await sessions(), before)
   assert.equal(await connectionsOf(guest), route === 'direct' ? 1 : 0)

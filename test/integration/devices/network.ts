@@ -106,7 +106,12 @@ export class Network {
     const inner = `10.79.${subnet}`
     this.#ip(router, 'addr flush dev e0', `addr add ${outer}/16 dev e0`, 'route replace default dev e0')
     this.#ip(router, 'addr flush dev lan', `addr add ${inner}.199/24 dev lan`)
-    this.#ip(home, 'addr flush dev e0', `addr add ${inner}.200/24 dev e0`, `route replace default via ${inner}.199 congctl cubic`)
+    this.#ip(
+      home,
+      'addr flush dev e0',
+      `addr add ${inner}.200/24 dev e0`,
+      `route replace default via ${inner}.199 congctl cubic`,
+    )
   }
 
   #ip(device: string, ...commands: readonly string[]): void {

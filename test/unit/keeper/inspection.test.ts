@@ -10,7 +10,11 @@ test('inspect() writes the id of a session as JSON writes the owner of its nodes
   const zxid = { last: 0 as Zxid, durable: 0 as Zxid, committed: 0 as Zxid, applied: 0 as Zxid }
   const state = { server, zxid, links: [], held: { files: 0, bytes: 0 } }
   const started = { forkedFrom: null }
-  const { sessions } = inspection('e', started as never, state as never, { connecting: [], transferred: new Map(), open: [] })
+  const { sessions } = inspection('e', started as never, state as never, {
+    connecting: [],
+    transferred: new Map(),
+    open: [],
+  })
   const { ephemeralOwner } = JSON.parse(JSON.stringify(jsonable({ ephemeralOwner: id })))
   expect(sessions).toEqual([{ id: ephemeralOwner, timeout: 10_000, ephemerals: 1, here: true }])
 })

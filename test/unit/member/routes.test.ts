@@ -54,7 +54,13 @@ async function dialer() {
         }
       },
     },
-    { addLink: ignore, bindLink: ignore, signalled: ignore, otherEnsemble: ignore, notice: (code) => seen.notices.push(code) },
+    {
+      addLink: ignore,
+      bindLink: ignore,
+      signalled: ignore,
+      otherEnsemble: ignore,
+      notice: (code) => seen.notices.push(code),
+    },
   )
   meshes.push(mesh)
   await mesh.join()
@@ -165,7 +171,8 @@ test('the link to a page that was frozen is kept', async () => {
 
 test('the side that is dialed accepts a fallback once, and not after its attempt has opened', () => {
   const dialing = new Dialing(peer, () => 0.5)
-  const step = (attempt: number, isRelayed: boolean) => dialing.stepArrived(self, 1, attempt, 0, isRelayed).map(({ kind }) => kind)
+  const step = (attempt: number, isRelayed: boolean) =>
+    dialing.stepArrived(self, 1, attempt, 0, isRelayed).map(({ kind }) => kind)
   expect([step(10, false), step(9, false), step(9, true), step(9, true)]).toEqual([['accept'], [], ['accept'], []])
   expect(dialing.opened(self, 9, 0)).toEqual([])
   expect(dialing.probed(self, 9, true, 5000)).toContainEqual({ kind: 'askToDial', to: self })

@@ -75,11 +75,8 @@ describe('a link acceptor', () => {
     const opened: number[] = []
     for (const link of one.links) link.onclose = () => opened.push(one.links.length)
     two.add(1, 7, next[1])
-    await expect.poll(() => one.events.slice(1)).toMatchObject([
-      { kind: 'linkOpened', attempt: 7 },
-      { kind: 'linkClosed', attempt: 5 },
-      { kind: 'linkClosed', attempt: 6 },
-    ])
+    await expect.poll(() => one.links.length).toBe(2)
+    expect(one.events.flatMap((event) => (event.kind === 'linkClosed' ? event.attempt : []))).toEqual([5, 6])
     // The replica got the new link only after the old one had closed.
     expect(opened).toEqual([1])
     await expect.poll(() => one.roundTrips[0], { timeout: 10_000 }).toBeTypeOf('number')

@@ -13,7 +13,12 @@ function probed(isLocal = false) {
       probedAt = path.now
     },
   }
-  const prober = new LinkProber(link, isLocal, () => path.now, (roundTrip) => reports.push(roundTrip))
+  const prober = new LinkProber(
+    link,
+    isLocal,
+    () => path.now,
+    (roundTrip) => reports.push(roundTrip),
+  )
   const pass = (ms: number): void => {
     for (let left = ms; left > 0; left -= 250) {
       path.now += 250

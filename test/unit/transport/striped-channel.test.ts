@@ -42,7 +42,10 @@ function link() {
 const texts = (frames: readonly Uint8Array[]): string[] => frames.map((frame) => Buffer.from(frame).toString('latin1'))
 
 test('frames arrive as on one channel, however lanes reorder, stall, open and close', () => {
-  const step = fc.tuple(fc.constantFrom('send', 'send', 'open', 'close', 'main', 'lane', 'lane', 'flush'), fc.nat(16_383))
+  const step = fc.tuple(
+    fc.constantFrom('send', 'send', 'open', 'close', 'main', 'lane', 'lane', 'flush'),
+    fc.nat(16_383),
+  )
   const property = fc.property(fc.array(step, { maxLength: 80, size: 'max' }), (steps) => {
     const { main, spare, clock, sides } = link()
     const lanes = new Map<number, readonly End[]>()

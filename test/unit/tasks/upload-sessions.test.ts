@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest'
+import { TaskQueue } from '../../../src/tasks/queue/task-queue.ts'
+import { FileQueueTabs, photo } from './file-queue-tabs.ts'
+
+test('an upload continues in a new session, and its task is added once', async () => {
+  const tabs = new FileQueueTabs()
+  await tabs.dispatch()
+  const other = await tabs.page()
+  const page = Object.assign(await tabs.openLasting(), { files: other.tab.host })
+  const queue = new TaskQueue<{ read: { in: File; out: string } }>(page, 'q')
+  const first = page.client.sessionId
+  const onProgress = (): void => {
+    if (page.client.sessionId === first) page.expire()
+  }
+  const task = await tabs.until(queue.add('read', photo(), { onProgress }))
+  expect(page.client.sessionId).not.toBe(first)
+  let runs = 0
+  await tabs.until(other.queue.worker({ read: async (file) => `${await (file as File).text()} ${++runs}` }))
+  expect(await tabs.until(task.result())).toBe('pixels 1')
+  await tabs.pass(1000)
+  expect(runs).toBe(1)
+  await tabs.close()
+})
