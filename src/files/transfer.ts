@@ -39,9 +39,9 @@ const SLOW_AFTER = 5000
 const PASSES_ON_WITHIN = 4000
 /**
  * How many pieces are requested from one source concurrently, so that the next piece is in flight
- * while one is being stored.
+ * while one is being stored, and while another waits for a lost packet.
  */
-const PIECES_MAX = 3
+const PIECES_MAX = 5
 /**
  * The backoff for a source after a failure, or when no piece was left for it, in milliseconds. Also
  * the interval at which the transfer checks for new sources.

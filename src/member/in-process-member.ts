@@ -100,7 +100,9 @@ export class InProcessMember {
     )
     const { servers } = setup
     // A signaling server may announce IPv6 addresses, which node-datachannel refuses.
-    const announced = servers && { iceServers: async () => (await servers.iceServers()).filter(({ urls }) => !urls.includes('[')) }
+    const announced = servers && {
+      iceServers: async () => (await servers.iceServers()).filter(({ urls }) => !urls.includes('[')),
+    }
     this.#sessions = sessions
     this.#relay = relay
     this.#introducer = introducer
