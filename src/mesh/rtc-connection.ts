@@ -139,7 +139,7 @@ function openConnection(config: RTCConfiguration, initiator: boolean, events: Co
 /** Returns the port through which the worker gets lanes. Their code is loaded on the first need. */
 function lazyLanes(
   main: RTCPeerConnection,
-  { iceServers = [] }: RTCConfiguration,
+  { iceServers = [], iceTransportPolicy }: RTCConfiguration,
   initiator: boolean,
 ): { readonly port: MessagePort; close(): void } {
   const { port1: port, port2 } = new MessageChannel()
@@ -149,7 +149,7 @@ function lazyLanes(
     budget.spend()
     return new RTCPeerConnection(config)
   }
-  const isDirect = async (): Promise<boolean> => (await routeOf(main)) === 'direct'
+  const isDirect = async (): Promise<boolean> => iceTransportPolicy !== 'relay' && (await routeOf(main)) === 'direct'
   port.onmessage = async ({ data }: MessageEvent<ToLanes>) => {
     // Without the code, files continue over the one connection.
     if (typeof data === 'string' || data?.isBacklogged) code ??= import('./lanes.ts').catch(swallow(null))

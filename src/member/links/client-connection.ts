@@ -14,6 +14,8 @@ import {
 const NAMES = ['control', 'bulk', 'files', 'talk'] as const
 /** How long the relay outlives `close`, in milliseconds, to encrypt and send the last messages. */
 const LINGER = 250
+/** In milliseconds. A Durable Object hibernates after ten idle seconds, which ends its links. */
+const KEEP_ALIVE_EVERY = 5000
 
 export const raceRelay =
   (servers: LinkServers): RelayRace =>
@@ -40,6 +42,7 @@ class ClientConnection implements Connection {
   /** The relay is `possible` if both sides support it, and it has not been tried yet. */
   #relay: 'none' | 'possible' | 'connecting' | 'open' | 'over'
   #timer: ReturnType<typeof setTimeout> | undefined
+  #keepAlive: ReturnType<typeof setInterval> | undefined
   #isClosed = false
 
   constructor(
@@ -114,6 +117,7 @@ class ClientConnection implements Connection {
       onsignal: this.#events.onsignal,
       onopen: () => {
         this.#relay = 'open'
+        this.#keepAlive = setInterval(() => this.#relayed?.keepAlive(), KEEP_ALIVE_EVERY)
         // `control` opens last, because its listeners start to use the other channels.
         for (const [i, { port2 }] of [...pairs.entries()].reverse()) this.#channels[i]?.attachRelay(port2)
       },
@@ -139,6 +143,7 @@ class ClientConnection implements Connection {
   }
 
   #closeRelay(): void {
+    clearInterval(this.#keepAlive)
     this.#relay = 'over'
     this.#relayed?.close('the relay was closed')
     this.#relayed = null

@@ -12,7 +12,7 @@ const HEAD_START = 400
 /** The signaling servers. Their `links` is true while a connected one offers to relay links. */
 export type LinkServers = Pick<SignalServers, 'links' | 'linkSockets' | 'roundTrip' | 'check'>
 
-export type RelayedConnection = Pick<ServerLink, 'signal' | 'ticked' | 'close'>
+export type RelayedConnection = Pick<ServerLink, 'signal' | 'ticked' | 'keepAlive' | 'close'>
 
 export const headStartOf = ({ roundTrip }: LinkServers): number => HEAD_START + roundTrip
 
@@ -52,6 +52,7 @@ export function openThroughServer(servers: LinkServers, parts: Omit<ServerLinkPa
       else if (steps.length < STEPS_MAX) steps.push(step)
     },
     ticked: () => link?.ticked(),
+    keepAlive: () => link?.keepAlive(),
     close,
   }
 }

@@ -129,6 +129,12 @@ export class ServerLink {
     if (this.#parts.initiator && this.#sealer === null && this.#ticks % 4 === 0) this.#describe()
   }
 
+  /** Sends a message without effect, so that the signaling server does not find the link idle. */
+  keepAlive(): void {
+    this.#acknowledge()
+    this.#pump()
+  }
+
   /** Closes the link. Messages that are being encrypted are still sent. `onclose` is not called. */
   close(reason: string): void {
     if (!this.#open) return

@@ -38,6 +38,7 @@ async function startAsInTheGuide(network: Network, origin: string, cwd: string):
   const script = String(block?.code)
     .replaceAll('npx tabkeeper', `'${process.execPath}' --import '${import.meta.resolve('tsx')}' '${cli}'`)
     .replace('https://app.example.org', origin)
+  assert.match(script, /--stun /)
   const server = spawn(...network.on('server', 'sh', '-ec', script), { cwd })
   let output = ''
   for (const stream of [server.stdout, server.stderr])
