@@ -88,7 +88,7 @@ export class IceSource {
   }
 }
 
-/** Returns the source of a process's ICE servers: its `own` option, or else the `announced` ones. */
+/** Returns the source of ICE servers: the process's `own` option, or the `announced` ones. */
 export function chooseIceServers(
   own: IceServers | undefined,
   announced: { readonly iceServers: IceSource['servers'] } | null,

@@ -5,7 +5,7 @@ import type { SendRound } from '../base/link.ts'
 const GAIN_MIN = 1.1
 /** A goodput that grows by this factor from round to round shows that SCTP is in slow start. */
 const SLOW_START_GAIN = 1.4
-/** Above this many bytes per millisecond (40 Mbit/s), a backlog comes from the CPU, not from loss. */
+/** Above this many bytes per millisecond (40 Mbit/s), a backlog comes from the CPU. */
 const RATE_MAX = 5000
 /** How many rounds in a row must be backlogged before lanes are added. */
 const BACKLOGGED_ROUNDS = 2

@@ -151,7 +151,7 @@ export class Lanes {
 
 const laneId = (group: number, lane: number): string => `${group} ${lane}`
 
-/** Holds one group's share of the budget until `signal` aborts. Resolves with false if none is free. */
+/** Holds a share of the budget until `signal` aborts. Resolves with false if none is free. */
 async function holdBudget(signal: AbortSignal): Promise<boolean> {
   for (let share = 0; share < DEVICE_GROUPS_MAX; share++) {
     const isHeld = await new Promise<boolean>((resolve, reject) => {

@@ -165,7 +165,7 @@ export class Mesh {
   /**
    * `connecting` lists the members to which a link is needed or being opened. `transferred` has an
    * entry for each connection, open or not: true if the worker owns its channels, and false if the
-   * page relays their traffic to the worker. `open` has the links that have completed the handshake.
+   * page relays their traffic to the worker. `open` has the links whose handshake has succeeded.
    */
   status(): {
     readonly connecting: readonly ReplicaId[]

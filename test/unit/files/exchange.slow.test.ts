@@ -115,7 +115,8 @@ it('the next piece is requested only when one is stored, however slow the disk i
   }
   await add(pages[0], 20 * PIECE)
   expect(stored).toBe(20 * PIECE)
-  expect(most).toBeLessThan(5 * PIECE)
+  // Five pieces are requested at a time.
+  expect(most).toBeLessThan(6 * PIECE)
 })
 
 it('a file arrives even if a request to its only source fails, or the link breaks', async () => {

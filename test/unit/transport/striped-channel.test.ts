@@ -1,7 +1,7 @@
-import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { rtcByteChannel } from '../../../src/transport/rtc-byte-channel.ts'
 import { StripedChannel } from '../../../src/transport/striped-channel.ts'
+import { fc } from '../../fixtures/fast-check.ts'
 
 /** One end of a data channel. Its messages stay `inFlight` until the test delivers them. */
 class End {
